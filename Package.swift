@@ -76,7 +76,7 @@ let sources: Layers = [
         """,
         "ChardAlerts": """
         CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardMail
-        ChardMonitorModel ChardRabbitMQManagement ChardRedis ChardServices ChardWeb Logging OrderedCollections
+        ChardMonitorModel ChardRabbitMQManagement ChardServices ChardWeb Logging OrderedCollections
         """,
         "ChardDeadLetters": """
         CeleryProtocol CeleryWorker ChardClient ChardCompression ChardCrypto ChardDurableProcesses ChardIO
@@ -215,7 +215,7 @@ let tests: Layers = [
         ChardRabbitMQManagement ChardRedis ChardSettings ChardTestSettings
         """,
         "ChardAlertsTests": """
-        CeleryProtocol ChardAlerts ChardMonitorModel ChardRedis ChardTestHistory OrderedCollections
+        CeleryProtocol ChardAlerts ChardMonitorModel ChardTestHistory OrderedCollections
         """,
         "ChardDeadLettersTests": """
         CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardDeadLetters ChardMemory ChardMonitorModel ChardRabbitMQ

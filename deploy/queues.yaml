@@ -20,6 +20,8 @@ result_backend:
   url: 'rediss+cluster://{{ $me }}:{{ secret (print "redis_" $me) }}@redis:6379/0'
   key_prefix: "{chard}"                         # the braces keep all results on one node: see haproxy.cfg
   expires: 1d
+state:
+  key_prefix: none                              # spreads sessions and weights over all nodes
 
 defaults:
   replication: quorum                           # three copies; `mirrored` up to RabbitMQ 3.13: see README.md

@@ -18,7 +18,7 @@ from chard_worker.processes import Processes, Signal
 from chard_worker.settings import routes
 from chard_worker.signing import publishing
 from chard_worker.signing.settings import SigningSettings
-from chard_worker.state import PartitionRouter, StateError, connection, encoding, metric, settings, values
+from chard_worker.state import PartitionRouter, StateError, connection, encoding, metric, namespace, settings, values
 from kombu.utils import json as kombu_json
 from support import ROOT
 
@@ -135,9 +135,14 @@ def test_stored_state(shared_key, redis):
             redis.hset("metrics:a:b", field, amount)
         return metric.Metric("a:b", lambda: link).read().nodes
 
+    def names(row):
+        found = namespace.Namespace(row.backend, row.environment, row.own)
+        return [found.prefix, found.former_prefix, found.mark]
+
     connection.connect = lambda _: redis
     link = connection.Connection(settings.Settings("redis://redis.invalid", ""))
     check("state", "keys", "key", lambda row: link.key(row.kind, values.checked_id(row.id)), ValueError)
+    check("state", "namespaces", "names", names)
     check("state", "envelopes", "data", lambda row: unpack(row).value.decode(), StateError)
     check("state", "envelopes", "version", lambda row: unpack(row).version, StateError)
     check("state", "documents", "is_stored", is_stored)

@@ -63,14 +63,14 @@ def test_any_bytes_survive_packing(app, key_file, is_encrypted):
     chance, encodings = random.Random(1), set()
     for _ in range(100):
         data = chance.randbytes(chance.choice([0, 5, 2000])) * chance.choice([1, 50])
-        stored = b"17" + values.pack(data, 1024)
+        stored = b"17" + values.pack(data, 1024, "")
         encodings.add(re.match(rb"17 (\w+) [0-9a-f]{16}\n", stored)[1])
         assert values.unpack(stored, "key") == values.Versioned(data, 17)
     assert encodings == ({b"aes", b"zstdaes"} if is_encrypted else {b"plain", b"zstd"})
 
 
 def test_foreign_or_damaged_data_is_an_error_and_not_a_value():
-    bomb = b"1" + values.pack(bytes((16 << 20) + 1), 0)
+    bomb = b"1" + values.pack(bytes((16 << 20) + 1), 0, "")
     for stored in b"", b'{"a": 1}', b"1 gzip ab\n1", b"-1 plain ab\n1", b"1 zstd ab\nbroken", b"1 aes ab\n1", bomb:
         with pytest.raises(StateError, match="the-key"):
             values.unpack(stored, "the-key")
@@ -142,7 +142,7 @@ def test_versions_guard_each_change(state, redis):
     with pytest.raises(NotFound):
         session.write(1, if_version=5)
     first = session.create(["tea"])
-    assert re.fullmatch(rb'%d plain [0-9a-f]{16}\n\["tea"]' % first, redis.get("session:s:data"))
+    assert re.fullmatch(rb'%d plain [0-9a-f]{32}\n\["tea"]' % first, redis.get("session:s:data"))
     with pytest.raises(AlreadyExists):
         session.create([])
     second = session.write(["milk"], if_version=first)

@@ -54,6 +54,7 @@ def commit_call(pick):
     action, expected = pick(["write", "write", "delete", "expire"]), pick(["any", "none", "current", 1])
     expected = "any" if action == "expire" or (action, expected) == ("delete", "none") else expected
     writer = [pick("abcdefgh"), delivery, 0, pick(["", "", *"abc"])] if "log" in keys else ["", "first", 0, ""]
+    writer.append('"db": 0')
     return COMMIT, len(keys), *keys, action, b" plain 0\n%d" % pick(range(9)), pick([0, 20_000]), expected, *writer
 
 

@@ -12,7 +12,7 @@ extension Dependency {
         guard let url = configuration.section(StateSettings.self).url, url != configuration.resultBackend.url else {
             return []
         }
-        let key = writes ? configuration.environment.keyPrefix + "metrics:check" : nil
+        let key = writes ? configuration.stateNamespace().prefix + "metrics:check" : nil
         return [.redis(ID("redis:state"), "State Redis", RedisClient(url: url), setting: "state.url", key: key)]
     }
 

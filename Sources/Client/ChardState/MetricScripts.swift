@@ -28,23 +28,24 @@ enum MetricScripts {
         """
     )
 
+    /// `ARGV`: ``StateOptions/origin``.
     static let delete = RedisScript(
         """
         if redis.call('UNLINK', KEYS[1]) == 0 then return 0 end
-        redis.call('PUBLISH', KEYS[1], '{"change": "deleted"}')
+        redis.call('PUBLISH', KEYS[1], '{"change": "deleted", ' .. ARGV[1] .. '}')
         return 1
         """
     )
 
     /// `ARGV`: the node, the suffixes. Adds its fields to those of the ended nodes and removes them; doing it twice changes
-    /// nothing.
+    /// nothing. The node ends with the app's mark, which the new fields keep.
     static let retire = RedisScript(
         """
         for i = 2, #ARGV do
           local field = ARGV[1] .. ARGV[i]
           local total = redis.call('HGET', KEYS[1], field)
           if total then
-            redis.call('HINCRBY', KEYS[1], 'retired' .. ARGV[i], total)
+            redis.call('HINCRBY', KEYS[1], 'retired#' .. string.sub(ARGV[1], -16) .. ARGV[i], total)
             redis.call('HDEL', KEYS[1], field)
           end
         end

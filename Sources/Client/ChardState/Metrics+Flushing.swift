@@ -14,19 +14,22 @@ extension Metrics {
             return (counters.compactMap { counter in counter.unconfirmed.map { (counter, $0) } }, state.connections)
         }
         guard !waiting.isEmpty else { return }
-        let commands = waiting.map { mergeCommand($0, $1) }
+        let names = waiting.map { $0.0.name.key }
+        let keys = zip(try await options.prefixes(of: names, on: client), names).map { $0.0 + $0.1 }
+        let merges = zip(keys, waiting).map { (key: $0.0, totals: $0.1.1) }
+        let commands = merges.map { RedisCommand(evaluate: MetricScripts.merge, keys: [$0.key], arguments: arguments($0.totals)) }
         var values: [RedisValue]
         do throws(RedisError) {
             values = try await client.pipeline(commands, timeout: options.timeout)
-            try await repeatUnknown(waiting, &values)
+            try await repeatUnknown(merges, &values)
         } catch {
-            let failure = StateError.from(error, key: key(of: waiting[0].0.name))
+            let failure = StateError.from(error, key: keys[0])
             if failure.isUncertain { state.withLock { $0.hasStrays = true } }
             throw failure
         }
         var problem: StateError?
-        for ((counter, totals), value) in zip(waiting, values) {
-            if let failure = failure(in: value, key: key(of: counter.name)) {
+        for ((counter, totals), (key, value)) in zip(waiting, zip(keys, values)) {
+            if let failure = failure(in: value, key: key) {
                 problem = problem ?? failure
             } else {
                 state.withLock { if $0.connections == connection { counter.confirm(totals) } }
@@ -82,7 +85,7 @@ extension Metrics {
 
     /// Folds this node's counts into those of the ended nodes.
     func retire(_ counter: MetricCounter) async throws(StateError) {
-        let key = self.key(of: counter.name)
+        let key = try await self.key(of: counter.name)
         let arguments = [node, MetricScripts.addedSuffix, MetricScripts.takenSuffix]
         do throws(RedisError) {
             let script = MetricScripts.retire
@@ -99,20 +102,16 @@ extension Metrics {
         return arguments + [announcement]
     }
 
-    private func mergeCommand(_ counter: MetricCounter, _ totals: MetricCounter.Totals) -> RedisCommand {
-        RedisCommand(evaluate: MetricScripts.merge, keys: [key(of: counter.name)], arguments: arguments(totals))
-    }
-
     /// A server that was told to forget its scripts is given the source.
     private func repeatUnknown(
-        _ waiting: [(MetricCounter, MetricCounter.Totals)],
+        _ merges: [(key: String, totals: MetricCounter.Totals)],
         _ values: inout [RedisValue]
     ) async throws(RedisError) {
         for (index, value) in values.enumerated() where value.firstError?.code == RedisServerError.noScript {
-            let (counter, totals) = waiting[index]
+            let (key, totals) = merges[index]
             let command = RedisCommand(
                 evaluateSource: MetricScripts.merge,
-                keys: [key(of: counter.name)],
+                keys: [key],
                 arguments: arguments(totals)
             )
             values[index] = try await client.pipeline([command], timeout: options.timeout)[0]

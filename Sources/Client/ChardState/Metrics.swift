@@ -41,8 +41,8 @@ package final class Metrics: MetricStorage {
     /// - Parameter node: The name of the process among others; what JSON or the hash would trip over becomes `_`.
     init(node: String, client: RedisClient, options: StateOptions, logger: Logger) {
         let name = String(node.map { "#\"\\".contains($0) || $0.isNewline || $0.asciiValue ?? 32 < 32 ? "_" : $0 })
-        self.node = "\(name)#\(StateEnvelope.newWriter())"
-        announcement = #"{"change": "counted", "node": "\#(name)"}"#
+        self.node = "\(name)#\(options.newWriter())"
+        announcement = #"{"change": "counted", "node": "\#(name)", \#(options.origin)}"#
         self.client = client
         self.options = options
         self.logger = logger
@@ -65,28 +65,30 @@ package final class Metrics: MetricStorage {
 
     /// The value that Redis has: without what processes are still gathering.
     package func read(_ name: MetricName) async throws(StateError) -> MetricReading {
+        let key = try await key(of: name)
         let value: RedisValue
         do throws(RedisError) {
-            value = try await client.send(RedisCommand("HGETALL", key: key(of: name)), timeout: options.timeout)
+            value = try await client.send(RedisCommand("HGETALL", key: key), timeout: options.timeout)
         } catch {
-            throw StateError.from(error, key: key(of: name))
+            throw StateError.from(error, key: key)
         }
-        return try MetricReading(value, key: key(of: name))
+        return try MetricReading(value, key: key)
     }
 
     /// Removes the metric. A node that still counts writes its whole total again with its next change.
     ///
     /// - Returns: Whether it existed.
     package func delete(_ name: MetricName) async throws(StateError) -> Bool {
-        let key = key(of: name)
+        let key = try await key(of: name)
         do throws(RedisError) {
-            return try await client.evaluate(MetricScripts.delete, keys: [key], timeout: options.timeout).integer == 1
+            let (script, origin) = (MetricScripts.delete, options.origin)
+            return try await client.evaluate(script, keys: [key], arguments: [origin], timeout: options.timeout).integer == 1
         } catch {
             throw StateError.from(error, key: key)
         }
     }
 
-    func key(of name: MetricName) -> String { options.keyPrefix + name.key }
+    func key(of name: MetricName) async throws(StateError) -> String { try await options.key(name.key, on: client) }
 
     /// Stops writing in the background. What has not been written is lost.
     func stop() { state.withLock { $0.isClosed = true } }

@@ -29,7 +29,7 @@ extension ModelCache {
         else
           redis.call('PEXPIRE', KEYS[1], ARGV[2])
         end
-        redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. next .. '}')
+        redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. next .. ', ' .. ARGV[#ARGV] .. '}')
         return {1, tonumber(next)}
         """
     )
@@ -42,7 +42,7 @@ extension ModelCache {
         _ bytes: Int,
         _ ttl: Duration?
     ) async throws(StateError) -> ModelWeights.Info {
-        let arguments = [writer, StateDocuments.milliseconds(ttl)]
+        let arguments = [writer, StateDocuments.milliseconds(ttl), options.origin]
         var value: RedisValue
         do throws(StateError) {
             value = try await evaluate(Self.publishScript, [key, staging], arguments, key)

@@ -24,13 +24,15 @@ package struct ModelCache: WeightStorage {
         _ weights: [UInt8],
         ttl: Duration? = nil
     ) async throws(StateError) -> ModelWeights.Info {
-        let key = options.keyPrefix + (try StateKind.model.key(model))
+        let name = try StateKind.model.key(model)
+        let prefix = try await options.prefixes(of: [name], on: client)[0]
+        let key = prefix + name
         guard weights.count <= options.maxModelBytes else {
             throw .tooLarge(key: key, bytes: weights.count, limit: options.maxModelBytes)
         }
-        let writer = StateEnvelope.newWriter()
+        let writer = options.newWriter()
         // The braces put it into the same slot of a cluster as the key itself (redis.io, "Redis cluster specification").
-        let staging = "\(options.keyPrefix)model:{\(key)}:\(writer)"
+        let staging = "\(prefix)model:{\(key)}:\(writer)"
         let blank = [UInt8](repeating: UInt8(ascii: " "), count: Self.headerBytes)
         _ = try await send(RedisCommand("SET", key: staging, blank, "EX", Self.stagingSeconds), key)
         for start in stride(from: 0, to: weights.count, by: Self.partBytes) {
@@ -44,7 +46,7 @@ package struct ModelCache: WeightStorage {
     /// - Returns: Nil when there are none.
     /// - Throws: `StateError.wrongData`, `.contended` when they change faster than they can be read, `.redis`.
     package func load(_ model: String) async throws(StateError) -> ModelWeights? {
-        let key = options.keyPrefix + (try StateKind.model.key(model))
+        let key = try await options.key(StateKind.model.key(model), on: client)
         for _ in 1...Self.readAttempts {
             guard let info = try await info(model) else { return nil }
             if let data = try await read(info, key) { return ModelWeights(info: info, data: data) }
@@ -54,7 +56,7 @@ package struct ModelCache: WeightStorage {
 
     /// Version and size, without the weights.
     package func info(_ model: String) async throws(StateError) -> ModelWeights.Info? {
-        let key = options.keyPrefix + (try StateKind.model.key(model))
+        let key = try await options.key(StateKind.model.key(model), on: client)
         let (version, size, _) = try await part(key, 0..<0)
         guard let version else { return nil }
         return ModelWeights.Info(model: model, version: version, bytes: size)
@@ -63,8 +65,8 @@ package struct ModelCache: WeightStorage {
     /// - Returns: Whether there were any.
     @discardableResult
     package func delete(_ model: String) async throws(StateError) -> Bool {
-        let key = options.keyPrefix + (try StateKind.model.key(model))
-        let reply = try StateReply(try await evaluate(StateScripts.delete, [key], ["any"], key), key: key)
+        let key = try await options.key(StateKind.model.key(model), on: client)
+        let reply = try StateReply(try await evaluate(StateScripts.delete, [key], ["any", options.origin], key), key: key)
         return reply != .missing
     }
 

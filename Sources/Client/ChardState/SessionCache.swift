@@ -35,9 +35,9 @@ package final class SessionCache: Sendable {
 
     private let state: State
     private let subscriber: RedisSubscriber
-    private let keyPrefix: String
+    private let shared: StateStore
 
-    package init(url: RedisURL, keyPrefix: String, maxBytes: Int, maxAge: Duration) {
+    package init(of shared: StateStore, maxBytes: Int, maxAge: Duration) {
         let state = State(SessionSlots(maxBytes: maxBytes, maxAge: maxAge))
         var options = RedisClientOptions(connection: .init(clientName: "chard-sessions"), timeout: .seconds(1))
         options.onStateChange = { connection in
@@ -46,8 +46,8 @@ package final class SessionCache: Sendable {
             state.slots.withLock { $0.retain(partitions: [], now: .now) }
         }
         self.state = state
-        self.keyPrefix = keyPrefix
-        subscriber = RedisSubscriber(url: url, options: options)
+        self.shared = shared
+        subscriber = RedisSubscriber(url: shared.url, options: options)
     }
 
     package var size: (sessions: Int, bytes: Int) { state.slots.withLock { ($0.documents, $0.bytes) } }
@@ -64,25 +64,46 @@ package final class SessionCache: Sendable {
         case .ready(let ticket): return ticket
         case .pending: return nil
         case .new(let ticket):
-            // The newest announcement is enough, because it has the highest version.
-            guard let key = try? StateKind.session.key(name),
-                let subscription = try? await subscriber.subscribe(keyPrefix + key, buffering: 1)
-            else {
+            guard let sources = await subscribe(to: name) else {
                 state.slots.withLock { $0.close(ticket) }
                 return nil
             }
-            state.slots.withLock { $0.subscribed(ticket) { subscription.cancel() } }
-            Task.detached { [state] in
-                for await event in subscription.events {
-                    guard case .message(let payload) = event else { break }
-                    let change = StateChange(kind: .session, channel: key, payload: payload)
-                    let version = change?.change == .created || change?.change == .updated ? change?.version : nil
-                    state.slots.withLock { $0.invalidate(ticket.name, writtenVersion: version) }
+            state.slots.withLock { $0.subscribed(ticket) { for source in sources { source.subscription.cancel() } } }
+            for source in sources {
+                Task.detached { [state] in
+                    var reader = source.reader
+                    for await event in source.subscription.events {
+                        guard case .message(let payload) = event else { break }
+                        // Another app's announcement also invalidates, because it may have displaced one of this app.
+                        let change = reader.changes(on: Array(source.subscription.channel.utf8), payload).first
+                        let version = change?.change == .created || change?.change == .updated ? change?.version : nil
+                        state.slots.withLock { $0.invalidate(ticket.name, writtenVersion: version) }
+                    }
+                    state.slots.withLock { $0.close(ticket) }
                 }
-                state.slots.withLock { $0.close(ticket) }
             }
             return ticket
         }
+    }
+
+    /// Nil if a subscription fails.
+    private func subscribe(to name: String) async -> [(reader: ChangeReader, subscription: RedisSubscription)]? {
+        guard let key = try? StateKind.session.key(name),
+            let readers = try? await shared.readers(.session, key, isPattern: false, timeout: .seconds(1))
+        else { return nil }
+        var sources: [(reader: ChangeReader, subscription: RedisSubscription)] = []
+        for reader in readers {
+            // The newest announcement is enough, because it has the highest version.
+            do throws(RedisError) {
+                sources.append((reader, try await subscriber.subscribe(reader.prefix + key, buffering: 1)))
+            } catch {
+                // The user may have lost the permission for the former channel.
+                if !sources.isEmpty, error.serverError?.code == "NOPERM" { continue }
+                for source in sources { source.subscription.cancel() }
+                return nil
+            }
+        }
+        return sources
     }
 
     package func store(_ document: StateDocument, timeToLive: Duration?, _ ticket: Ticket) {

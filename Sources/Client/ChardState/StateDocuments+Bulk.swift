@@ -43,9 +43,10 @@ extension StateDocuments {
     private struct Batch {
         let names: [String]
         let version: Int
-        let writer = StateEnvelope.newWriter()
+        let writer: String
         let start: [UInt8]
         let keyPrefix: [UInt8]
+        let formerKeyPrefix: [UInt8]
         let keySuffix: [UInt8]
         let plainHeader: [UInt8]
         let end: [UInt8]
@@ -55,7 +56,9 @@ extension StateDocuments {
             self.version = version
             let options = ttl == "0" ? ["NX"] : ["NX", "PX", ttl]
             start = RESPWriter.begun(3 + options.count, "SET")
-            keyPrefix = Array((documents.options.keyPrefix + documents.kind.frame.prefix).utf8)
+            writer = documents.options.newWriter()
+            keyPrefix = Array((documents.options.namespace.prefix + documents.kind.frame.prefix).utf8)
+            formerKeyPrefix = Array((documents.options.namespace.formerPrefix + documents.kind.frame.prefix).utf8)
             keySuffix = Array(documents.kind.frame.suffix.utf8)
             plainHeader = Array(String(version).utf8) + StateEnvelope.tail(of: [], writer: writer, compressAbove: 0)
             end = options.flatMap(RESPWriter.encoded)
@@ -68,7 +71,14 @@ extension StateDocuments {
         of batch: Batch,
         from source: Source
     ) async throws(StateError) -> [Int] {
-        let commands = try encode(part, of: batch, from: source)
+        let namespace = options.namespace
+        // The indices of the names that have their former key.
+        var former = Set<Int>()
+        if namespace.prefix != namespace.formerPrefix {
+            let found = try await prefixes(of: part.map { batch.names[$0] })
+            former = Set(zip(part, found).filter { $0.1 != namespace.prefix }.map { $0.0 })
+        }
+        let commands = try encode(part, of: batch, former: former, from: source)
         var isResent = false
         var replies: [RedisValue]
         do throws(StateError) {
@@ -80,7 +90,10 @@ extension StateDocuments {
         var announcement = Array(String(batch.version).utf8)
         var refused: [Int] = []
         var failure: StateError?
+        var channelPrefix = namespace.prefix
         func announce(_ index: Int) {
+            // Watchers of this release subscribe to both channels.
+            if former.contains(index) { channelPrefix = namespace.formerPrefix }
             announcement.append(UInt8(ascii: "\n"))
             announcement.append(contentsOf: batch.names[index].utf8)
         }
@@ -98,13 +111,35 @@ extension StateDocuments {
             if isResent, header?.writer == batch.writer { announce(index) } else { existing.append(index) }
         }
         if announcement.contains(UInt8(ascii: "\n")) {
-            _ = try await sendTwice(RedisCommand("PUBLISH", bulkChannel, announcement))
+            try await publish(announcement, on: channelPrefix + kind.bulkChannel)
         }
         if let failure { throw failure }
         return existing
     }
 
-    private func encode(_ part: ArraySlice<Int>, of batch: Batch, from source: Source) throws(StateError) -> [UInt8] {
+    /// The transaction keeps the origin directly before its announcement; see ``ChangeReader``.
+    private func publish(_ announcement: [UInt8], on channel: String) async throws(StateError) {
+        let commands = [
+            RedisCommand("PUBLISH", key: channel, "{\(options.origin)}"),
+            RedisCommand("PUBLISH", key: channel, announcement),
+        ]
+        for isLast in [false, true] {
+            do throws(RedisError) {
+                _ = try await client.transaction(commands, timeout: options.timeout)
+                return
+            } catch {
+                let failure = StateError.from(error, key: channel)
+                if isLast || !failure.isUncertain || Task.isCancelled { throw failure }
+            }
+        }
+    }
+
+    private func encode(
+        _ part: ArraySlice<Int>,
+        of batch: Batch,
+        former: Set<Int>,
+        from source: Source
+    ) throws(StateError) -> [UInt8] {
         var (commands, key, data) = ([UInt8](), [UInt8](), [UInt8]())
         for index in part {
             data.removeAll(keepingCapacity: true)
@@ -115,7 +150,8 @@ extension StateDocuments {
             key.append(contentsOf: name.utf8)
             key.append(contentsOf: batch.keySuffix)
             commands.append(contentsOf: batch.start)
-            RESPWriter.append(prefix: batch.keyPrefix, key.span, into: &commands)
+            let prefix = former.contains(index) ? batch.formerKeyPrefix : batch.keyPrefix
+            RESPWriter.append(prefix: prefix, key.span, into: &commands)
             if options.keys == nil, data.count <= min(options.compressAbove, options.maxDocumentBytes) {
                 RESPWriter.append(prefix: batch.plainHeader, data.span, into: &commands)
             } else {
@@ -132,7 +168,7 @@ extension StateDocuments {
     private func headers(_ names: [String]) async throws(StateError) -> [StateEnvelope?] {
         guard !names.isEmpty else { return [] }
         var keys: [String] = []
-        for name in names { keys.append(try key(name)) }
+        for (name, prefix) in zip(names, try await prefixes(of: names)) { keys.append(prefix + (try kind.key(name))) }
         let commands = keys.map { RedisCommand("GETRANGE", key: $0, 0, StateEnvelope.maxHeader - 1) }
         var headers: [StateEnvelope?] = []
         for (key, value) in zip(keys, try await pipeline(commands, key: keys[0])) {
@@ -150,11 +186,11 @@ extension StateDocuments {
         return parts[0] * 1_000_000 + parts[1]
     }
 
-    private var bulkChannel: String { options.keyPrefix + kind.bulkChannel }
+    private var bulkChannel: String { options.namespace.prefix + kind.bulkChannel }
 
     /// Sends the command again if its reply is lost.
     private func sendTwice(_ command: RedisCommand) async throws(StateError) -> RedisValue {
-        let pattern = options.keyPrefix + kind.pattern
+        let pattern = options.namespace.prefix + kind.pattern
         do throws(StateError) {
             return try await send(command, key: pattern)
         } catch  where error.isUncertain && !Task.isCancelled {
@@ -166,7 +202,7 @@ extension StateDocuments {
         do throws(RedisError) {
             return try await client.pipeline(encoded: commands, count: count, timeout: options.timeout)
         } catch {
-            throw StateError.from(error, key: options.keyPrefix + kind.pattern)
+            throw StateError.from(error, key: options.namespace.prefix + kind.pattern)
         }
     }
 }

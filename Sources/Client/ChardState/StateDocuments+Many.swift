@@ -13,7 +13,7 @@ extension StateDocuments {
         try await inParts(names.count) { part throws(StateError) in
             let names = names[part]
             var keys: [String] = []
-            for name in names { keys.append(try key(name)) }
+            for (name, prefix) in zip(names, try await prefixes(of: names)) { keys.append(prefix + (try kind.key(name))) }
             let values = try await pipeline(keys.map { RedisCommand("GET", key: $0) }, key: keys[0])
             var documents: [StateDocument] = []
             for ((name, key), value) in zip(zip(names, keys), values) {

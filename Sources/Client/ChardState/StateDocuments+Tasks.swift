@@ -2,10 +2,11 @@ import ChardRedis
 
 extension StateDocuments {
     package func load(_ name: String, checking write: TaskWrite.Identity?) async throws(StateError) -> LoadedDocument {
-        let key = try key(name)
+        let (key, log) = try await locateWithLog(name)
         let reply = try await evaluateWithLog(
             StateScripts.load,
             key,
+            log,
             [write?.id ?? "", write?.delivery.rawValue ?? "", write?.formerID ?? ""]
         )
         guard let parts = reply.array, parts.count == 3, let milliseconds = parts[1].integer else {
@@ -19,11 +20,11 @@ extension StateDocuments {
     }
 
     package func commit(_ name: String, _ write: TaskWrite) async throws(StateError) -> TaskWrite.Outcome {
-        let key = try key(name)
+        let (key, log) = try await locateWithLog(name)
         var content: [UInt8] = []
         let action: String
         switch write.action {
-        case .write(let data): (action, content) = ("write", try tail(data, StateEnvelope.newWriter(), key))
+        case .write(let data): (action, content) = ("write", try tail(data, options.newWriter(), key))
         case .delete: action = "delete"
         case .expire: action = "expire"
         }
@@ -35,9 +36,9 @@ extension StateDocuments {
             }
         let arguments: [any RedisArgument] = [
             action, content, milliseconds(write.ttl), expected, write.identity.id, write.identity.delivery.rawValue,
-            write.fence, write.identity.formerID,
+            write.fence, write.identity.formerID, options.origin,
         ]
-        let reply = try await evaluateWithLog(StateScripts.commit, key, arguments)
+        let reply = try await evaluateWithLog(StateScripts.commit, key, log, arguments)
         let numbers = reply.array?.compactMap(\.integer) ?? []
         if numbers.count == 2, numbers[0] == 2 { return .duplicate(version: numbers[1]) }
         if numbers.count == 2, numbers[0] == 3 { return .stale(fence: numbers[1]) }
@@ -50,20 +51,28 @@ extension StateDocuments {
 
     package func retire(_ writes: [TaskWrite.Identity], of name: String) async throws(StateError) {
         guard !writes.isEmpty else { return }
+        let (key, log) = try await locateWithLog(name)
         _ = try await evaluateWithLog(
             StateScripts.retire,
-            try key(name),
+            key,
+            log,
             writes.suffix(StateScripts.loggedWrites).map(\.id)
         )
     }
 
     /// The hash tag puts the log into the document's cluster slot, and the prefix keeps it within the same ACL pattern.
+    private func locateWithLog(_ name: String) async throws(StateError) -> (key: String, log: String) {
+        let prefix = try await prefixes(of: [name])[0]
+        let key = prefix + (try kind.key(name))
+        return (key, "\(prefix)\(kind.frame.prefix){\(key)}:writes")
+    }
+
     private func evaluateWithLog(
         _ script: RedisScript,
         _ key: String,
+        _ log: String,
         _ arguments: [any RedisArgument]
     ) async throws(StateError) -> RedisValue {
-        let log = "\(options.keyPrefix)\(kind.frame.prefix){\(key)}:writes"
         do throws(RedisError) {
             return try await client.evaluate(script, keys: [key, log], arguments: arguments, timeout: options.timeout)
         } catch {

@@ -23,8 +23,8 @@ package struct StateDocuments: DocumentStorage {
         _ data: [UInt8],
         ttl: Lifetime = .standard
     ) async throws(StateError) -> StateDocument {
-        let key = try key(name)
-        let writer = StateEnvelope.newWriter()
+        let key = try await locate(name)
+        let writer = options.newWriter()
         let arguments =
             [try tail(data, writer, key), milliseconds(ttl), writer] as [any RedisArgument]
         switch try await repeated(StateScripts.create, key: key, arguments) {
@@ -40,15 +40,15 @@ package struct StateDocuments: DocumentStorage {
         _ data: [UInt8],
         ttl: Lifetime = .standard
     ) async throws(StateError) -> StateDocument {
-        let key = try key(name)
-        let content = try tail(data, StateEnvelope.newWriter(), key)
+        let key = try await locate(name)
+        let content = try tail(data, options.newWriter(), key)
         let reply = try await evaluate(StateScripts.put, key: key, [content, milliseconds(ttl)])
         guard case .done(let version) = reply else { throw .missing(key: key) }
         return StateDocument(name: name, version: version, data: data)
     }
 
     package func read(_ name: String) async throws(StateError) -> StateDocument? {
-        let key = try key(name)
+        let key = try await locate(name)
         return try document(name, key: key, try await send(RedisCommand("GET", key: key), key: key))
     }
 
@@ -61,8 +61,8 @@ package struct StateDocuments: DocumentStorage {
         with data: [UInt8],
         ttl: Lifetime = .standard
     ) async throws(StateError) -> StateDocument {
-        let key = try key(read.name)
-        let writer = StateEnvelope.newWriter()
+        let key = try await locate(read.name)
+        let writer = options.newWriter()
         let arguments = [try tail(data, writer, key), milliseconds(ttl), String(read.version)] as [any RedisArgument]
         let reply: StateReply
         do throws(StateError) {
@@ -81,7 +81,7 @@ package struct StateDocuments: DocumentStorage {
     /// - Returns: Whether there was one.
     @discardableResult
     package func delete(_ name: String, version: Int? = nil) async throws(StateError) -> Bool {
-        let key = try key(name)
+        let key = try await locate(name)
         switch try await repeated(StateScripts.delete, key: key, [version.map { String($0) } ?? "any"]) {
         case .done: return true
         case .missing: return false
@@ -90,18 +90,30 @@ package struct StateDocuments: DocumentStorage {
     }
 
     package func expire(_ name: String, _ ttl: Lifetime) async throws(StateError) -> Bool {
-        try await repeated(StateScripts.expire, key: try key(name), [milliseconds(ttl)]) != .missing
+        try await repeated(StateScripts.expire, key: try await locate(name), [milliseconds(ttl)]) != .missing
     }
 
     package func timeToLive(_ name: String) async throws(StateError) -> Duration? {
-        let key = try key(name)
+        let key = try await locate(name)
         let value = try await send(RedisCommand("PTTL", key: key), key: key)
         return value.integer.flatMap { $0 < 0 ? nil : .milliseconds($0) }
     }
 
     // MARK: Commands
 
-    package func key(_ name: String) throws(StateError) -> String { options.keyPrefix + (try kind.key(name)) }
+    package func key(_ name: String) throws(StateError) -> String { options.namespace.prefix + (try kind.key(name)) }
+
+    /// The key that has the document, which may be its former key.
+    func locate(_ name: String) async throws(StateError) -> String { try await options.key(kind.key(name), on: client) }
+
+    /// What precedes the key of each document.
+    func prefixes(of names: some Collection<String>) async throws(StateError) -> [String] {
+        let namespace = options.namespace
+        guard namespace.prefix != namespace.formerPrefix else { return names.map { _ in namespace.prefix } }
+        var unprefixed: [String] = []
+        for name in names { unprefixed.append(try kind.key(name)) }
+        return try await options.prefixes(of: unprefixed, on: client)
+    }
 
     func milliseconds(_ lifetime: Lifetime) -> String { Self.milliseconds(lifetime.resolved(standard: ttl)) }
 
@@ -138,6 +150,7 @@ package struct StateDocuments: DocumentStorage {
         key: String,
         _ arguments: [any RedisArgument]
     ) async throws(StateError) -> StateReply {
+        let arguments = arguments + [options.origin]
         let value: RedisValue
         do throws(RedisError) {
             value = try await client.evaluate(script, keys: [key], arguments: arguments, timeout: options.timeout)

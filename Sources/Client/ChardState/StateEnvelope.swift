@@ -6,7 +6,7 @@ import ChardCrypto
 ///     <version> <encoding> <writer>\n<data>
 ///
 /// The version is decimal, the encoding one of `Encoding`, and the writer 16 hex digits that one write drew: whoever
-/// loses the answer to a write can see by it whether the write was carried out.
+/// loses the answer to a write can see by it whether the write was carried out. Since format 5, the app's mark follows them.
 struct StateEnvelope: Hashable {
     enum Encoding: String {
         case plain, zstd
@@ -14,7 +14,7 @@ struct StateEnvelope: Hashable {
         case aes, zstdaes
     }
 
-    /// No header is longer (19 + 1 + 7 + 1 + 16 + 1).
+    /// No header is longer (19 + 1 + 7 + 1 + 32 + 1).
     static let maxHeader = 64
 
     var version: Int

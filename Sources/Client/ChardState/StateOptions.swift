@@ -1,9 +1,12 @@
 import ChardCrypto
+import ChardRedis
 
 /// How shared state is stored.
 package struct StateOptions: Sendable {
-    /// Precedes every key and channel. It must not contain braces or pattern characters.
-    package var keyPrefix = ""
+    /// Builds every key and channel.
+    package var namespace = RedisNamespace()
+    /// The number of the Redis database. ``StateStore`` takes it from its URL.
+    var database = 0
     /// How long a session lives after its last change; nil for ever. Default one day.
     package var sessionTTL: Duration? = .seconds(86_400)
     /// Sessions and agents' states of more bytes are compressed (zstd). Default 1,024.
@@ -20,4 +23,23 @@ package struct StateOptions: Sendable {
     package var timeout: Duration = .seconds(10)
 
     package init() {}
+
+    /// The JSON fields that every announcement has; see ``ChangeReader``.
+    var origin: String { #""db": \#(database), "app": "\#(namespace.mark)""# }
+
+    /// A random ID for one write, followed by the app's mark.
+    func newWriter() -> String { StateEnvelope.newWriter() + namespace.mark }
+
+    /// The key of a name such as `session:7:data`.
+    func key(_ name: String, on client: RedisClient) async throws(StateError) -> String {
+        try await prefixes(of: [name], on: client)[0] + name
+    }
+
+    func prefixes(of names: [String], on client: RedisClient) async throws(StateError) -> [String] {
+        do throws(RedisError) {
+            return try await namespace.prefixes(of: names, on: client, timeout: timeout)
+        } catch {
+            throw StateError.from(error, key: namespace.prefix + (names.first ?? ""))
+        }
+    }
 }

@@ -72,7 +72,7 @@ extension StateScripts {
             end
             local text = string.format('%.0f', number)
             if exists or action == 'write' then
-              redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
+              redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. ', ' .. ARGV[#ARGV] .. '}')
             end
             if KEYS[2] then
               if highest then redis.call('LPOP', KEYS[2]) end
@@ -118,7 +118,7 @@ extension StateScripts {
         """
         local version = string.match(redis.call('GETRANGE', KEYS[1], 0, 63), '^(%d+) %l+ %x+\\n')
         if not version then return {redis.call('EXISTS', KEYS[1]) == 1 and -2 or -1, 0} end
-        redis.call('PUBLISH', KEYS[1], '{"change": "expiry", "version": ' .. version .. '}')
+        redis.call('PUBLISH', KEYS[1], '{"change": "expiry", "version": ' .. version .. ', ' .. ARGV[#ARGV] .. '}')
         if ARGV[1] == '0' then redis.call('PERSIST', KEYS[1]) else redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
         return {1, tonumber(version)}
         """

@@ -3,7 +3,8 @@ import ChardRedis
 /// The scripts by which documents change: each touches one key, decides, changes and announces in one step.
 ///
 /// Arguments are texts; a time to live is in milliseconds, `0` for none and `keep` for what it has. All answer
-/// `{status, version}`, the status as in ``StateReply``.
+/// `{status, version}`, the status as in ``StateReply``. A script that announces a change gets ``StateOptions/origin`` as a
+/// further, last argument.
 enum StateScripts {
     static let all = [create, put, update, delete, expire, load, commit, retire]
 
@@ -27,7 +28,7 @@ enum StateScripts {
           else
             redis.call('SET', KEYS[1], text .. tail, 'PX', ttl)
           end
-          redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
+          redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. ', ' .. ARGV[#ARGV] .. '}')
           return {1, version}
         end
 
@@ -51,7 +52,7 @@ enum StateScripts {
           made = redis.call('SET', KEYS[1], text .. ARGV[1], 'NX', 'PX', ARGV[2])
         end
         if made then
-          redis.call('PUBLISH', KEYS[1], '{"change": "created", "version": ' .. text .. '}')
+          redis.call('PUBLISH', KEYS[1], '{"change": "created", "version": ' .. text .. ', ' .. ARGV[#ARGV] .. '}')
           return {1, version}
         end
         \(read)if writer == ARGV[3] then return {1, tonumber(version)} end
@@ -87,7 +88,7 @@ enum StateScripts {
           if version ~= ARGV[1] then return {0, tonumber(version)} end
         end
         redis.call('UNLINK', KEYS[1])
-        redis.call('PUBLISH', KEYS[1], '{"change": "deleted", "version": ' .. (version or '0') .. '}')
+        redis.call('PUBLISH', KEYS[1], '{"change": "deleted", "version": ' .. (version or '0') .. ', ' .. ARGV[#ARGV] .. '}')
         return {1, tonumber(version or '0')}
         """
     )

@@ -12,13 +12,15 @@ package final class StateStore: StateStorage {
     package let agents: StateDocuments
     package let metrics: Metrics
     private let client: RedisClient
-    private let options: StateOptions
+    package let options: StateOptions
     private let bulkClient = Mutex<RedisClient?>(nil)
     private let subscriber = Mutex<RedisSubscriber?>(nil)
 
     /// - Parameter node: What this process is called among those that count; see ``Metrics``.
     package init(url: RedisURL, options: StateOptions = .init(), node: String, logger: Logger) {
         self.url = url
+        var options = options
+        options.database = url.database
         let onReady = ReadyHook()
         client = RedisClient(url: url, options: Self.clientOptions(options, hook: onReady))
         self.options = options
@@ -68,24 +70,49 @@ package final class StateStore: StateStorage {
     ///
     /// - Parameter name: Of a metric `{service}:{metric_name}`; nil for all of the kind.
     package func watch(_ kind: StateKind, _ name: String?) async throws(StateError) -> StateWatch {
-        let prefix = options.keyPrefix
-        // An ACL permits only the very patterns that it lists, so this is the one that the manual gives.
-        var channel = kind.frame.prefix + "*"
-        if let name { channel = try kind.key(name) }
-        var subscriptions: [RedisSubscription] = []
+        var channels = [kind.frame.prefix + "*"]
+        if let name { channels = [try kind.key(name)] + (kind == .session || kind == .agent ? [kind.bulkChannel] : []) }
+        var sources: [(reader: ChangeReader, subscription: RedisSubscription)] = []
         do throws(RedisError) {
-            if name == nil {
-                subscriptions = [try await listener().subscribe(pattern: prefix + channel, buffering: .max)]
-            } else {
-                for channel in [channel] + (kind == .session || kind == .agent ? [kind.bulkChannel] : []) {
-                    subscriptions.append(try await listener().subscribe(prefix + channel, buffering: .max))
+            for reader in try await readers(kind, channels[0], isPattern: name == nil, timeout: options.timeout) {
+                do throws(RedisError) {
+                    for channel in channels {
+                        sources.append((reader, try await subscribe(reader.prefix, channel, isPattern: name == nil)))
+                    }
+                } catch {
+                    guard !sources.isEmpty, reader.prefix != options.namespace.prefix, error.serverError?.code == "NOPERM" else { throw error }
                 }
             }
         } catch {
-            for subscription in subscriptions { subscription.cancel() }
-            throw StateError.from(error, key: prefix + channel)
+            for source in sources { source.subscription.cancel() }
+            throw StateError.from(error, key: options.namespace.prefix + channels[0])
         }
-        return StateWatch(kind, name: name, keyPrefix: prefix, subscriptions)
+        return StateWatch(name: name, sources)
+    }
+
+    /// One reader each for the channel's current and former name, as far as the user may subscribe to them.
+    func readers(
+        _ kind: StateKind,
+        _ channel: String,
+        isPattern: Bool,
+        timeout: Duration
+    ) async throws(RedisError) -> [ChangeReader] {
+        let (namespace, command) = (options.namespace, isPattern ? "PSUBSCRIBE" : "SUBSCRIBE")
+        let current = ChangeReader(kind, prefix: namespace.prefix, database: url.database, mark: nil)
+        guard try await namespace.permitsFormer(command, channel, on: client, timeout: timeout) else { return [current] }
+        let former = ChangeReader(kind, prefix: namespace.formerPrefix, database: url.database, mark: namespace.mark)
+        return try await namespace.permitsCurrent("SUBSCRIBE", channel, on: client, timeout: timeout) ? [current, former] : [former]
+    }
+
+    private func subscribe(_ prefix: String, _ channel: String, isPattern: Bool) async throws(RedisError) -> RedisSubscription {
+        guard isPattern else { return try await listener().subscribe(prefix + channel, buffering: .max) }
+        let literal = prefix.map { #"\*?[]"#.contains($0) ? #"\"# + String($0) : String($0) }.joined()
+        var pattern = literal + channel
+        // An ACL permits only the very patterns that it lists, such as `PREFIXsession:*` or `PREFIX*`.
+        if !prefix.isEmpty, try await !client.permits("PSUBSCRIBE", pattern, timeout: options.timeout) {
+            pattern = literal + "*"
+        }
+        return try await listener().subscribe(pattern: pattern, buffering: .max)
     }
 
     private func listener() -> RedisSubscriber {

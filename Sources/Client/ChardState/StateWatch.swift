@@ -21,19 +21,19 @@ package struct StateWatch: Sendable {
     }
 
     /// - Parameters:
-    ///   - kind: The kind of item.
     ///   - name: The item to report; nil for all.
-    ///   - keyPrefix: Precedes every channel's name.
-    ///   - subscriptions: The first one reports gaps. All share one connection.
-    init(_ kind: StateKind, name: String?, keyPrefix: String, _ subscriptions: [RedisSubscription]) {
+    ///   - sources: The first one reports gaps. All share one connection.
+    init(name: String?, _ sources: [(reader: ChangeReader, subscription: RedisSubscription)]) {
         let (events, continuation) = AsyncStream.makeStream(
             of: Event.self,
             bufferingPolicy: .bufferingNewest(Self.buffering)
         )
         self.init(events: events, continuation: continuation)
-        continuation.onTermination = { _ in for subscription in subscriptions { subscription.cancel() } }
-        for (index, subscription) in subscriptions.enumerated() {
+        continuation.onTermination = { _ in for source in sources { source.subscription.cancel() } }
+        for (index, source) in sources.enumerated() {
             Task {
+                var reader = source.reader
+                let subscription = source.subscription
                 for await event in subscription.events {
                     let (channel, payload): ([UInt8], [UInt8])
                     switch event {
@@ -43,9 +43,8 @@ package struct StateWatch: Sendable {
                     case .message(let bytes): (channel, payload) = (Array(subscription.channel.utf8), bytes)
                     case .matched(let matched, let bytes): (channel, payload) = (matched, bytes)
                     }
-                    let key = String(decoding: channel.dropFirst(keyPrefix.utf8.count), as: UTF8.self)
                     var hasDropped = false
-                    for change in StateChange.all(kind: kind, channel: key, payload: payload)
+                    for change in reader.changes(on: channel, payload)
                     where name?.utf8.elementsEqual(change.name.utf8) ?? true {
                         if case .dropped = continuation.yield(.changed(change)) { hasDropped = true }
                     }

@@ -13,7 +13,7 @@ public struct ResultBackendSettings: Sendable, Hashable {
     public var expires: Duration? = .seconds(86400)
     /// Before every key; Celery's `global_keyprefix`.
     public var keyPrefix = ""
-    /// The environment's part of `keyPrefix`, for the keys that do not start with `keyPrefix`.
+    /// The environment's part of `keyPrefix`. Up to format 4, some keys had only this part.
     package var environmentPrefix = ""
     /// Whether results carry name, arguments, worker, retries and queue; Celery's result_extended.
     public var extended = false

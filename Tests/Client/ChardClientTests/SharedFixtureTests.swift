@@ -112,6 +112,15 @@ import Testing
             )
             #expect((try? kind.key(row.string("id"))) == row["key"]?.stringValue, "\(row)")
         }
+        for row in try rows("state", "namespaces") {
+            let namespace = RedisNamespace(
+                keyPrefix: row.string("backend"),
+                environmentPrefix: row.string("environment"),
+                ownPrefix: row["own"]?.stringValue
+            )
+            let names = row["names"]?.arrayValue?.compactMap(\.stringValue)
+            #expect([namespace.prefix, namespace.formerPrefix, namespace.mark] == names, "\(row)")
+        }
         for row in try rows("state", "envelopes") {
             let parsed = try? StateEnvelope.parse(row.base64("stored")[...], key: "key")
             let data = parsed.flatMap { try? $0.0.unpack($0.1, key: "key", maxBytes: 1 << 20) }

@@ -1,5 +1,6 @@
 import ChardAMQP
 import ChardClient
+import ChardRedis
 import ChardTestSettings
 import Foundation
 import Testing
@@ -49,7 +50,16 @@ struct EnvironmentTests {
             environmentPrefix: "qa:"
         )
         let name = isCluster ? "{qa:celery-task-meta-x}" : "x"
-        #expect(commands.retriedKey(of: MessageIdentity(taskID: "x", retries: 1)) == "qa:chard-retried-\(name).1")
+        #expect(commands.retriedName(of: MessageIdentity(taskID: "x", retries: 1)) == "chard-retried-\(name).1")
+        #expect(commands.namespace.prefix == "qa:" && commands.namespace.formerPrefix == "qa:")
+    }
+
+    @Test(arguments: [
+        ("{}", "qa:shop_"), ("{key_prefix: none}", "qa:"), ("{key_prefix: 'all:'}", "qa:all:"),
+    ])
+    func prefixesSharedState(section: String, prefix: String) throws {
+        let settings = try configuration("{environment: qa, result_backend: {key_prefix: shop}, state: \(section)}")
+        #expect(settings.stateNamespace().prefix == prefix)
     }
 
     @Test func namesConsulServicesAndKeys() throws {

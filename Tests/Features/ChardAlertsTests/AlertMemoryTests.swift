@@ -1,4 +1,3 @@
-import ChardRedis
 import Testing
 
 @testable import ChardAlerts
@@ -54,13 +53,5 @@ import Testing
                 .init(requests: 0, hits: 0),
             ]
         )
-    }
-
-    @Test func totalsOfAMetric() {
-        func bulk(_ texts: String...) -> RedisValue { .array(texts.map { .string(Array($0.utf8)) }) }
-        #expect(CacheMemory.total(bulk("a#1:p", "5", "b#1:p", "7", "a#1:n", "2")) == 10)
-        #expect(CacheMemory.total(.array([])) == 0)
-        #expect(CacheMemory.total(bulk("a:p", "many")) == nil)
-        #expect(CacheMemory.total(.null) == nil)
     }
 }

@@ -90,7 +90,7 @@ class OnWorkers(Runner):
             # Saves the 15 s after which a dead process's step is in doubt.
             self.site.redis.hset(f"{PREFIX}chard-once-{self.name}", "until", 1)
         if self.last[0] == "export" and isinstance(outcome, list):
-            key = f"staging:chard-checkpoint-{{{PREFIX}celery-task-meta-{self.ids[-1]}}}"
+            key = f"{PREFIX}chard-checkpoint-{{{PREFIX}celery-task-meta-{self.ids[-1]}}}"
             eventually(lambda: not self.site.redis.exists(key), what="the deletion of the checkpoint")
         return outcome
 

@@ -431,7 +431,7 @@ def test_a_python_task_under_chard_writes_in_order_once_and_fenced(proj, redis, 
 
     # A later owner has written.
     redis = type(redis).from_url(state_url)
-    log = f"session:{{session:{id}:data}}:writes"
+    [log] = redis.keys(f"*session:{{*session:{id}:data}}:writes")
     redis.lset(log, 0, 2**53)
     fenced = append(3)
     eventually(lambda: proj.notes("began").count([3]) >= 2, WAIT, what="a requeue")

@@ -37,9 +37,9 @@ struct CheckpointStoreTests {
             let bytes = (0..<size).map { UInt8(truncatingIfNeeded: $0 / 100) }
             try await checkpoints.write(bytes, of: id, by: writer)
             #expect(try await checkpoints.read(of: id, by: writer).bytes == bytes)
-            let stored = try await checkpoints.client.send(RedisCommand("HSTRLEN", key: checkpoints.key(id), "data"))
+            let stored = try await checkpoints.client.send(RedisCommand("HSTRLEN", key: try await checkpoints.key(id), "data"))
             #expect(size < 1024 ? stored.integer == size : (stored.integer ?? .max) < size / 4, "compressed when large")
-            let lifetime = try await checkpoints.client.send(RedisCommand("TTL", key: checkpoints.key(id)))
+            let lifetime = try await checkpoints.client.send(RedisCommand("TTL", key: try await checkpoints.key(id)))
             #expect((55...60).contains(lifetime.integer ?? 0))
         }
     }
@@ -101,7 +101,7 @@ struct CheckpointStoreTests {
             let writer = Writer(fence: 1)
             for format in ["lzw", "zstd"] {
                 _ = try await results.client.send(
-                    RedisCommand("HSET", key: checkpoints.key(id), "data", "not this", "format", format)
+                    RedisCommand("HSET", key: try await checkpoints.key(id), "data", "not this", "format", format)
                 )
                 await #expect(throws: CheckpointError.self) { _ = try await checkpoints.read(of: id, by: writer) }
             }

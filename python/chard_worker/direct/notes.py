@@ -12,14 +12,14 @@ def of_worker(app: Any, translated: Mapping[str, Any], own_options: list[str]) -
     """Celery's worker would not find steps that queues.yaml has moved away from the app's result backend."""
     if "chard_worker.features" not in sys.modules:
         return []
-    from .store import SETTING
+    from ..state.settings import BACKEND_SETTING
 
     known = {app.conf.result_backend, translated.get("url"), translated.get("key_prefix"), "null", "~"}
-    if app.conf.get(SETTING) or known.issuperset(_configured(own_options)):
+    if app.conf.get(BACKEND_SETTING) or known.issuperset(_configured(own_options)):
         return []
     return [
         "steps and checkpoints are stored as result_backend in Chard's settings says; for `celery worker` to find "
-        f'them, repeat its url and key_prefix in the app: app.conf.{SETTING} = {{"url": "redis://…"}}'
+        f'them, repeat its url and key_prefix in the app: app.conf.{BACKEND_SETTING} = {{"url": "redis://…"}}'
     ]
 
 

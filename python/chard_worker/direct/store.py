@@ -15,21 +15,19 @@ from ..calls import ChardError
 from ..settings import backend
 from ..settings.report import Report
 from ..state.connection import Connection
-from ..state.settings import CLUSTER_SCHEMES, Settings
+from ..state.settings import BACKEND_SETTING, CLUSTER_SCHEMES, Settings, backend_prefix
 
-#: The app's copy of the section `result_backend` of queues.yaml, which Celery's worker does not read.
-SETTING = "chard_result_backend"
 _KEYS = {"url", "key_prefix"}
 #: The headers that name a step's owner.
 TENANT, CLIENT = "tenant_id", "chard_client"
 
 
 class Store:
-    def __init__(self, connection: Connection, prefix: str = "") -> None:
+    def __init__(self, connection: Connection) -> None:
         self.connection = connection
-        self._prefix = prefix
+        self._prefix = connection.namespace.result_prefix
         #: The sorted set from which `chard once list` finds the steps in doubt.
-        self.unfinished_key = f"{prefix}chard-once.unfinished"
+        self.unfinished_key = f"{self._prefix}chard-once.unfinished"
 
     def step_keys(self, name: str, owner: Mapping[str, Any]) -> list[str]:
         """The step's key, and for a step with an owner the key that older releases have used."""
@@ -46,7 +44,7 @@ class Store:
 
     def checkpoint_key(self, task_id: str) -> str:
         result = f"{self._prefix}celery-task-meta-{task_id}"
-        return f"{self.connection.settings.key_prefix}chard-checkpoint-{_tagged(result)}"
+        return self.connection.locate(f"chard-checkpoint-{_tagged(result)}")
 
     def evaluate(self, script: str, keys: Sequence[str], *arguments: Any) -> Any:
         with self.connection.use(keys[0]) as redis:
@@ -56,21 +54,17 @@ class Store:
 def of_app(app: Celery) -> Store:
     """The Redis that `chard -A` would use for this app."""
     if "_chard_store" not in vars(app):
-        own = app.conf.get(SETTING) or {}
+        own = app.conf.get(BACKEND_SETTING) or {}
         if not isinstance(own, dict) or not all(isinstance(one, str) for one in own.values()) or own.keys() - _KEYS:
-            raise ChardError(f'{SETTING} must be a dict with the strings "url", "key_prefix" or both')
-        section = backend.translate(app, Report(False)).section | own
-        url, prefix = section.get("url"), section.get("key_prefix", "")
+            raise ChardError(f'{BACKEND_SETTING} must be a dict with the strings "url", "key_prefix" or both')
+        url = (backend.translate(app, Report(False)).section | own).get("url")
         if not url or url.startswith("rpc"):
             raise ChardError(
                 "checkpoints and once need Redis, and the app has no Redis result backend; set "
-                f'app.conf.{SETTING} = {{"url": "redis://…"}} to the Redis that Chard\'s workers use'
+                f'app.conf.{BACKEND_SETTING} = {{"url": "redis://…"}} to the Redis that Chard\'s workers use'
             )
-        if name := environment.name_of(app):
-            prefix = environment.redis_prefix(prefix, name)
-        if prefix and prefix[-1] not in ":_-.":
-            prefix += "_"
-        vars(app).setdefault("_chard_store", Store(Connection(Settings(url, environment.key_prefix(app))), prefix))
+        settings = Settings(url, backend_prefix(app), environment_prefix=environment.key_prefix(app))
+        vars(app).setdefault("_chard_store", Store(Connection(settings)))
     store: Store = app._chard_store
     return store
 

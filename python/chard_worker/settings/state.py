@@ -1,4 +1,4 @@
-"""The `state` section, from the app's settings `chard_state_url` and `chard_session_ttl`."""
+"""The `state` section, from the app's `chard_state_url`, `chard_state_key_prefix` and `chard_session_ttl`."""
 
 import math
 from typing import Any
@@ -16,4 +16,5 @@ def translate(app: Celery, report: Report) -> dict[str, Any]:
         url = None
     if ttl is not None:
         ttl = "none" if ttl in (math.inf, "never") else number(ttl) or str(ttl)
-    return present(url=url, session_ttl=ttl)
+    prefix = app.conf.get("chard_state_key_prefix")
+    return present(url=url, key_prefix="none" if prefix == "" else prefix, session_ttl=ttl)

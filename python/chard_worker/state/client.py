@@ -26,7 +26,8 @@ class State:
     """The shared state. It connects on first use, and can be shared by threads.
 
     In a task under `chard -A`, it uses the worker's `state` settings. Elsewhere it uses the app's settings
-    `chard_state_url` (default: the result backend) and `chard_session_ttl`. `url` overrides the Redis in both cases.
+    `chard_state_url` and `chard_state_key_prefix` (by default the result backend's) and `chard_session_ttl`. `url`
+    overrides the Redis in both cases.
     """
 
     def __init__(self, app: Celery, *, url: str | None = None) -> None:
@@ -88,7 +89,7 @@ class State:
         # Threads that a task has started have no job.
         is_workers = job is not None or True in self._connections
         if is_workers not in self._connections:
-            found = settings_of_worker(job) if job else settings.of_app(self._app, self._url)
+            found = settings_of_worker(job, self._app) if job else settings.of_app(self._app, self._url)
             self._connections.setdefault(is_workers, Connection(found))
         return self._connections[is_workers]
 

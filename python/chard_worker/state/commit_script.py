@@ -37,7 +37,7 @@ if action == 'write' then
 end
 local text = string.format('%.0f', number)
 if exists or action == 'write' then
-  redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
+  redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. ', ' .. ARGV[#ARGV] .. '}')
 end
 if KEYS[2] then
   if highest then redis.call('LPOP', KEYS[2]) end

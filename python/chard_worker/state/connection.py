@@ -1,17 +1,20 @@
 """Connects to the Redis that holds the state. URLs have the same forms as in queues.yaml."""
 
 import contextlib
+import functools
 import ssl
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from .errors import StateError, Unavailable
+from .namespace import Namespace
 from .settings import CLUSTER_SCHEMES, Settings
 from .values import FRAMES, wrong_data
 
 _SOCKET_SCHEMES = ("redis+socket", "socket", "unix", "redis+unix")
 _TIMEOUT = 10
+_INVALID_NUMBER = "the Redis URL has an invalid port or database; use redis://host:6379/0"
 #: The parameters about TLS, with their values if only some are valid.
 _TLS_PARAMETERS = {
     **dict.fromkeys(("ssl", "ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_check_hostname"), ()),
@@ -25,15 +28,36 @@ class Connection:
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
+        self.namespace = Namespace(settings.key_prefix, settings.environment_prefix, settings.own_prefix)
         self._client: Any = None
+
+    @functools.cached_property
+    def database(self) -> int:
+        return _database(self.settings.url)
+
+    @property
+    def origin(self) -> str:
+        """The JSON fields that every announcement has. `ChangeReader.swift` describes them."""
+        return f'"db": {self.database}, "app": "{self.namespace.mark}"'
 
     def key(self, kind: str, name: str) -> str:
         start, end = FRAMES[kind]
-        return f"{self.settings.key_prefix}{start}{name}{end}"
+        return self.locate(f"{start}{name}{end}")
+
+    def locate(self, name: str) -> str:
+        """The key of a name such as `session:7:data`. It may be the key of an earlier format."""
+        key = self.namespace.prefix + name
+        if self.namespace.prefix == self.namespace.former_prefix:
+            return key
+        with self.use(key) as redis:
+            return self.namespace.key(name, redis)
 
     def sibling(self, kind: str, key: str, name: str) -> str:
         """A key in the same cluster slot and the same ACL pattern."""
-        return f"{self.settings.key_prefix}{FRAMES[kind][0]}{{{key}}}:{name}"
+        start = self.namespace.prefix + FRAMES[kind][0]
+        if not key.startswith(start):
+            start = self.namespace.former_prefix + FRAMES[kind][0]
+        return f"{start}{{{key}}}:{name}"
 
     @contextlib.contextmanager
     def use(self, key: str) -> Iterator[Any]:
@@ -74,13 +98,10 @@ def connect(url: str) -> Any:
         servers = [urlsplit(f"//{one}") for one in authority.split(",")]
         default_port = 26379 if scheme == "sentinel" else 6379
         addresses = [(one.hostname or "localhost", one.port or default_port) for one in servers]
-        number = "" if scheme in _SOCKET_SCHEMES else path.strip("/")
-        database = int(number or query.get("virtual_host") or query.get("db") or 0)
-        if database < 0 or (database and scheme in CLUSTER_SCHEMES):
-            raise ValueError(database)
     except ValueError:
         # The original message may quote a part of the password.
-        raise ValueError("the Redis URL has an invalid port or database; use redis://host:6379/0") from None
+        raise ValueError(_INVALID_NUMBER) from None
+    database = _database(url)
     # A write that redis-py repeats by itself could be applied twice.
     timing = {"socket_timeout": _TIMEOUT, "socket_connect_timeout": _TIMEOUT, "retry": Retry(NoBackoff(), 0)}
     login = {
@@ -104,6 +125,17 @@ def connect(url: str) -> Any:
     own = {"username": query.get("sentinel_username"), "password": query.get("sentinel_password"), **timing}
     own |= tls if _is_true(query.get("sentinel_ssl", "true")) else {}
     return redis.Sentinel(addresses, sentinel_kwargs=own).master_for(query["master_name"], db=database, **options)
+
+
+def _database(url: str) -> int:
+    scheme, _, rest = url.partition("://")
+    rest, _, query_text = rest.partition("?")
+    query = dict(parse_qsl(query_text))
+    path = "" if scheme in _SOCKET_SCHEMES else rest.replace(";sentinel://", ",").partition("/")[2]
+    number = path.strip("/") or query.get("virtual_host") or query.get("db") or "0"
+    if not number.isdecimal() or (int(number) and scheme in CLUSTER_SCHEMES):
+        raise ValueError(_INVALID_NUMBER)
+    return int(number)
 
 
 def _tls(scheme: str, query: dict[str, str]) -> dict[str, Any]:

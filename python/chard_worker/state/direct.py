@@ -24,6 +24,8 @@ class DirectAccess:
         self._task = task
         self._within = within
         self._default_ttl = connection.settings.session_ttl if kind == "session" else 0
+        #: Unlike the key, it cannot change during a run.
+        self._name = f"{kind} {id}"
         self._key = connection.key(kind, id)
         self._log = connection.sibling(kind, self._key, "writes")
 
@@ -39,7 +41,8 @@ class DirectAccess:
         if self._task is None or self._task.delivery == "first":
             return False
         operations: list[Operation] = [operation] if operation else ["update", "write"]
-        ids = {id for one in operations for id in self._task.next_ids(Series(self._key, one, step, self._within)) if id}
+        series = [Series(self._name, operation, step, self._within) for operation in operations]
+        ids = {id for one in series for id in self._task.next_ids(one) if id}
         with self._connection.use(self._key) as redis:
             return any(redis.lpos(self._log, id + mark) is not None for id in ids for mark in "fr")
 
@@ -63,10 +66,10 @@ class DirectAccess:
         )
 
     def _series(self, write: Write) -> Series:
-        return Series(self._key, write.operation, write.step, self._within)
+        return Series(self._name, write.operation, write.step, self._within)
 
     def _send(self, write: Write) -> list[int]:
-        tail = pack(write.json.encode(), self._connection.settings.compress_above)
+        tail = pack(write.json.encode(), self._connection.settings.compress_above, self._connection.namespace.mark)
         arguments = [write.action, tail, self._default_ttl if write.ttl is None else write.ttl, write.expected]
         if self._task is None:
             return self._evaluate([self._key], [*arguments, "", "first"])
@@ -80,5 +83,6 @@ class DirectAccess:
         return self._evaluate(keys, [*arguments, id, delivery], former_id)
 
     def _evaluate(self, keys: list[str], arguments: list[Any], former_id: str = "") -> list[int]:
+        origin = self._connection.origin
         with self._connection.use(self._key) as redis:
-            return list(redis.eval(COMMIT, len(keys), *keys, *arguments, _NO_FENCE, former_id))
+            return list(redis.eval(COMMIT, len(keys), *keys, *arguments, _NO_FENCE, former_id, origin))

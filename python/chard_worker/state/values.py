@@ -62,18 +62,19 @@ def milliseconds(ttl: Lifetime) -> int:
     return round(seconds * 1000)
 
 
-def new_writer() -> str:
-    return secrets.token_hex(8)
+def new_writer(mark: str) -> str:
+    """A random ID for one write, followed by the app's mark."""
+    return secrets.token_hex(8) + mark
 
 
-def pack(data: bytes, compress_above: int) -> bytes:
+def pack(data: bytes, compress_above: int, mark: str) -> bytes:
     """Everything after the version, which a script adds. Without a zstd library, the data is stored as it is."""
     encoding = "plain"
     if packed := compress(data, compress_above):
         encoding, data = "zstd", packed
     if ring := keys.for_writing():
         encoding, data = "aes" if encoding == "plain" else "zstdaes", ring.encrypt(data).encode()
-    return f" {encoding} {new_writer()}\n".encode() + data
+    return f" {encoding} {new_writer(mark)}\n".encode() + data
 
 
 def unpack(stored: bytes, key: str) -> Versioned[bytes]:

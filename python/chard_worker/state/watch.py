@@ -2,11 +2,12 @@
 
 import json
 import math
+import re
 import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
@@ -15,6 +16,7 @@ from ..async_calls import Threads
 from ..times import seconds
 from .connection import Connection
 from .errors import Unavailable
+from .namespace import permits
 from .values import FRAMES
 
 #: A watch needs one thread for as long as it waits, so it must not wait for the threads of other watches.
@@ -38,11 +40,14 @@ class Watch:
     def __init__(self, connection: Connection, kind: str, id: str | None) -> None:
         self._connection = connection
         self._id = id
-        self._start, self._end = connection.settings.key_prefix + FRAMES[kind][0], FRAMES[kind][1]
-        # An ACL allows a pattern only if it has the very same one, such as `session:*`.
-        self._key = f"{self._start}*" if id is None else connection.key(kind, id)
-        # A bulk creation announces its IDs together.
+        self._start, self._end = FRAMES[kind]
+        self._name = f"{self._start}*" if id is None else f"{self._start}{id}{self._end}"
+        self._key = connection.namespace.prefix + self._name
+        # A bulk creation announces its IDs together, directly after a message with its origin.
         self._bulk = [f"{self._start}created"] if kind in ("session", "agent") else []
+        self._skips_next_bulk = False
+        #: The prefix of each subscribed channel or pattern.
+        self._prefixes: dict[bytes, str] = {}
         self._pending: deque[Change] = deque()
         self._is_closed = False
         self._lock = threading.Lock()
@@ -127,9 +132,9 @@ class Watch:
     def _subscribe(self) -> None:
         with self._connection.use(self._key) as redis:
             self._pubsub = redis.pubsub()
-            channels = [self._key] if self._id is None else [self._key, *self._bulk]
-            (self._pubsub.psubscribe if self._id is None else self._pubsub.subscribe)(*channels)
-            unconfirmed = len(channels)
+            self._prefixes = {channel.encode(): prefix for prefix, channel in self._channels(redis)}
+            (self._pubsub.psubscribe if self._id is None else self._pubsub.subscribe)(*self._prefixes)
+            unconfirmed = len(self._prefixes)
             while unconfirmed:
                 message = self._pubsub.get_message(timeout=10)
                 if message is None:
@@ -140,6 +145,22 @@ class Watch:
                 else:
                     self._take(message)
 
+    def _channels(self, redis: Any) -> Iterator[tuple[str, str]]:
+        """The current and the former channels or patterns with their prefixes, as far as the user may use them."""
+        namespace, command = self._connection.namespace, "PSUBSCRIBE" if self._id is None else "SUBSCRIBE"
+        current, former = namespace.prefix, namespace.former_prefix
+        prefixes = [current]
+        if former != current and permits(redis, command, former + self._name):
+            prefixes = [current, former] if permits(redis, "SUBSCRIBE", self._key) else [former]
+        for prefix in prefixes:
+            if self._id is not None:
+                yield from ((prefix, prefix + name) for name in [self._name, *self._bulk])
+                continue
+            literal = re.sub(r"[][*?\\]", r"\\\g<0>", prefix)
+            # An ACL permits only the very patterns that it lists, such as `PREFIXsession:*` or `PREFIX*`.
+            is_permitted = not prefix or permits(redis, command, literal + self._name)
+            yield prefix, literal + (self._name if is_permitted else "*")
+
     def _disconnect(self) -> None:
         if self._pubsub is not None:
             self._pubsub.close()
@@ -148,14 +169,25 @@ class Watch:
     def _take(self, message: dict[str, Any] | None) -> None:
         if message is None or message["type"] not in ("message", "pmessage"):
             return
-        channel = message["channel"].decode(errors="replace")
+        prefix = self._prefixes[message["pattern"] or message["channel"]]
+        channel = message["channel"].decode(errors="replace").removeprefix(prefix)
+        is_skipped, self._skips_next_bulk = self._skips_next_bulk, False
         try:
-            if channel in self._bulk:
+            if channel in self._bulk and message["data"].startswith(b"{"):
+                self._skips_next_bulk = self._is_foreign(json.loads(message["data"]), prefix)
+            elif channel in self._bulk and not is_skipped:
                 version, *ids = message["data"].decode().split("\n")
                 self._pending += [Change("created", id, int(version)) for id in ids if self._id in (None, id)]
-            elif channel.endswith(self._end):
+            elif channel.startswith(self._start) and channel.endswith(self._end):
                 fields = json.loads(message["data"])
                 id = channel.removeprefix(self._start).removesuffix(self._end)
-                self._pending.append(Change(str(fields["change"]), id, fields.get("version")))
-        except (ValueError, KeyError, TypeError):
+                if not self._is_foreign(fields, prefix):
+                    self._pending.append(Change(str(fields["change"]), id, fields.get("version")))
+        except (ValueError, KeyError, TypeError, AttributeError):
             pass  # Another program has published on this channel.
+
+    def _is_foreign(self, fields: dict[str, Any], prefix: str) -> bool:
+        """Whether an announcement is another app's. `ChangeReader.swift` describes the fields."""
+        database, namespace = self._connection.database, self._connection.namespace
+        is_former = prefix != namespace.prefix
+        return fields.get("db") not in (None, database) or is_former and fields.get("app") not in (None, namespace.mark)

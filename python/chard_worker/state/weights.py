@@ -28,7 +28,7 @@ local number = version and version + 1 or time[1] * 1000000 + time[2]
 local text = string.format('%.0f', number)
 local line = text .. ' plain ' .. ARGV[1]
 local change = version and 'updated' or 'created'
-redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. '}')
+redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. ', ' .. ARGV[#ARGV] .. '}')
 redis.call('SETRANGE', KEYS[2], 0, line .. string.rep(' ', 63 - #line) .. '\n')
 redis.call('RENAME', KEYS[2], KEYS[1])
 if ARGV[2] == '0' then redis.call('PERSIST', KEYS[1]) else redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
@@ -56,14 +56,14 @@ class Weights:
         if len(view) > _MAX_BYTES:
             raise ValueError(f"cannot store {self.name}: its {len(view)} bytes exceed the limit of {_MAX_BYTES}")
         connection, key = self._place()
-        writer = new_writer()
+        writer = new_writer(connection.namespace.mark)
         upload = connection.sibling("weights", key, writer)
         with connection.use(key) as redis:
             redis.set(upload, b" " * _HEADER_BYTES, ex=_STAGING_SECONDS)
             # In parts, so that Redis serves other clients in between.
             for start in range(0, len(view), _PART_BYTES):
                 redis.setrange(upload, _HEADER_BYTES + start, view[start : start + _PART_BYTES])
-            status, version = redis.eval(_PUBLISH, 2, key, upload, writer, lifetime)
+            status, version = redis.eval(_PUBLISH, 2, key, upload, writer, lifetime, connection.origin)
         if status == -1:
             raise Unavailable(f"cannot store {key}: Redis lost a part of the upload; try again")
         if status != 1:

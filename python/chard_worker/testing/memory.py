@@ -55,7 +55,7 @@ class Memory:
             scripts.READ: self._read_checkpoint,
             COMMIT: self._commit,
             metric._INCREMENT: self._increment,
-            metric._DELETE: lambda keys: self.delete(keys[0]),
+            metric._DELETE: lambda keys, _: self.delete(keys[0]),
             weights._PUBLISH: self._publish_weights,
             weights._INFO: lambda keys: [(stored := self.get(keys[0]) or b"")[:64], len(stored)],
         }
@@ -152,7 +152,7 @@ class Memory:
         return [self.hget(keys[0], field) for field in ("data", "format", "after")]
 
     def _commit(self, keys: list[str], action: str, tail: bytes, ttl: int, expected: Any, *writer: Any) -> list[int]:
-        (id, delivery, _, former_id), key = writer, keys[0]
+        (id, delivery, _, former_id, _), key = writer, keys[0]
         log: list[str] = self.values.get(keys[1], []) if keys[1:] else []
         version = self._version(key)
         marks = "r" if delivery == "first" else "rf"
@@ -179,10 +179,10 @@ class Memory:
             self.set(key, self.values[key], ttl)
         return [1, version]
 
-    def _increment(self, keys: list[str], field: str, amount: int) -> None:
+    def _increment(self, keys: list[str], field: str, amount: int, _: str) -> None:
         self.values.setdefault(keys[0], Counter())[field] += amount
 
-    def _publish_weights(self, keys: list[str], writer: str, ttl: int) -> list[int]:
+    def _publish_weights(self, keys: list[str], writer: str, ttl: int, _: str) -> list[int]:
         version = self._next_version(keys[0])
         self.set(keys[0], f"{version} plain {writer}".ljust(63).encode() + b"\n" + self.values[keys[1]][64:], ttl)
         return [self.delete(keys[1]), version]

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardCrypto
 import ChardInference
+import ChardRedis
 import ChardState
 import ChardTenantStore
 
@@ -17,6 +18,9 @@ struct InferenceTasks: Sendable {
     init(_ celery: Celery, metrics: Metrics?) {
         let settings = celery.configuration.section(InferenceSettings.self)
         var configuration = settings.service
+        // Former keys are not read, because a cached response does not say which app has stored it.
+        configuration.keyPrefix =
+            celery.configuration.stateNamespace().prefix + celery.configuration.stateName(configuration.keyPrefix)
         configuration.cacheCipher = celery.configuration.encryption.keys
         service = InferenceService(
             configuration,

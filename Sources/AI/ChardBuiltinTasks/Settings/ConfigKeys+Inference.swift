@@ -40,7 +40,7 @@ extension ConfigKeys {
             "progress_interval",
             "Minimum time between a task's PROGRESS updates, 10ms to 1m. Default: 100ms."
         )
-        static let keyPrefix = ConfigKey("key_prefix", "Prefix for the Redis keys. Default: `chard:inference:`.")
+        static let keyPrefix = ConfigKey("key_prefix", "Follows state.key_prefix in Redis keys. Default: `chard:inference:`.")
         static let breaker = ConfigKey(
             "breaker",
             "The circuit breaker, which temporarily stops calls to a failing instance.",

@@ -27,7 +27,7 @@ extension ConfigKeys {
         )
         static let keyPrefix = ConfigKey(
             "key_prefix",
-            "Prefix for the layout's Redis keys. Default: `chard:vectors:`."
+            "Follows state.key_prefix in the layout's Redis keys. Default: `chard:vectors:`."
         )
         static let all = [stores, routing, metric, spread, timeout, stateLifetime, keyPrefix]
     }

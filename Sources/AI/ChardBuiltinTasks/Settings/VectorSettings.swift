@@ -91,7 +91,11 @@ extension WorkerConfiguration {
             },
             options: options,
             coordination: redis.map {
-                RedisVectorCoordination(client: RedisClient(url: $0), prefix: settings.keyPrefix)
+                RedisVectorCoordination(
+                    client: RedisClient(url: $0),
+                    prefix: stateName(settings.keyPrefix),
+                    namespace: stateNamespace()
+                )
             },
             logger: logger
         )

@@ -1,30 +1,36 @@
 import ChardIO
 import ChardRedis
 import Foundation
+import Synchronization
 
 /// The state of the layout, and the holds, in Redis under one prefix. Time is Redis's own, so that clocks of
 /// workers may differ.
-package struct RedisVectorCoordination: VectorCoordination {
+package final class RedisVectorCoordination: VectorCoordination {
     private let client: RedisClient
     private let prefix: String
+    private let namespace: RedisNamespace
+    /// What precedes every key, once it is known.
+    private let start = Mutex<String?>(nil)
     private static let now = "local t = redis.call('TIME') local now = t[1] * 1000 + math.floor(t[2] / 1000)\n"
 
-    /// `prefix` begins every key.
-    package init(client: RedisClient, prefix: String) {
+    /// `prefix` follows the namespace's prefix in every key.
+    package init(client: RedisClient, prefix: String, namespace: RedisNamespace = RedisNamespace()) {
         self.client = client
+        self.namespace = namespace
         self.prefix = prefix
     }
 
+    /// Only a new layout gets the app's mark. Apps that have shared one may share the stores too.
     private static let stateScript = RedisScript(
         now + """
-            redis.call('HSETNX', KEYS[1], 'in_force', ARGV[1])
+            if redis.call('HSETNX', KEYS[1], 'in_force', ARGV[1]) == 1 then redis.call('HSET', KEYS[1], ARGV[2], 1) end
             local v = redis.call('HMGET', KEYS[1], 'in_force', 'pending', 'starts_at')
             return {v[1], v[2] or '', math.max(0, (tonumber(v[3] or 0)) - now)}
             """
     )
 
     package func state(adopting layout: VectorLayout) async throws -> VectorLayoutState {
-        let reply = try await run(Self.stateScript, [prefix + "layout"], [try Self.text(layout)]).array ?? []
+        let reply = try await run(Self.stateScript, ["layout"], [try Self.text(layout), namespace.mark]).array ?? []
         guard reply.count == 3, let inForce = reply[0].bytes, let pending = reply[1].bytes,
             let wait = reply[2].integer
         else { throw unreadable("the reply has an unexpected format") }
@@ -51,7 +57,7 @@ package struct RedisVectorCoordination: VectorCoordination {
         delay: Duration
     ) async throws -> Bool {
         let arguments: [any RedisArgument] = [try Self.text(inForce), try Self.text(pending), delay.milliseconds]
-        return try await run(Self.announceScript, [prefix + "layout"], arguments).integer == 1
+        return try await run(Self.announceScript, ["layout"], arguments).integer == 1
     }
 
     private static let finishScript = RedisScript(
@@ -64,7 +70,7 @@ package struct RedisVectorCoordination: VectorCoordination {
     )
 
     package func finish(_ pending: VectorLayout) async throws -> Bool {
-        try await run(Self.finishScript, [prefix + "layout"], [try Self.text(pending)]).integer == 1
+        try await run(Self.finishScript, ["layout"], [try Self.text(pending)]).integer == 1
     }
 
     private static let beginWriteScript = RedisScript(
@@ -81,7 +87,8 @@ package struct RedisVectorCoordination: VectorCoordination {
     }
 
     package func endWrite(_ collection: String, token: String) async {
-        _ = try? await client.send(RedisCommand("ZREM", key: keys(collection)[1], token))
+        guard let key = try? await key(keys(collection)[1]) else { return }
+        _ = try? await client.send(RedisCommand("ZREM", key: key, token))
     }
 
     private static let beginMoveScript = RedisScript(
@@ -102,7 +109,8 @@ package struct RedisVectorCoordination: VectorCoordination {
 
     package func holdsMove(_ collection: String, token: String) async throws -> Bool {
         do {
-            return try await client.send(RedisCommand("GET", key: keys(collection)[0])).text == token
+            let key = try await key(keys(collection)[0])
+            return try await client.send(RedisCommand("GET", key: key)).text == token
         } catch {
             throw unreadable("\(error)")
         }
@@ -122,11 +130,11 @@ package struct RedisVectorCoordination: VectorCoordination {
     )
 
     package func holdRebalance(token: String, lease: Duration) async throws -> Bool {
-        try await run(Self.holdScript, [prefix + "rebalance"], [token, lease.milliseconds]).integer == 1
+        try await run(Self.holdScript, ["rebalance"], [token, lease.milliseconds]).integer == 1
     }
 
     package func releaseRebalance(token: String) async {
-        await release(prefix + "rebalance", token)
+        await release("rebalance", token)
     }
 }
 
@@ -136,22 +144,32 @@ extension RedisVectorCoordination {
     )
 
     /// An attempt that fails leaves the lease to run out.
-    private func release(_ key: String, _ token: String) async {
-        _ = try? await client.evaluate(Self.releaseScript, keys: [key], arguments: [token])
+    private func release(_ name: String, _ token: String) async {
+        _ = try? await run(Self.releaseScript, [name], [token])
+    }
+
+    /// The holds are kept beside the layout, which may be under its former key.
+    private func key(_ name: String) async throws(RedisError) -> String {
+        if let known = start.withLock({ $0 }) { return known + name }
+        let found = try await namespace.prefixes(of: [prefix + "layout"], on: client)[0] + prefix
+        start.withLock { $0 = found }
+        return found + name
     }
 
     /// The mover's hold, and the writers with the time at which each lapses. In braces what a cluster hashes, so that
     /// both are on one node.
     private func keys(_ collection: String) -> [String] {
-        ["\(prefix){\(collection)}:mover", "\(prefix){\(collection)}:writers"]
+        ["{\(collection)}:mover", "{\(collection)}:writers"]
     }
 
     private func run(
         _ script: RedisScript,
-        _ keys: [String],
+        _ names: [String],
         _ arguments: [any RedisArgument]
     ) async throws -> RedisValue {
-        do {
+        do throws(RedisError) {
+            var keys: [String] = []
+            for name in names { keys.append(try await key(name)) }
             return try await client.evaluate(script, keys: keys, arguments: arguments)
         } catch .cancelled {
             throw CancellationError()
@@ -170,7 +188,7 @@ extension RedisVectorCoordination {
         do {
             return try JSONDecoder().decode(VectorLayout.self, from: Data(bytes))
         } catch {
-            throw unreadable("\(prefix)layout does not contain a valid layout")
+            throw unreadable("\(start.withLock { $0 } ?? prefix)layout does not contain a valid layout")
         }
     }
 

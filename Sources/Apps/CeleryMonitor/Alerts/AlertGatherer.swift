@@ -73,7 +73,7 @@ final class AlertGatherer: Sendable {
         }
         guard let client = monitor.celery.resultClient, !monitor.dependencies.isDown(.redis) else { return inputs }
         if wants(RedisLagRule.self) != nil { inputs.replicas = await replicas(client, now) }
-        if let rule = wants(CacheHitsRule.self) { inputs.cache = await cache(client, now, max(60, rule.hold)) }
+        if let rule = wants(CacheHitsRule.self) { inputs.cache = await cache(monitor.celery.metrics, now, max(60, rule.hold)) }
         return inputs
     }
 
@@ -142,14 +142,16 @@ final class AlertGatherer: Sendable {
         return state.withLock { $0.replicas.update(text, now: now) }
     }
 
-    private func cache(_ client: RedisClient, _ now: Double, _ window: Double) async -> AlertInputs.CacheCounts? {
-        let names = ["requests", "local_hits", "redis_hits"]
-        let commands = names.map { RedisCommand("HGETALL", key: "metrics:inference:\($0)") }
-        guard let replies = try? await client.pipeline(commands, timeout: Self.timeout), replies.count == 3 else {
-            return nil
+    private func cache(_ metrics: MetricStore, _ now: Double, _ window: Double) async -> AlertInputs.CacheCounts? {
+        var totals: [Int] = []
+        for name in ["requests", "local_hits", "redis_hits"] {
+            let reading = try? await withTimeout(Self.timeout, "reading a metric") {
+                try await metrics.read(service: "inference", name: name)
+            }
+            guard let total = reading?.total else { return nil }
+            totals.append(total)
         }
-        let totals = replies.map(CacheMemory.total)
-        guard let requests = totals[0], let local = totals[1], let stored = totals[2] else { return nil }
+        let (requests, local, stored) = (totals[0], totals[1], totals[2])
         return state.withLock { $0.cache.update(requests: requests, hits: local &+ stored, now: now, window: window) }
     }
 }

@@ -15,8 +15,8 @@ package struct RedisResultCommands: Sendable {
 
     /// What stands before every key.
     package let prefix: String
-    /// The environment's part of `prefix`. It starts the keys that have `prefix` elsewhere in their name, or not at all.
-    package let environmentPrefix: String
+    /// Finds the keys that did not start with `prefix` up to format 4.
+    package let namespace: RedisNamespace
     /// The key is also the channel on which waiting clients listen.
     private let keyPrefix: [UInt8]
     /// Seconds; nil for ever.
@@ -34,11 +34,9 @@ package struct RedisResultCommands: Sendable {
     ///   - isCluster: Whether keys that are used together must be in one slot.
     package init(keyPrefix: String, expires: Duration?, isCluster: Bool = false, environmentPrefix: String = "", keys: KeyRing? = nil) {
         self.keys = keys
-        self.environmentPrefix = environmentPrefix
+        namespace = RedisNamespace(keyPrefix: keyPrefix, environmentPrefix: environmentPrefix)
         self.isCluster = isCluster
-        // `global_keyprefix` gets a `_` unless it ends in a separator (celery/backends/base.py, _add_global_keyprefix).
-        let separated = keyPrefix.isEmpty || ":_-.".contains(keyPrefix.suffix(1))
-        prefix = separated ? keyPrefix : keyPrefix + "_"
+        prefix = namespace.resultPrefix
         self.keyPrefix = Array((prefix + Self.taskPrefix).utf8)
         expiry = expires.map { max(1, Int($0.components.seconds)) }
         let end = ["NX"] + (expiry.map { ["EX", String($0)] } ?? [])
@@ -159,7 +157,8 @@ package struct RedisResultCommands: Sendable {
     /// Counts a start of a message that was delivered before; see ``ResultStore/countStart(_:of:unlessFinished:)``. The first
     /// delivery is not counted, so the numbers begin at 2.
     ///
-    /// Keys: result, starts, retried, starts in format 3. Arguments: seconds that starts are kept, `unlessFinished` (1), the start.
+    /// Keys: result, starts, retried, starts in format 3. Arguments: seconds that starts are kept, `unlessFinished` (1), the start,
+    /// the app's mark.
     /// The starts are a hash, whose values add up to the count.
     static let startScript = RedisScript(
         """
@@ -174,7 +173,7 @@ package struct RedisResultCommands: Sendable {
           redis.call('HSET', KEYS[2], 'former', former)
           redis.call('DEL', KEYS[4])
         end
-        redis.call('HSET', KEYS[2], ARGV[3], 1)
+        redis.call('HSET', KEYS[2], ARGV[3], 1, ARGV[4], 0)
         local starts = 0
         for _, count in ipairs(redis.call('HVALS', KEYS[2])) do starts = starts + count end
         redis.call('EXPIRE', KEYS[2], ARGV[1])
@@ -182,14 +181,16 @@ package struct RedisResultCommands: Sendable {
         """
     )
 
-    func startsKey(of message: MessageIdentity) -> String { "\(formerStartsKey(of: message)).\(message.digestText)" }
+    // `namespace` turns these names into keys.
 
-    func formerStartsKey(of message: MessageIdentity) -> String {
-        "\(environmentPrefix)chard-starts-\(name(of: message.taskID)).\(message.retries)"
+    func startsName(of message: MessageIdentity) -> String { "\(format3StartsName(of: message)).\(message.digestText)" }
+
+    func format3StartsName(of message: MessageIdentity) -> String {
+        "chard-starts-\(name(of: message.taskID)).\(message.retries)"
     }
 
-    package func retriedKey(of message: MessageIdentity) -> String {
-        "\(environmentPrefix)chard-retried-\(name(of: message.taskID)).\(message.retries)"
+    package func retriedName(of message: MessageIdentity) -> String {
+        "chard-retried-\(name(of: message.taskID)).\(message.retries)"
     }
 
     /// What a task is called in keys that are used together with that of its result.

@@ -5,17 +5,18 @@ extension RedisResults: ResultStore {
     package func isAborted(_ id: String) async throws -> Bool { try await meta(of: id)?.status == .aborted }
 
     package func uncountStart(_ start: String?, of message: MessageIdentity) async throws {
+        let key = try await startsKey(of: message)
         _ = try await client.evaluate(
             Self.uncountScript,
-            keys: [commands.startsKey(of: message)],
-            arguments: [start ?? ""]
+            keys: [key],
+            arguments: [start ?? "", commands.namespace.mark]
         )
     }
 
     private static let uncountScript = RedisScript(
         """
         if ARGV[1] ~= '' then return redis.call('HDEL', KEYS[1], ARGV[1]) end
-        redis.call('HSET', KEYS[1], 'first', -1)
+        redis.call('HSET', KEYS[1], 'first', -1, ARGV[2], 0)
         return redis.call('EXPIRE', KEYS[1], 86400)
         """
     )

@@ -54,27 +54,41 @@ package final class RedisResults: ResultReader {
 
     /// Counts a start of a message that was delivered before; see `RedisResultCommands.startScript`.
     package func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int {
+        let names = [
+            commands.startsName(of: message), commands.retriedName(of: message), commands.format3StartsName(of: message),
+        ]
+        let prefixes = try await commands.namespace.prefixes(of: names, on: client)
+        let keys: [String] = [commands.key(of: message.taskID)] + zip(prefixes, names).map { $0.0 + $0.1 }
         let reply = try await client.evaluateState(
             RedisResultCommands.startScript,
-            keys: [
-                commands.key(of: message.taskID), commands.startsKey(of: message), commands.retriedKey(of: message),
-                commands.formerStartsKey(of: message),
-            ],
-            arguments: ["86400", unlessFinished ? "1" : "0", start]
+            keys: keys,
+            arguments: ["86400", unlessFinished ? "1" : "0", start, commands.namespace.mark]
         )
         return reply.integer ?? 1
     }
 
+    package func startsKey(of message: MessageIdentity) async throws(RedisError) -> String {
+        try await commands.namespace.key(commands.startsName(of: message), on: client)
+    }
+
+    /// Its value is the app's mark.
+    package func retriedKey(of message: MessageIdentity) async throws(RedisError) -> String {
+        try await commands.namespace.key(commands.retriedName(of: message), on: client)
+    }
+
     package func forgetStarts(of message: MessageIdentity) async throws {
-        _ = try await client.send(RedisCommand("DEL", key: commands.startsKey(of: message)))
+        let key = try await startsKey(of: message)
+        _ = try await client.send(RedisCommand("DEL", key: key))
     }
 
     package func markRetried(_ message: MessageIdentity) async throws {
-        _ = try await client.send(RedisCommand("SETEX", key: commands.retriedKey(of: message), "3600", "1"))
+        let key = try await retriedKey(of: message)
+        _ = try await client.send(RedisCommand("SETEX", key: key, "3600", commands.namespace.mark))
     }
 
     package func wasRetried(_ message: MessageIdentity) async throws -> Bool {
-        try await client.send(RedisCommand("EXISTS", key: commands.retriedKey(of: message))).integer == 1
+        let key = try await retriedKey(of: message)
+        return try await client.send(RedisCommand("EXISTS", key: key)).integer == 1
     }
 
     package func meta(of id: String) async throws -> ResultMeta? { try await meta(of: id, maxBytes: .max) }

@@ -34,7 +34,7 @@ extension Celery {
             let settings = configuration.state
             guard stores == nil, let url = settings.url ?? configuration.resultBackend.url else { return nil }
             var options = StateOptions()
-            options.keyPrefix = settings.keyPrefix
+            options.namespace = configuration.stateNamespace(backend: results?.client)
             options.sessionTTL = settings.sessionTTL
             options.compressAbove = settings.compressAbove
             options.keys = configuration.encryption.keys
@@ -58,10 +58,9 @@ extension Celery {
         stateConnections.cache.withLock { cache in
             if let cache { return cache }
             let settings = configuration.state
-            guard settings.cacheSize > 0, let url = stateStore?.url else { return nil }
+            guard settings.cacheSize > 0, let store = stateStore else { return nil }
             cache = SessionCache(
-                url: url,
-                keyPrefix: settings.keyPrefix,
+                of: store,
                 maxBytes: settings.cacheSize,
                 maxAge: settings.cacheMaxAge
             )

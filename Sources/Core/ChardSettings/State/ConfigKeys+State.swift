@@ -1,6 +1,10 @@
 extension ConfigKeys {
     package enum State {
         static let url = ConfigKey("url", "The Redis URL for shared state. Default: result_backend.url.")
+        static let keyPrefix = ConfigKey(
+            "key_prefix",
+            "Prefix for the keys of shared state, inference and vectors, or none. Default: result_backend.key_prefix."
+        )
         static let sessionTTL = ConfigKey(
             "session_ttl",
             "How long a session is kept after its last change, or none to keep it forever. Default: 1d."
@@ -17,6 +21,6 @@ extension ConfigKeys {
             "cache_max_age",
             "How long a worker uses a cached session before it reads it from Redis again, 1s to 1d. Default: 5m."
         )
-        package static let all = [url, sessionTTL, compressAbove, cacheSize, cacheMaxAge, TLS.block]
+        package static let all = [url, keyPrefix, sessionTTL, compressAbove, cacheSize, cacheMaxAge, TLS.block]
     }
 }

@@ -5,7 +5,9 @@ import ChardRedis
 public struct StateSettings: Sendable {
     /// Nil: the result backend's Redis.
     package var url: RedisURL?
-    /// Precedes every key and channel.
+    /// `state.key_prefix`, including the environment's part. Nil: the result backend's prefix applies.
+    package var ownPrefix: String?
+    /// The prefix that applies. Only ``WorkerConfiguration/state`` fills it in.
     package var keyPrefix = ""
     /// How long a session is kept after its last write; nil for no limit.
     public var sessionTTL: Duration? = .seconds(86_400)
@@ -27,13 +29,23 @@ extension StateSettings: SettingsSection {
     package init(reading reader: SettingsReader) {
         let keys = ConfigKeys.State.self
         url = Self.url(reader)
-        keyPrefix = reader.context.deployment.keyPrefix
+        ownPrefix = Self.keyPrefix(reader).map(reader.context.deployment.redisPrefix)
         if let ttl = reader.optionalDuration(keys.sessionTTL, in: .seconds(1) ... .seconds(315_360_000)) {
             sessionTTL = ttl.value
         }
         compressAbove = reader.size(keys.compressAbove, in: 0...(1 << 30)) ?? compressAbove
         cacheSize = reader.size(keys.cacheSize, in: 0...(1 << 40)) ?? cacheSize
         cacheMaxAge = reader.duration(keys.cacheMaxAge, in: .seconds(1) ... .seconds(86_400)) ?? cacheMaxAge
+    }
+
+    private static func keyPrefix(_ reader: SettingsReader) -> String? {
+        let key = ConfigKeys.State.keyPrefix
+        guard let value = reader.text(key) else { return reader.value(key)?.isNone == true ? "" : nil }
+        let prefix = value.untrimmed ?? value.text
+        if prefix.contains(where: { "{}".contains($0) }), !RedisSlot.hasTag(prefix) {
+            reader.problem("has a brace but no hash tag; use a prefix such as shop: or {shop}", key, at: value)
+        }
+        return prefix
     }
 
     private static func url(_ reader: SettingsReader) -> RedisURL? {
@@ -50,7 +62,24 @@ extension StateSettings: SettingsSection {
 extension WorkerConfiguration {
     /// The settings for sessions and other shared state.
     public var state: StateSettings {
-        get { section(StateSettings.self) }
+        get {
+            var settings = section(StateSettings.self)
+            settings.keyPrefix = stateNamespace().prefix
+            return settings
+        }
         set { sections[StateSettings.key.name] = newValue }
     }
+
+    /// Builds the keys of shared state, inference and vectors.
+    package func stateNamespace(backend: RedisClient? = nil) -> RedisNamespace {
+        RedisNamespace(
+            keyPrefix: resultBackend.keyPrefix,
+            environmentPrefix: resultBackend.environmentPrefix,
+            ownPrefix: section(StateSettings.self).ownPrefix,
+            backend: backend
+        )
+    }
+
+    /// A section's own key prefix without the environment's part, which ``stateNamespace(backend:)`` adds.
+    package func stateName(_ keyPrefix: String) -> String { String(keyPrefix.trimmingPrefix(environment.keyPrefix)) }
 }

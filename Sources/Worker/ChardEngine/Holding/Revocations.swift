@@ -175,6 +175,8 @@ package final class Revocations: Sendable {
     private func follow(_ store: RevocationStore, _ isRead: () -> Void) async {
         while !Task.isCancelled {
             do {
+                let format = try await store.announceFormat()
+                defer { format?.cancel() }
                 let subscription = try await store.subscribe()
                 defer { subscription.cancel() }
                 try await load(store)
@@ -182,7 +184,7 @@ package final class Revocations: Sendable {
                 for await event in subscription.events {
                     switch event {
                     case .message(let bytes):
-                        let news = RevocationStore.news(bytes)
+                        let news = try await store.news(bytes)
                         add(news.ids, news.stamps)
                     case .matched: break
                     case .gap: try await load(store)

@@ -22,8 +22,8 @@ package struct CheckpointStore: CheckpointLedger {
     private var seconds: Int { max(1, Int(expires.components.seconds)) }
 
     /// In the slot of the task's result.
-    func key(_ id: String) -> String {
-        "\(results.environmentPrefix)chard-checkpoint-\(RedisSlot.tagged(results.key(of: id)))"
+    func key(_ id: String) async throws -> String {
+        try await results.namespace.key("chard-checkpoint-\(RedisSlot.tagged(results.key(of: id)))", on: client)
     }
 
     /// - Throws: `CheckpointError`, or what Redis says.
@@ -37,7 +37,7 @@ package struct CheckpointStore: CheckpointLedger {
         if let keys = results.keys { (data, format) = (keys.encrypt(data), Self.encrypted + format) }
         let reply = try await client.evaluate(
             CheckpointScripts.write,
-            keys: keys(id, writer),
+            keys: try await keys(id, writer),
             arguments: [writer.fence, seconds, data, format, bytes.count, writer.after]
         )
         if reply.integer == -1 { throw CheckpointError.superseded }
@@ -49,7 +49,7 @@ package struct CheckpointStore: CheckpointLedger {
     package func read(of id: String, by writer: Writer) async throws -> (bytes: [UInt8]?, after: String) {
         let reply = try await client.evaluate(
             CheckpointScripts.read,
-            keys: keys(id, writer),
+            keys: try await keys(id, writer),
             arguments: [writer.fence, seconds, writer.after]
         )
         guard let fields = reply.array, fields.count == 3 else { throw CheckpointError.superseded }
@@ -71,14 +71,19 @@ package struct CheckpointStore: CheckpointLedger {
     }
 
     package func drop(_ id: String) async throws {
-        _ = try await client.send(RedisCommand("DEL", key: key(id)))
+        let key = try await key(id)
+        _ = try await client.send(RedisCommand("DEL", key: key))
     }
 
     package func unfence(_ id: String) async throws {
-        _ = try await client.send(RedisCommand("HDEL", key: key(id), "fence"))
+        let key = try await key(id)
+        _ = try await client.send(RedisCommand("HDEL", key: key, "fence"))
     }
 
-    private func keys(_ id: String, _ writer: Writer) -> [any RedisArgument] {
-        writer.leaseKey.map { [key(id), $0] } ?? [key(id)]
+    private func keys(_ id: String, _ writer: Writer) async throws -> [String] {
+        let checkpoint = try await key(id)
+        guard let lease = writer.leaseKey else { return [checkpoint] }
+        let name = String(lease.dropFirst(results.namespace.prefix.count))
+        return [checkpoint, try await results.namespace.key(name, on: client)]
     }
 }

@@ -18,8 +18,9 @@ struct LeaseStore: LeaseLedger {
 
     private var milliseconds: Int { max(1, Int(duration.nanoseconds / 1_000_000)) }
 
+    /// The lease may be under its former key instead.
     func key(_ id: String, _ retries: Int) -> String {
-        results.environmentPrefix + Self.key(results.key(of: id), retries)
+        results.namespace.prefix + Self.key(results.key(of: id), retries)
     }
 
     /// In the slot of the task's result.
@@ -29,7 +30,9 @@ struct LeaseStore: LeaseLedger {
 
     func index(_ queue: String) -> String { "\(results.prefix)chard-leases-\(queue)@\(virtualHost)" }
 
-    private func key(_ lease: Lease) -> String { key(lease.taskID, lease.retries) }
+    private func locate(_ lease: Lease) async throws -> String {
+        try await results.namespace.key(Self.key(results.key(of: lease.taskID), lease.retries), on: client)
+    }
 
     func take(_ request: Lease.Request) async throws -> Lease.Acquisition {
         let lease = request.lease
@@ -42,7 +45,7 @@ struct LeaseStore: LeaseLedger {
             }
         let reply = try await client.evaluateState(
             LeaseScripts.take,
-            keys: [results.key(of: lease.taskID), key(lease)],
+            keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [
                 request.token, milliseconds, request.message.properties, request.message.body, request.worker, origin,
                 fence, starts, request.mostStarts, request.identity.digestText,
@@ -64,13 +67,13 @@ struct LeaseStore: LeaseLedger {
     }
 
     func confirm(_ lease: Lease, of message: MessageIdentity) async throws {
-        _ = try await client.evaluate(LeaseScripts.confirm, keys: [key(lease)], arguments: [message.digestText])
+        _ = try await client.evaluate(LeaseScripts.confirm, keys: [try await locate(lease)], arguments: [message.digestText])
     }
 
     func renew(_ lease: Lease) async throws -> Lease.Renewal {
         let reply = try await client.evaluate(
             LeaseScripts.renew,
-            keys: [key(lease)],
+            keys: [try await locate(lease)],
             arguments: [lease.fence, milliseconds],
             timeout: duration
         )
@@ -87,7 +90,7 @@ struct LeaseStore: LeaseLedger {
         let (lease, message) = (request.lease, request.message)
         let reply = try await client.evaluateState(
             LeaseScripts.restore,
-            keys: [results.key(of: lease.taskID), key(lease)],
+            keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [
                 request.token, milliseconds, message.properties, message.body, request.worker, lease.fence, starts,
                 isIDReused ? 1 : 0,
@@ -104,7 +107,7 @@ struct LeaseStore: LeaseLedger {
         let began: [UInt8] = document.runBegan.map { RedisResultCommands.time($0) } ?? []
         let reply = try await client.evaluateState(
             LeaseScripts.store,
-            keys: [results.key(of: lease.taskID), key(lease)],
+            keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [bytes, results.expiry ?? 0, began, lease.fence, document.status == .success ? 1 : 0]
         )
         return reply.integer != -1
@@ -113,7 +116,7 @@ struct LeaseStore: LeaseLedger {
     func end(_ lease: Lease, success: Bool) async throws {
         _ = try await client.evaluate(
             LeaseScripts.end,
-            keys: [key(lease)],
+            keys: [try await locate(lease)],
             arguments: [lease.fence, Self.remembered, success ? 1 : 0]
         )
         try await unlist(lease)
@@ -130,7 +133,7 @@ struct LeaseStore: LeaseLedger {
     private func claim(_ lease: Lease, fence: Int, counts: Bool) async throws -> Lease.Claim {
         let reply = try await client.evaluate(
             LeaseScripts.claim,
-            keys: [key(lease)],
+            keys: [try await locate(lease)],
             arguments: [milliseconds, fence, counts ? 1 : 0]
         )
         let values = reply.array ?? []
@@ -145,7 +148,7 @@ struct LeaseStore: LeaseLedger {
     }
 
     func markQueued(_ lease: Lease, fence: Int) async throws {
-        _ = try await client.evaluate(LeaseScripts.queued, keys: [key(lease)], arguments: [fence, Self.remembered])
+        _ = try await client.evaluate(LeaseScripts.queued, keys: [try await locate(lease)], arguments: [fence, Self.remembered])
         try await unlist(lease)
     }
 

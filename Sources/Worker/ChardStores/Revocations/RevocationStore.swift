@@ -7,6 +7,8 @@ import ChardRedis
 /// expire, in seconds since 1970, and a Pub/Sub channel that tells what comes new.
 ///
 /// `chard-revoked` holds ids, `chard-revoked-stamps` holds `["header", value]` as JSON; both with the global prefix.
+///
+/// Pub/Sub ignores database numbers, so each message names its database. Earlier releases use the same channel without that.
 package struct RevocationStore: Sendable {
     let results: RedisResults
     private let limit: Int
@@ -25,21 +27,23 @@ package struct RevocationStore: Sendable {
         stampsKey = idsKey + "-stamps"
     }
 
-    static func idsKey(_ results: RedisResults) -> String { results.commands.globalPrefix + "chard-revoked" }
+    static func idsKey(_ results: RedisResults) -> String { results.commands.namespace.revocationChannel }
+
+    private var database: Int { results.client.url.database }
 
     package func save(ids: [String], now: Double) async throws {
         try await save(
             ids,
             in: idsKey,
             now: now,
-            news: ["ids": .array(ids.map(CeleryValue.string)), "time": .double(now)]
+            news: ["ids": .array(ids.map(CeleryValue.string)), "time": .double(now), "db": .int(database)]
         )
     }
 
     package func save(stamps: [RevokedStamps.Stamp], now: Double) async throws {
         let pairs = stamps.map { CeleryValue.array([.string($0.header), $0.value]) }
         let members = pairs.map { String(decoding: JSONWriter.bytes($0), as: UTF8.self) }
-        try await save(members, in: stampsKey, now: now, news: ["stamps": .array(pairs)])
+        try await save(members, in: stampsKey, now: now, news: ["stamps": .array(pairs), "db": .int(database)])
     }
 
     /// All in one transaction: add, drop what is too old or too much, and tell.
@@ -78,12 +82,33 @@ package struct RevocationStore: Sendable {
         try await results.listener().subscribe(idsKey, buffering: 10_000)
     }
 
-    /// What a message on the channel says; nothing when it makes no sense.
-    package static func news(_ bytes: [UInt8]) -> (ids: [RevokedIDs.Entry], stamps: [RevokedStamps.Stamp]) {
+    /// Shows other programs that this worker is not of an earlier release; see `RedisNamespace`. Call it before
+    /// ``subscribe()``, and keep the subscription as long. Nil if the user may not subscribe.
+    package func announceFormat() async throws -> RedisSubscription? {
+        do throws(RedisError) {
+            return try await results.listener().subscribe(results.commands.namespace.formatChannel, buffering: 1)
+        } catch {
+            guard error.serverError?.code == "NOPERM" else { throw error }
+            return nil
+        }
+    }
+
+    /// What a message on the channel revokes in this database; nothing if it is invalid.
+    package func news(_ bytes: [UInt8]) async throws -> (ids: [RevokedIDs.Entry], stamps: [RevokedStamps.Stamp]) {
         guard let news = try? JSONParser.parse(bytes) else { return ([], []) }
-        let time = news["time"]?.doubleValue ?? WallClock.seconds
-        let ids = (news["ids"]?.arrayValue ?? []).compactMap(\.stringValue)
-        let stamps = (news["stamps"]?.arrayValue ?? []).compactMap(stamp)
+        let now = WallClock.seconds
+        let time = news["time"]?.doubleValue ?? now
+        var ids = (news["ids"]?.arrayValue ?? []).compactMap(\.stringValue)
+        var stamps = (news["stamps"]?.arrayValue ?? []).compactMap(Self.stamp)
+        if let origin = news["db"]?.intValue {
+            guard origin == database else { return ([], []) }
+        } else {
+            // An earlier release has added them to its database's sets before it published.
+            let scores = try await results.client.pipeline(ids.map { RedisCommand("ZSCORE", key: idsKey, $0) })
+            if let error = scores.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+            ids = zip(ids, scores).filter { ($0.1.text.flatMap { Double($0) } ?? 0) > now }.map { $0.0 }
+            if !stamps.isEmpty { stamps = try await load(now: now).stamps }
+        }
         return (ids.map { RevokedIDs.Entry(id: $0, time: time) }, stamps)
     }
 

@@ -17,8 +17,8 @@ struct RedisResultsTests {
         let results = RedisResults(ResultBackendSettings(), url: try RedisURL(try #require(ServersUnderTest.redis)))
         defer { results.close() }
         let keys = [
-            results.commands.key(of: id), results.commands.startsKey(of: MessageIdentity(taskID: id, retries: 0)),
-            results.commands.retriedKey(of: MessageIdentity(taskID: id, retries: 0)),
+            results.commands.key(of: id), results.commands.startsName(of: MessageIdentity(taskID: id, retries: 0)),
+            results.commands.retriedName(of: MessageIdentity(taskID: id, retries: 0)),
         ]
         try await body(results)
         for key in keys { _ = try await results.client.send(RedisCommand("DEL", key: key)) }
@@ -115,7 +115,7 @@ struct RedisResultsTests {
             try await results.store(document(.success))
             #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 0), unlessFinished: true) == 0)
             #expect(try await results.countStart(TaskID.make(), of: MessageIdentity(taskID: id, retries: 1), unlessFinished: true) == 0)
-            let startsKey = results.commands.startsKey(of: MessageIdentity(taskID: id, retries: 1))
+            let startsKey = results.commands.startsName(of: MessageIdentity(taskID: id, retries: 1))
             _ = try await results.client.send(RedisCommand("DEL", key: startsKey))
         }
     }

@@ -14,7 +14,7 @@ struct SharedStateTests {
     private func use(_ store: StoreUnderTest, _ body: (Celery, _ prefix: String) async throws -> Void) async throws {
         var configuration = WorkerConfiguration()
         let prefix = "test-\(TaskID.make()):"
-        configuration.state.keyPrefix = prefix
+        configuration.state.ownPrefix = prefix
         var stores: Stores?
         if store == .memory {
             stores = MemoryLink(to: MemoryServers(clock: SystemClock())).stores()
