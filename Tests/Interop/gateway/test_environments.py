@@ -46,7 +46,7 @@ class Site:
         stack.callback(self.workers.end)
         self.unprepared, _ = self.chard("qa", "check", status=1)
         for name in NAMES:
-            rules = f"on >secret ~{name}:* ~{{{name}:* &{name}:* +@all -@dangerous +info +role"
+            rules = f"on >secret ~{name}:* &{name}:* +@all -@dangerous +info +role"
             self.redis.execute_command("ACL", "SETUSER", name, *rules.split())
             self.applied[name], _ = self.chard(name, "topology", "apply")
             backend = self.backend.replace("://", f"://{name}:secret@")
