@@ -19,12 +19,21 @@ public enum AMQPTable {
     }
 
     /// Adds the entries in `range` to `map`; when it throws, those before the malformed one are in it.
-    static func decode(_ bytes: [UInt8], _ range: Range<Int>, into map: inout CeleryMap) throws(AMQPFormatError) {
+    static func decode(
+        _ bytes: [UInt8],
+        _ range: Range<Int>,
+        into map: inout CeleryMap,
+        restoringLongNames: Bool = false
+    ) throws(AMQPFormatError) {
         var at = range.lowerBound
         while at < range.upperBound {
             let name = try entryName(bytes.span, &at, range.upperBound)
             let value = try AMQPFieldValue.read(bytes.span, &at, range.upperBound)
-            map[text(bytes, name)] = try celeryValue(value, bytes)
+            if restoringLongNames, let entry = LongName.entry(name, value, in: bytes) {
+                map[entry.name] = entry.value
+            } else {
+                map[text(bytes, name)] = try celeryValue(value, bytes, restoringLongNames: restoringLongNames)
+            }
         }
     }
 
@@ -49,7 +58,11 @@ public enum AMQPTable {
     /// The value itself, copied out of the bytes.
     ///
     /// Recursion is bounded, because `AMQPFieldValue.read` refuses what is nested deeper than its `maxDepth`.
-    static func celeryValue(_ value: AMQPFieldValue, _ bytes: [UInt8]) throws(AMQPFormatError) -> CeleryValue {
+    static func celeryValue(
+        _ value: AMQPFieldValue,
+        _ bytes: [UInt8],
+        restoringLongNames: Bool = false
+    ) throws(AMQPFormatError) -> CeleryValue {
         switch value {
         case .null: return .null
         case .bool(let bool): return .bool(bool)
@@ -64,12 +77,16 @@ public enum AMQPTable {
             return String(validating: bytes[range], as: UTF8.self).map(CeleryValue.string)
                 ?? .bytes([UInt8](bytes[range]))
         case .bytes(let range): return .bytes([UInt8](bytes[range]))
-        case .table(let range): return .map(try decode(bytes, range: range))
+        case .table(let range):
+            var map = CeleryMap()
+            try decode(bytes, range, into: &map, restoringLongNames: restoringLongNames)
+            return .map(map)
         case .array(let range):
             var items: [CeleryValue] = []
             var at = range.lowerBound
             while at < range.upperBound {
-                items.append(try celeryValue(AMQPFieldValue.read(bytes.span, &at, range.upperBound), bytes))
+                let item = try AMQPFieldValue.read(bytes.span, &at, range.upperBound)
+                items.append(try celeryValue(item, bytes, restoringLongNames: restoringLongNames))
             }
             return .array(items)
         }

@@ -68,11 +68,13 @@ extension JSONScanner {
         guard byte == ASCII.quote else { throw error("expected a property name in double quotes") }
         table.append(0)
         let name = try appendString(to: &table)
-        guard let length = UInt8(exactly: name.count) else { throw error("a name is longer than 255 bytes") }
-        table[name.lowerBound - 1] = length
         skipSpace()
         try expect(ASCII.colon, "':'")
         skipSpace()
+        guard let length = UInt8(exactly: name.count) else {
+            return try finishLongEntry(name, in: &table, depth: depth)
+        }
+        table[name.lowerBound - 1] = length
         if depth == 0, byte == ASCII.openBrace, Self.textHeaders.contains(where: { table[name].elementsEqual($0.utf8) })
         {
             let start = position
@@ -80,6 +82,20 @@ extension JSONScanner {
             position = start
         }
         try appendValue(to: &table, depth: depth)
+    }
+
+    /// Replaces the name at the end of the table with its alias, and appends the value. See `LongName`.
+    private mutating func finishLongEntry(_ range: Range<Int>, in table: inout [UInt8], depth: Int) throws(JSONError) {
+        try check(depth: depth + 1)
+        let name = Array(table[range])
+        let alias = LongName.alias(of: name).utf8
+        table.removeLast(name.count + 1)
+        table.append(UInt8(alias.count))
+        table += alias
+        let start = openBlock(UInt8(ascii: "A"), in: &table)
+        AMQPTable.appendText(name, into: &table)
+        try appendValue(to: &table, depth: depth + 1)
+        closeBlock(start, in: &table)
     }
 
     private mutating func appendValue(to table: inout [UInt8], depth: Int) throws(JSONError) {

@@ -51,12 +51,20 @@ package enum MessageJSON {
                 guard keepingOwn else { continue }
             }
             if json.last != ASCII.openBrace { json.append(ASCII.comma) }
+            if let entry = LongName.entry(name, value, in: bytes) {
+                JSONWriter.append(entry.name, to: &json)
+                json.append(ASCII.colon)
+                JSONWriter.write(entry.value, into: &json)
+                continue
+            }
             writeText(name, bytes, &json)
             json.append(ASCII.colon)
             switch value {
             case .null: json.append(contentsOf: "null".utf8)
             case .text(let text) where isPlain(text, bytes): writePlain(text, bytes, &json)
-            default: JSONWriter.write((try? AMQPTable.celeryValue(value, bytes)) ?? .null, into: &json)
+            default:
+                let restored = try? AMQPTable.celeryValue(value, bytes, restoringLongNames: true)
+                JSONWriter.write(restored ?? .null, into: &json)
             }
         }
         return custom

@@ -74,6 +74,22 @@ import Testing
         #expect(fields[0]["when"] == .datetime("2026-01-02T03:04:05") && fields[0]["raw"] == .bytes([0xFF, 0]))
     }
 
+    @Test func namesThatAreTooLongForAMQPAreKept() throws {
+        let long = String(repeating: "é", count: 128)
+        let entries = #""\#(long)": 1, "\#(long)2": [{"\#(long)": {"\#(long)": null}}], "#
+        let json = Self.sample.replacing(#""stamps""#, with: entries + #""stamps""#)
+            .replacing(#""tenant""#, with: entries + #""tenant""#)
+        let read = Read(json.utf8)
+        #expect(try read.message().task == "shop.pay")
+        var forPython: [UInt8] = []
+        MessageJSON.write(properties: read.parts.properties, in: read.bytes, read.route, into: &forPython)
+        let (original, copy) = (try JSONParser.parse(Array(json.utf8)), try JSONParser.parse(read.written()))
+        let fields = try #require(try JSONParser.parse(forPython).arrayValue)
+        for table in [copy["headers"], copy["properties"], fields[0], fields[1]] {
+            for name in [long, long + "2"] { #expect(table?[name] == original["headers"]?[name]) }
+        }
+    }
+
     @Test(arguments: [("7", 7), (#""3""#, 3), ("2.9", 2), ("-1", 0), ("999", 255), ("null", 0), (#""high""#, 0)])
     func anyPriorityIsAccepted(text: String, priority: Int) {
         #expect(Int(Read(#"{"body": "", "properties": {"priority": \#(text)}}"#.utf8).parts.priority) == priority)
@@ -105,7 +121,6 @@ import Testing
         "", "hello", "[]", "{}", #"{"body": 5}"#, #"{"body": "x"} x"#, #"{"body": "x", "headers": []}"#,
         #"{"body": "%%%%", "properties": {"body_encoding": "base64"}}"#,
         #"{"body": "x", "properties": {"body_encoding": "rot13"}}"#,
-        #"{"body": "x", "headers": {"\#(String(repeating: "k", count: 256))": 1}}"#,
         #"{"body": "x", "headers": {"deep": \#(String(repeating: "[", count: 100_000))"#,
     ])
     func aMalformedEntryIsKeptWholeWithTheReason(entry: String) {
