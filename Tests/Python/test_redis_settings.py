@@ -2,6 +2,8 @@
 
 import math
 import ssl
+import sys
+from types import SimpleNamespace
 
 import kombu
 import pytest
@@ -43,6 +45,7 @@ def test_redis_defaults_need_no_notes(check):
         ({"broker_url": "redis+socket://:p@/run/r.sock?virtual_host=2"}, "redis+socket:///run/r.sock?virtual_host=2&password=p"),
         ({"broker_url": "rediss://r"}, "rediss://r:6379/0?ssl_cert_reqs=none"),
         ({"broker_use_ssl": {"ssl_cert_reqs": None}}, "rediss://r:6379/0?ssl_cert_reqs=none"),
+        ({"broker_use_ssl": {"ssl_ca_data": "a+\n"}}, f"rediss://r:6379/0?{VERIFIED}&ssl_ca_data=a%2B%0A"),
         ({"broker_use_ssl": {"ssl_ca_certs": "/ca"}}, f"rediss://r:6379/0?{VERIFIED}&ssl_ca_certs=%2Fca"),
         (
             {"broker_url": "rediss://r?ssl_cert_reqs=required", "broker_use_ssl": {"ssl_ca_certs": "/unused"}},
@@ -52,6 +55,27 @@ def test_redis_defaults_need_no_notes(check):
 )
 def test_redis_urls(check, settings, url):
     assert check(on_redis(**settings)).settings["broker"]["url"] == url
+
+
+@pytest.mark.parametrize("backend", ["django.core.cache.backends.redis.RedisCache", "django_redis.cache.RedisCache"])
+@pytest.mark.parametrize(
+    ("broker", "cache", "is_shared"),
+    [
+        ("redis://localhost", {"LOCATION": "redis://:s3cret@127.0.0.1:6379"}, True),
+        ("redis://r/1", {"LOCATION": ["redis://r?db=1", "redis://replica/1"]}, True),
+        ("redis://r/1", {"LOCATION": "redis://r", "OPTIONS": {"db": "1"}}, True),
+        ("redis+socket:///r.sock?virtual_host=2", {"LOCATION": "unix:///r.sock?db=2"}, True),
+        (SENTINELS, {"LOCATION": "redis://m/1"}, True),
+        ("redis://r/1", {"LOCATION": "redis://r/2,redis://r:6380/1,redis://other/1"}, False),
+        ("redis://r", {"LOCATION": "redis://r:port"}, False),
+        ("redis://r", {"LOCATION": "redis://r", "BACKEND": "django.core.cache.backends.dummy.DummyCache"}, False),
+    ],
+)
+def test_a_django_cache_in_the_brokers_database_is_reported(check, monkeypatch, backend, broker, cache, is_shared):
+    app = on_redis({"master_name": "m"} if broker == SENTINELS else {}, broker_url=broker)
+    settings = SimpleNamespace(configured=True, CACHES={"pages": {"BACKEND": backend, **cache}})
+    monkeypatch.setitem(sys.modules, "django.conf", SimpleNamespace(settings=settings))
+    assert mentions(check(app).notes, "'pages'", "cache.clear()") == is_shared
 
 
 def test_redis_failover_keeps_the_database_as_kombu_does(check):
@@ -115,7 +139,6 @@ def test_every_redis_option_of_kombu_is_known():
     "options",
     [
         {"socket_timeout": 120},
-        {"polling_interval": 5},
         {"min_other_sentinels": 1},
         {"ack_emulation": False},
         {"deadletter_queue": "lost"},
@@ -127,6 +150,11 @@ def test_every_redis_option_of_kombu_is_known():
 def test_redis_options_that_chard_does_not_apply_are_noted(options):
     found = translate(on_redis(options))
     assert mentions(found.notes, *options) and "redis" not in found.settings["broker"]
+
+
+@pytest.mark.parametrize(("given", "used"), [(0.5, 0.5), (30, 1)])
+def test_a_polling_interval_delays_no_task_by_more_than_a_second(given, used):
+    assert translate(on_redis({"polling_interval": given})).settings["broker"]["redis"] == {"polling_interval": used}
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,8 @@
 public struct TLSSettings: Sendable, Hashable {
     /// Certificate authorities to trust; nil: the system's.
     public var authorityPath: String?
+    /// More certificate authorities for Redis clients to trust, as PEM text.
+    public var authorityText: String?
     /// Our own certificate, for servers that ask for one; needs `keyPath` as well.
     public var certificatePath: String?
     public var keyPath: String?

@@ -31,6 +31,7 @@ extension RedisURL {
             case "ssl": isWanted = isWanted || isTrue(value)
             case "ssl_cert_reqs": settings.verifiesPeer = try verifiesPeer(value, of: text)
             case "ssl_ca_certs": settings.authorityPath = value.isEmpty ? nil : value
+            case "ssl_ca_data": settings.authorityText = value.isEmpty ? nil : value
             case "ssl_certfile": settings.certificatePath = value.isEmpty ? nil : value
             case "ssl_keyfile": settings.keyPath = value.isEmpty ? nil : value
             case "ssl_check_hostname": settings.verifiesHostname = isTrue(value)

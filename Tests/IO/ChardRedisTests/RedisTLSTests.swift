@@ -131,6 +131,9 @@ struct RedisTLSTests {
         try await run { server async throws in
             let reason = "; set ssl_ca_certs to the CA that signed it"
             await expect(reason, url(of: server, TLSSettings()))
+            var inline = TLSSettings()
+            inline.authorityText = "not a certificate"
+            await expect("ssl_ca_data contains no PEM certificate", url(of: server, inline))
             try await RedisUnderTest.client(url(of: server, TLSSettings(verifiesPeer: false))) { client async throws in
                 #expect(try await client.send(RedisCommand("PING")).text == "PONG")
             }

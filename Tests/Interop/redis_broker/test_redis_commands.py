@@ -28,6 +28,12 @@ def add_user(server: PrivateRedis, rules: str) -> str:
     return server.url.replace("//", "//broker:secret@")
 
 
+def test_check_accepts_a_backend_without_info(redis_chard: Command, redis_broker: PrivateRedis) -> None:
+    url = add_user(redis_broker, "on >secret ~* &* +@all -info")
+    output, _ = redis_chard("check", env={"CELERY_RESULT_BACKEND": url})
+    assert "INFO is not available" in output
+
+
 def test_check_finds_what_loses_tasks(redis_chard: Command, redis_broker: PrivateRedis, redis_bare: RedisBare,
                                       tmp_path: Path) -> None:
     (tmp_path / "queues.yaml").write_text(QUEUES)

@@ -10,7 +10,7 @@ from kombu.exceptions import VersionMismatch
 from kombu.utils.url import parse_url, url_to_parts
 
 from .. import redis_transport, tls
-from . import redis_options, redis_url
+from . import django_cache, redis_options, redis_url
 from .report import Report, Unsupported
 from .values import present
 
@@ -31,6 +31,7 @@ def translate(app: Celery, urls: list[str], report: Report) -> dict[str, Any]:
     except Unsupported as error:
         report.refuse(str(error))
         return section
+    django_cache.check([one.url for one in addresses], report)
     if report.for_file and any(one.has_password for one in addresses):
         masked = ";".join(one.masked for one in addresses)
         report.note(f"broker.url has a password and is not written down; set CELERY_BROKER_URL to {masked}")
@@ -166,7 +167,7 @@ def _tls(given: object, transport: str | None, report: Report) -> dict[str, Any]
     if others := sorted(name for name in options if not name.startswith("ssl_")):
         raise Unsupported(
             f"Chard cannot honour {', '.join(others)} in broker_use_ssl; on Redis, use ssl_cert_reqs, ssl_ca_certs, "
-            "ssl_certfile and ssl_keyfile"
+            "ssl_ca_data, ssl_certfile and ssl_keyfile"
         )
     # To redis-py, None turns these checks off.
     for name, off in (("ssl_cert_reqs", ssl.CERT_NONE), ("ssl_check_hostname", False)):

@@ -84,11 +84,26 @@ def _tls(params: Mapping[str, Any]) -> dict[str, Any]:
     if oldest in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
         query["ssl_min_version"] = int(ssl.TLSVersion.TLSv1_3)
     query |= {key: os.fspath(given.pop(key)) for key in _FILES if key in given}
+    if data := given.pop("ssl_ca_data", None):
+        query["ssl_ca_data"] = _pem(data)
     if "ssl_certfile" not in query:
         query.pop("ssl_keyfile", None)
     if given:
         raise Unsupported(f"it cannot honour {', '.join(sorted(given))}")
     return query
+
+
+def _pem(data: str | bytes) -> str:
+    """Python's `ssl` takes a string as PEM, and bytes as a series of DER certificates."""
+    if isinstance(data, str):
+        return data
+    text, rest = "", bytes(data)
+    while rest:
+        if not rest.startswith(b"\x30\x82"):
+            raise Unsupported("ssl_ca_data is neither a PEM string nor DER bytes")
+        end = 4 + int.from_bytes(rest[2:4], "big")
+        text, rest = text + ssl.DER_cert_to_PEM_cert(rest[:end]), rest[end:]
+    return text
 
 
 def _checks_hostname_by_default() -> bool:

@@ -15,9 +15,10 @@ from .values import FRAMES, wrong_data
 _SOCKET_SCHEMES = ("redis+socket", "socket", "unix", "redis+unix")
 _TIMEOUT = 10
 _INVALID_NUMBER = "the Redis URL has an invalid port or database; use redis://host:6379/0"
+_CERTIFICATES = ("ssl_ca_certs", "ssl_ca_data", "ssl_certfile", "ssl_keyfile")
 #: The parameters about TLS, with their values if only some are valid.
 _TLS_PARAMETERS = {
-    **dict.fromkeys(("ssl", "ssl_ca_certs", "ssl_certfile", "ssl_keyfile", "ssl_check_hostname"), ()),
+    **dict.fromkeys(("ssl", *_CERTIFICATES, "ssl_check_hostname"), ()),
     "ssl_cert_reqs": ("required", "optional", "none", "cert_required", "cert_optional", "cert_none"),
     "ssl_min_version": ("1.2", "1.3", "771", "772"),
 }
@@ -153,7 +154,7 @@ def _tls(scheme: str, query: dict[str, str]) -> dict[str, Any]:
         "ssl": True,
         "ssl_cert_reqs": "required" if verifies else "none",
         "ssl_check_hostname": verifies and _is_true(query.get("ssl_check_hostname", "true")),
-        **{name: query[name] for name in ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile") if query.get(name)},
+        **{name: query[name] for name in _CERTIFICATES if query.get(name)},
         **({"ssl_min_version": ssl.TLSVersion.TLSv1_3} if query.get("ssl_min_version") in ("1.3", "772") else {}),
     }
 

@@ -27,7 +27,15 @@ enum CheckResultBackend {
                 let state = try await client.send(RedisCommand("CLUSTER", "INFO"), timeout: timeout)
                 findings = SettingsCheck.redisCluster(info: state.text ?? "", keyPrefix: settings.keyPrefix)
             }
-            for (server, info) in try await client.askAll(RedisCommand("INFO"), timeout: timeout) {
+            var infos: [(server: RedisURL, answer: RedisValue)] = []
+            do throws(RedisError) {
+                infos = try await client.askAll(RedisCommand("INFO"), timeout: timeout)
+            } catch .server(let error) where error.code == "NOPERM" || error.message.hasPrefix("unknown command") {
+                // Workers do not need INFO, and some hosts disable it.
+                let text = "\(url): INFO is not available, so the version, memory and eviction policy are not checked"
+                findings.append(.init(.note, subject, text))
+            }
+            for (server, info) in infos {
                 guard let text = info.text else {
                     return [.init(.problem, subject, "\(server): the reply to INFO is not from a Redis server")]
                 }

@@ -23,6 +23,7 @@ extension TLSSettings {
         } else if verifiesPeer {
             try Self.trustSystem(context)
         }
+        if let authorityText { try Self.trust(pem: authorityText, in: context) }
         if verifiesPeer { SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil) }
         // The file may hold only the server's own certificate, or an intermediate CA.
         X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), UInt(X509_V_FLAG_PARTIAL_CHAIN))
@@ -33,6 +34,22 @@ extension TLSSettings {
         let key = keyPath ?? certificatePath
         guard SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) == 1, SSL_CTX_check_private_key(context) == 1
         else { throw TLSContext.failure(key) }
+    }
+
+    private static func trust(pem: String, in context: OpaquePointer) throws(TLSError) {
+        let count = pem.withCString { characters in
+            guard let text = BIO_new_mem_buf(characters, -1) else { return 0 }
+            defer { BIO_free(text) }
+            var count = 0
+            while let certificate = PEM_read_bio_X509_AUX(text, nil, { _, _, _, _ in -1 }, nil) {
+                defer { X509_free(certificate) }
+                if X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate) == 1 { count += 1 }
+            }
+            return count
+        }
+        // The end of the text leaves an error behind.
+        ERR_clear_error()
+        if count == 0 { throw TLSError("ssl_ca_data contains no PEM certificate") }
     }
 
     private static func trustSystem(_ context: OpaquePointer) throws(TLSError) {

@@ -97,7 +97,8 @@ struct PythonStateCalls {
             query += [
                 ("ssl_cert_reqs", tls.verifiesPeer ? "required" : "none"),
                 ("ssl_check_hostname", "\(tls.verifiesHostname)"),
-                ("ssl_ca_certs", tls.authorityPath), ("ssl_certfile", tls.certificatePath),
+                ("ssl_ca_certs", tls.authorityPath), ("ssl_ca_data", tls.authorityText),
+                ("ssl_certfile", tls.certificatePath),
                 ("ssl_keyfile", tls.keyPath), ("ssl_min_version", tls.minimumVersion == .v1_3 ? "1.3" : nil),
             ]
         }
