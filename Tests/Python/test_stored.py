@@ -206,6 +206,40 @@ def test_a_value_that_loses_nothing_is_accepted_and_post_init_does_not_run_again
         assert repr(once("b", lambda: [1, float("nan")], as_type=list[float])) == "[1.0, nan]"
 
 
+@dataclass(frozen=True)
+class Line:
+    sku: str
+
+
+@dataclass
+class Cart:
+    lines: list[Line]
+    tags: dict[UUID, int] = field(default_factory=dict)
+
+
+@pytest.mark.parametrize(
+    ("skus", "gifts"),
+    [("ab", [1, 2]), ("b", [2]), ("ba", [2, 1]), ("aBc", [1, 2, None]), ("ca", [None, 1]), ("B", [None])],
+)
+def test_an_update_keeps_the_fields_of_a_newer_version(app, skus, gifts):
+    with Chard():
+        raw = State(app).session("s")
+        raw.write({"lines": [{"sku": "a", "gift": 1}, {"sku": "b", "gift": 2}], "coupon": date(2026, 1, 2)})
+        State(app).session("s", as_type=Cart).update(lambda _: Cart([Line(sku) for sku in skus]))
+        found = raw.read().value
+    assert found["coupon"] == date(2026, 1, 2)
+    assert [(line["sku"], line.get("gift")) for line in found["lines"]] == list(zip(skus, gifts, strict=True))
+
+
+@pytest.mark.parametrize("key", [str(UUID(int=255)), str(UUID(int=255)).upper()])
+def test_an_update_does_not_bring_back_what_it_has_removed(app, key):
+    with Chard():
+        State(app).session("s").write({"lines": [], "tags": {key: 1}})
+        cart = State(app).session("s", as_type=Cart)
+        cart.update(lambda value: value.tags.clear())
+        assert cart.read().value == Cart([])
+
+
 def test_a_value_that_would_change_reaches_no_caller_checkpoint_or_session(app):
     extended = Paid("secret")
     extended.note = "secret"

@@ -41,6 +41,31 @@ struct SessionTests {
         #expect(try await worker.celery.sessions.read("a", as: Int.self)?.value == 12)
     }
 
+    @Test func anUpdateKeepsTheFieldsOfANewerVersion() async throws {
+        struct Line: Codable, Hashable { var sku: String }
+        struct Cart: Codable {
+            var lines: [Line]
+            var note: String?
+        }
+        let worker = try worker { context in
+            let updated = try await context.session.update(default: Cart(lines: [])) { cart in
+                cart.lines.removeFirst()
+                cart.note = nil
+            }
+            return updated.value.lines.count
+        }
+        let sessions = try worker.celery.sessions
+        let stored: CeleryValue = [
+            "lines": [["sku": "a", "gift": 1], ["sku": "b", "gift": 2]], "note": "old", "coupon": "X",
+        ]
+        try await sessions.create("a", stored)
+        #expect(try await worker.run(Visit(session_id: "a")) == 1)
+        try await sessions.update("a") { (cart: inout Cart) in cart.lines = [Line(sku: "B"), Line(sku: "c")] }
+        let found = try await sessions.read("a", as: CeleryValue.self)?.value
+        #expect(found?["coupon"] == "X" && found?["note"] == nil)
+        #expect(found?["lines"] == [["sku": "B", "gift": 2], ["sku": "c"]])
+    }
+
     @Test func aTaskWithoutASessionFails() async throws {
         let worker = try worker { try await Self.increment($0) }
         let failure = await #expect(throws: TaskFailure.self) { try await worker.run(Visit()) }

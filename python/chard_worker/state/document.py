@@ -1,5 +1,6 @@
 """A session or an agent's state."""
 
+import contextlib
 import random
 import time
 from collections.abc import Callable
@@ -11,6 +12,8 @@ from kombu.utils import json
 
 from ..calls import step_name
 from ..stored import check, restorer, to_plain
+from ..stored_changes import first_change
+from . import unknown_fields
 from .access import Access, Expected, Operation, Write
 from .connection import Connection
 from .encoding import encode
@@ -57,8 +60,9 @@ class Document(Generic[T]):
     def read(self, *, fresh: bool = False) -> Versioned[T] | None:
         """None if it does not exist. `fresh` bypasses the worker's cache."""
         stored = self._access().read(bool(fresh))
-        if stored is None:
-            return None
+        return self._restored(stored) if stored else None
+
+    def _restored(self, stored: Versioned[Any]) -> Versioned[T]:
         try:
             value = json.loads(stored.value)
         except (ValueError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
@@ -79,13 +83,15 @@ class Document(Generic[T]):
         """Reads, changes and writes it, and starts again after a conflict, so `change` may be called several times.
 
         `change` returns the new value, or modifies its argument and returns None. If the document does not exist, it
-        gets a copy of `default`. Without a default, that raises `NotFound`.
+        gets a copy of `default`. Without a default, that raises `NotFound`. Stored fields that `as_type` does not
+        declare are kept.
 
         If an earlier delivery of the task has made this update, it returns the current value, or raises `NotFound` if
         the document no longer exists.
         """
         for attempt in range(_ATTEMPTS):
-            stored = self.read(fresh=attempt > 0)
+            raw = self._access().read(attempt > 0)
+            stored = self._restored(raw) if raw else None
             if self._access().is_applied(_name(step), "update"):
                 # Only moves on to the task's next write: Redis skips this one, and no document has version 1.
                 self._commit("update", "null", 1, ttl, step)
@@ -98,6 +104,7 @@ class Document(Generic[T]):
             if stored is None and default is None:
                 raise NotFound(f"the {self._kind} {self.id} does not exist; create it, or pass default=")
             value = stored.value if stored else self._restore(json.loads(self._encode(default)))
+            known = self._known_fields(value) if raw and self._is_typed else None
             try:
                 returned = change(value)
             except Exception:
@@ -106,8 +113,11 @@ class Document(Generic[T]):
                     raise
                 continue
             value = value if returned is None else returned
+            text = self._encode(value)
+            if raw and known:
+                text = self._with_unknown_fields(raw.value, known, text, value)
             try:
-                return Versioned(value, self._write("update", value, stored.version if stored else "none", ttl, step))
+                return Versioned(value, self._commit("update", text, stored.version if stored else "none", ttl, step))
             except (VersionConflict, AlreadyExists, NotFound):
                 time.sleep(random.uniform(0, 0.0005 * 2 ** min(attempt, 7)))
         raise VersionConflict(f"cannot update the {self._kind} {self.id}: all {_ATTEMPTS} attempts had conflicts")
@@ -149,6 +159,21 @@ class Document(Generic[T]):
         text = encode(to_plain(value) if self._is_typed else value, self.id)
         if self._is_typed:
             check(value, text, self._restore, f"the {self._kind} {self.id}")
+        return text
+
+    def _known_fields(self, value: T) -> str | None:
+        """None if the value cannot be stored as it is, which the update may be about to fix."""
+        with contextlib.suppress(TypeError, ValueError):
+            return encode(to_plain(value), self.id)
+        return None
+
+    def _with_unknown_fields(self, stored: str, known: str, text: str, value: T) -> str:
+        if stored == known or (merged := unknown_fields.keep(stored, known, text)) is text:
+            return text
+        # A field that the type reads under a former name would undo the update.
+        with contextlib.suppress(TypeError):
+            if not first_change(value, self._restore(json.loads(merged))):
+                return merged
         return text
 
     def _write(self, operation: Operation, value: Any, expected: Expected, ttl: TimeToLive, step: StepName) -> int:

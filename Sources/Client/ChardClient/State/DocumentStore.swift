@@ -99,8 +99,7 @@ public struct DocumentStore: Sendable {
             let initial = try initial.map { try storage.json($0, of: id) }
             let written = try await storage.update(id, initial: initial, ttl: try ttl.lifetime) { document in
                 var value = try Versioned<Value>(decoding: document, in: storage).value
-                try change(&value)
-                return try storage.json(value, of: id)
+                return try storage.json(changing: &value, of: id, stored: document.data, by: change)
             }
             return try Versioned(decoding: written, in: storage)
         }

@@ -76,15 +76,15 @@ public struct TaskSession: Sendable {
                     document = loaded.document
                 }
                 var value: Value
+                let data: [UInt8]
                 do {
                     value = try decoded(document).value
-                    try change(&value)
+                    data = try access.storage.json(changing: &value, of: access.id, stored: document?.data, by: change)
                 } catch {
                     // Only the current value may cause a failure.
                     guard let cached, try await access.load().document?.version != cached.version else { throw error }
                     continue
                 }
-                let data = try access.storage.json(value, of: access.id)
                 let condition: TaskWrite.Condition = document.map { .version($0.version) } ?? .absent
                 let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
                 switch try await access.commit(write) {
