@@ -46,6 +46,7 @@ def step_call(pick):
 def checkpoint_call(pick):
     fence, after = pick([1, 2, 3]), pick("abc")
     write = scripts.WRITE, 1, "checkpoint", fence, 20, pick([b"1", b"2"]), pick(["", "zstd"]), 1, after
+    write = *write, pick("vw"), pick([1, 2, 3])
     return pick([write, (scripts.READ, 1, "checkpoint", fence, 20, after)])
 
 

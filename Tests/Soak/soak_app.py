@@ -8,7 +8,7 @@ import time
 
 from celery import Celery
 from celery.exceptions import Reject
-from chard_worker import ChardError, checkpoint, last_checkpoint
+from chard_worker import checkpoint, last_checkpoint
 
 # A number, because Celery 5.7 replaces None with 3 when it publishes the next task of a workflow.
 PATIENT = {"max_retries": 1000, "interval_start": 0, "interval_step": 0.5, "interval_max": 2}
@@ -73,19 +73,7 @@ def expect(value, expected):
 def leased(steps):
     for step in range(last_checkpoint(0), steps):
         time.sleep(0.05)
-        while not saves_checkpoint(step + 1):
-            time.sleep(0.5)
-
-
-def saves_checkpoint(value):
-    """`checkpoint` fails on a Redis that is full."""
-    try:
-        checkpoint(value)
-    except ChardError as error:
-        if "OOM" not in str(error):
-            raise
-        return False
-    return True
+        checkpoint(step + 1)
 
 
 @app.task(name="python.reject")

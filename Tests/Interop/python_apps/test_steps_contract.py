@@ -196,6 +196,34 @@ def test_a_checkpoint_outlives_a_failure_and_is_deleted_at_a_success(on):
     assert [on.run("export", on.name, task_id=id)[0] for _ in range(2)] == [2, 0]
 
 
+@pytest.mark.parametrize("queue", ["celery", "chard"])
+def test_a_checkpoint_waits_for_a_broken_connection_and_a_full_redis(site, queue):
+    on, redis = OnWorkers(site, [queue]), site.redis
+    on.deliver = lambda _: on.send()
+    on.run("save_progress", on.name)
+    eventually(lambda: on.effects, what="the task's start")
+    # Redis holds the write back, so that its connection can be cut before the reply.
+    redis.client_pause(60_000, all=False)
+    try:
+        site.open(on.name)
+
+        def writers():
+            return [one for one in redis.client_list() if "b" in one["flags"] and one["cmd"].startswith("eval")
+                    and "broker" not in one["name"] and int(one["argv-mem"]) > 0]
+
+        for one in eventually(writers, what="the write"):
+            redis.client_kill_filter(_id=one["id"])
+        redis.config_resetstat()
+        redis.config_set("maxmemory", 1)
+        redis.client_unpause()
+        eventually(lambda: redis.info("commandstats").get("cmdstat_hset", {}).get("rejected_calls", 0) >= 2
+                   or on.notes("end"), what="rejected writes")
+    finally:
+        redis.config_set("maxmemory", 0)
+        redis.client_unpause()
+    assert eventually(lambda: on.notes("end"), what="the task's end") == ["half"]
+
+
 @pytest.mark.parametrize("queues", [("celery", "chard"), ("chard", "celery")], ids="-".join)
 def test_a_worker_waits_for_the_step_that_the_other_is_running(site, queues):
     on, key = OnWorkers(site, queues), PREFIX + "chard-once-{}"

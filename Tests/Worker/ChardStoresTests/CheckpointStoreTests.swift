@@ -44,6 +44,17 @@ struct CheckpointStoreTests {
         }
     }
 
+    @Test func aDelayedWriteDoesNotReplaceALaterOne() async throws {
+        try await withCheckpoints { checkpoints, _ in
+            var writer = Writer(fence: 1)
+            for serial in [1, 2, 2, 1] {
+                writer.serial = serial
+                try await checkpoints.write([UInt8(serial)], of: id, by: writer)
+            }
+            #expect(try await checkpoints.read(of: id, by: writer).bytes == [2])
+        }
+    }
+
     @Test func whatIsTooLargeIsRefused() async throws {
         try await withCheckpoints { checkpoints, _ in
             let size = (1 << 20) + 1

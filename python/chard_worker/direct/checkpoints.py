@@ -1,5 +1,6 @@
 """One run's checkpoints in Redis. `CheckpointStore.swift` and `TaskContext+Checkpoints.swift` are the counterpart."""
 
+import itertools
 from typing import Any
 from uuid import uuid4
 
@@ -23,6 +24,8 @@ class Checkpoints:
         self._store = store
         self._key = store.checkpoint_key(request.id)
         self._writes = TaskWrites.of(request)
+        # They order this run's writes, because one that has timed out may still arrive after the next.
+        self._writer, self._serials = str(uuid4()), itertools.count(1)
         attempt = min(request.get("replaced_task_nesting") or 0, 9000) * 1_000_000 + min(request.retries, 999_999)
         with store.connection.use(self._key) as redis:
             stored = int(redis.hget(self._key, "fence") or 0)
@@ -39,7 +42,7 @@ class Checkpoints:
         if ring := keys.for_writing():
             data, form = ring.encrypt(data).encode(), _ENCRYPTED + form
         after = self._writes.mark_before(plain)
-        self._evaluate(scripts.WRITE, data, form, len(plain), after)
+        self._evaluate(scripts.WRITE, data, form, len(plain), after, self._writer, next(self._serials))
         self._writes.advance(plain, after)
 
     def read(self) -> str | None:

@@ -2,6 +2,7 @@
 
 import contextlib
 import logging
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -9,13 +10,15 @@ from celery import states
 
 from ..calls import ChardError, Superseded
 from ..job import Job
-from ..state.errors import StateError
+from ..state.errors import StateError, Unavailable
 from ..state.write_names import TaskWrites
 from .attempt import Attempt
 from .checkpoints import Checkpoints
 from .store import Store
 
 logger = logging.getLogger("chard_worker")
+#: Replies of a Redis that is full, cannot save or is busy. redis-py removes the code OOM from its message.
+_OUTAGES = ("maxmemory", "MISCONF", "NOREPLICAS", "BUSY ", "MASTERDOWN")
 
 
 class Run:
@@ -64,6 +67,27 @@ class Run:
         return reply
 
     def _checkpoint(self, call: dict[str, Any]) -> str | None:
+        """Waits while Redis is unavailable or full, because an error would discard the task's work."""
+        pause = 0.0
+        while True:
+            try:
+                reply = self._attempt_checkpoint(call)
+            except StateError as error:
+                is_outage = isinstance(error, Unavailable) or any(one in str(error.__cause__) for one in _OUTAGES)
+                if not is_outage:
+                    raise
+                if not pause:
+                    logger.warning("the checkpoint of task %s is waiting for Redis: %s", self._job.context.id, error)
+                pause = min(max(2 * pause, 0.1), 2)
+                time.sleep(pause)
+                if self._job.has_ended or self._job.interruption:
+                    raise
+            else:
+                if pause:
+                    logger.info("Redis has accepted the checkpoint of task %s", self._job.context.id)
+                return reply
+
+    def _attempt_checkpoint(self, call: dict[str, Any]) -> str | None:
         self._checkpoints = self._checkpoints or Checkpoints(self._store, self._job.context)
         if call["name"] == "last_checkpoint":
             return self._checkpoints.read()

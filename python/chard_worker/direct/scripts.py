@@ -63,7 +63,10 @@ if redis.call('PTTL', KEYS[1]) < tonumber(ARGV[2]) then redis.call('PEXPIRE', KE
 return 1
 """
 WRITE = f"""{_CHECK}
-redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5], 'after', ARGV[6])
+local last = redis.call('HMGET', KEYS[1], 'writer', 'serial')
+if last[1] == ARGV[7] and tonumber(last[2]) > tonumber(ARGV[8]) then return 1 end
+redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5], 'after', ARGV[6],
+  'writer', ARGV[7], 'serial', ARGV[8])
 redis.call('EXPIRE', KEYS[1], ARGV[2])
 return 1
 """

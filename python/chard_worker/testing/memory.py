@@ -142,7 +142,11 @@ class Memory:
     def _write_checkpoint(self, keys: list[str], fence: int, kept: int, data: bytes, form: str, *rest: Any) -> int:
         if (self.hget(keys[0], "fence") or 0) > fence:
             return -1
-        self.set(keys[0], {"fence": fence, "data": data, "format": form.encode(), "after": rest[1].encode()}, ex=kept)
+        _, after, writer, serial = rest
+        if self.hget(keys[0], "writer") == writer and self.hget(keys[0], "serial") > serial:
+            return 1
+        fields = {"fence": fence, "data": data, "format": form.encode(), "after": after.encode()}
+        self.set(keys[0], fields | {"writer": writer, "serial": serial}, ex=kept)
         return 1
 
     def _read_checkpoint(self, keys: list[str], fence: int, kept: int, after: str) -> Any:

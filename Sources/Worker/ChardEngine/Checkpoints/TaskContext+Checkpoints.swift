@@ -1,16 +1,20 @@
 import CeleryProtocol
+import ChardIO
+import ChardRedis
 import ChardStores
 import Synchronization
+
+private let checkpointSerial = Atomic(0)
 
 extension TaskContext {
     /// Keeps how far the task has come, so that a later start of it can go on from there: after a retry, after the
     /// death of its worker, or on another one. The last one counts; it is dropped when the task succeeds.
     ///
     /// Kept in Redis for `worker.checkpoint_expires`, beside the result, compressed where that makes it smaller. Returns
-    /// when it is stored.
+    /// when it is stored, and waits while Redis is unavailable or full.
     ///
     /// - Throws: `CheckpointError`: too large (`worker.checkpoint_limit`), no Redis, or superseded, when the task was
-    ///   started again meanwhile and this run no longer counts. What Redis says when it does not answer.
+    ///   started again meanwhile and this run no longer counts. The error of Redis if it denies access.
     public func checkpoint(_ value: some Encodable & Sendable) async throws {
         try await checkpoint(bytes: try CeleryEncoder().json(value))
     }
@@ -19,7 +23,7 @@ extension TaskContext {
     ///
     /// From here on what earlier starts write is refused.
     ///
-    /// - Throws: `CheckpointError`, also for one that is no `Value`; what Redis says when it does not answer.
+    /// - Throws: `CheckpointError`, also for one that is no `Value`; the error of Redis if it denies access.
     public func lastCheckpoint<Value: Decodable>(as type: Value.Type) async throws -> Value? {
         guard let bytes = try await lastCheckpointBytes() else { return nil }
         do {
@@ -35,8 +39,9 @@ extension TaskContext {
         var writer = checkpointWriter
         let numbers = run.state.withLock { $0.writes }
         writer.after = numbers.mark(before: bytes)
+        writer.serial = checkpointSerial.add(1, ordering: .relaxed).newValue
         do {
-            try await checkpoints().write(bytes, of: id, by: writer)
+            try await waitingForRedis { try await checkpoints().write(bytes, of: id, by: writer) }
             run.state.withLock { [after = writer.after] in $0.writes.advance(to: bytes, after: after) }
         } catch CheckpointError.superseded {
             services.isSuperseded(run)
@@ -51,7 +56,7 @@ extension TaskContext {
         // An identical message that starts from the beginning later must not match this one's session writes.
         writer.after = TaskID.make()
         do {
-            stored = try await checkpoints().read(of: id, by: writer)
+            stored = try await waitingForRedis { try await checkpoints().read(of: id, by: writer) }
         } catch CheckpointError.superseded {
             services.isSuperseded(run)
             throw CheckpointError.superseded
@@ -65,6 +70,21 @@ extension TaskContext {
     package var checkpointLimit: Int { services.configuration.worker.checkpointLimit }
     /// How long a checkpoint is kept.
     package var checkpointLifetime: Duration { services.configuration.worker.checkpointExpires }
+
+    /// An error would discard the task's work. Time limits, revocation and shutdown end the wait.
+    private func waitingForRedis<Value>(_ request: () async throws -> Value) async throws -> Value {
+        var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
+        while true {
+            do {
+                return try await request()
+            } catch let error as RedisError where error.isOutage {
+                services.celery.troubles.note("using a checkpoint", error)
+            }
+            await delays.sleep(services.clock)
+            try checkCancellation()
+            try Task.checkCancellation()
+        }
+    }
 
     private func checkpoints() throws(CheckpointError) -> any CheckpointLedger {
         guard let checkpoints = services.checkpoints else {
@@ -85,5 +105,18 @@ extension TaskContext {
         // A replacement counts its retries from zero.
         let attempt = min(run.message.replacedTaskNesting, 9000) * 1_000_000 + min(run.message.retries, 999_999)
         return CheckpointStore.Writer(fence: attempt * 1_000_000 + starts, leaseKey: nil)
+    }
+}
+
+extension RedisError {
+    /// Whether the same request will succeed when Redis is back or has room again.
+    fileprivate var isOutage: Bool {
+        switch self {
+        case .notConnected, .timedOut, .lost, .tooManyCalls: true
+        case .server(let error):
+            ["OOM", "MISCONF", "READONLY", "NOREPLICAS", "LOADING", "BUSY", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN"]
+                .contains(error.code)
+        case .authenticationRefused, .protocolError, .transactionAborted, .cancelled, .closed: false
+        }
     }
 }

@@ -17,6 +17,8 @@ package struct CheckpointWriter: Sendable, Hashable {
     /// Tells checkpoints with equal values apart, for the names of session writes. A write stores it with the checkpoint. A read
     /// stores it only if there is none yet.
     package var after = ""
+    /// Orders the writes of this process, because one that has timed out may still arrive after the next.
+    package var serial = 0
 
     package init(fence: Int, leaseKey: String? = nil) {
         self.fence = fence

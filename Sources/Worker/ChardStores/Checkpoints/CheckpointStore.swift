@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardClient
 import ChardCompression
 import ChardCrypto
@@ -19,6 +20,9 @@ package struct CheckpointStore: CheckpointLedger {
     /// Precedes the name of the compression.
     private static let encrypted = "aes:"
 
+    /// Serials are compared only within one process.
+    private static let process = TaskID.make()
+
     private var seconds: Int { max(1, Int(expires.components.seconds)) }
 
     /// In the slot of the task's result.
@@ -38,7 +42,7 @@ package struct CheckpointStore: CheckpointLedger {
         let reply = try await client.evaluate(
             CheckpointScripts.write,
             keys: try await keys(id, writer),
-            arguments: [writer.fence, seconds, data, format, bytes.count, writer.after]
+            arguments: [writer.fence, seconds, data, format, bytes.count, writer.after, Self.process, writer.serial]
         )
         if reply.integer == -1 { throw CheckpointError.superseded }
     }

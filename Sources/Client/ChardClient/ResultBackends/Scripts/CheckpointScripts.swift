@@ -19,10 +19,14 @@ package enum CheckpointScripts {
 
         """
 
-    /// Keys: checkpoint, lease if there is one. Arguments: fence, seconds that it is kept, data, format, size, after.
+    /// Keys: checkpoint, lease if there is one. Arguments: fence, seconds that it is kept, data, format, size, after,
+    /// writer, serial. A write that arrives after a later one of the same writer is skipped, so a write can be repeated.
     package static let write = RedisScript(
         check + """
-            redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5], 'after', ARGV[6])
+            local last = redis.call('HMGET', KEYS[1], 'writer', 'serial')
+            if last[1] == ARGV[7] and tonumber(last[2]) > tonumber(ARGV[8]) then return 1 end
+            redis.call('HSET', KEYS[1], 'fence', ARGV[1], 'data', ARGV[3], 'format', ARGV[4], 'size', ARGV[5], 'after', ARGV[6],
+              'writer', ARGV[7], 'serial', ARGV[8])
             redis.call('EXPIRE', KEYS[1], ARGV[2])
             return 1
             """
