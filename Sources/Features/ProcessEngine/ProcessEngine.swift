@@ -29,6 +29,7 @@ package final class ProcessEngine: Sendable {
     let sendsMessages: Bool
     let isPrepared = Atomic(false)
     let isInOutage = Atomic(false)
+    let hasSearchFailed = Atomic(false)
     private let pending = Mutex(RequestQueue())
     private let loopsTask = Mutex<Task<Void, Never>?>(nil)
 

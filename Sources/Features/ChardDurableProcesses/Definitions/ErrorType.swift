@@ -8,6 +8,7 @@ package enum ErrorType {
     package static let depthLimit = "DepthLimit"
     package static let failed = "Failed"
     package static let cancelled = "Cancelled"
+    package static let lost = "Lost"
 
     /// Whether a step is not retried after this error, whatever its `retries` are.
     static func isFinal(_ type: String?) -> Bool { type == depthLimit || type == cancelled }

@@ -6,7 +6,7 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// A worker's background loops. Each has its own task, and only the polling of results uses Redis.
+/// A worker's background loops. Each has its own task, and only the polling of results and the search use Redis.
 extension ProcessEngine {
     var loops: [BackgroundLoop] {
         let nextClearing = Mutex(ContinuousClock.now)
@@ -38,6 +38,14 @@ extension ProcessEngine {
             loops.append(
                 loop("polling the results of process steps", every: .milliseconds(500)) { [self] _ in
                     try await pollResults()
+                }
+            )
+        }
+        if celery.results != nil, celery.configuration.worker.remoteControl {
+            loops.append(
+                loop("searching for lost process steps", every: searchInterval) { [self] round in
+                    try await searchForLostSteps(isFirst: round == 0)
+                    return nil
                 }
             )
         }

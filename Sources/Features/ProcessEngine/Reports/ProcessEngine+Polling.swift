@@ -81,7 +81,7 @@ extension ProcessEngine {
     }
 
     /// Reads states without locking them. A process that cannot be read does not hide the others.
-    private func load(_ keys: [String]) async throws -> [StoredProcess] {
+    func load(_ keys: [String]) async throws -> [StoredProcess] {
         let loader = ProcessLoader(keys, states)
         do {
             return try await pool.withConnection { connection in

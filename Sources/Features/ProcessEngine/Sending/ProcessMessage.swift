@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardStores
 import OrderedCollections
 
 /// What a transition sends. It is stored with the transition, and deleted once it has been delivered.
@@ -35,7 +36,7 @@ struct ProcessMessage: Sendable {
         "ignore_result": true,
     ]
 
-    /// The signature as it is sent: with callbacks that report its end.
+    /// The signature as it is sent: with callbacks that report its end, and watched in case it gets lost.
     static func linked(_ signature: Signature, _ process: String, _ call: Int) -> Signature {
         var signature = signature
         let args: [CeleryValue] = [.string(process), .int(call)]
@@ -43,6 +44,9 @@ struct ProcessMessage: Sendable {
         signature.options["link_error"] = [
             Signature(ProcessFailed.name, args: args, options: reportOptions).celeryValue
         ]
+        var headers = signature.options["headers"]?.mapValue ?? [:]
+        headers[Celery.watchedHeader] = Celery.watchedStep
+        signature.options["headers"] = .map(headers)
         return signature
     }
 

@@ -116,9 +116,14 @@ struct ProcessTransition {
 
     private mutating func record(into outcome: inout BatchOutcome) {
         let (machine, state) = (machine, machine.state)
-        let sendsTask = machine.effects.contains { if case .task = $0 { true } else { false } }
+        let makesCall = machine.effects.contains { effect in
+            switch effect {
+            case .task, .start, .undo: true
+            default: false
+            }
+        }
         let polling: ProcessChanges.Polling =
-            sendsTask ? .begins : machine.hasEnded && state.openCalls.isEmpty ? .ends : .unchanged
+            makesCall ? .begins : machine.hasEnded && state.openCalls.isEmpty ? .ends : .unchanged
         outcome.changes.add(&process, machine.events, polling: polling, input: machine.input.mapValue ?? [:])
         if machine.definition.version != process.version {
             process.version = machine.definition.version

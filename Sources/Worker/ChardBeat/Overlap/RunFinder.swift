@@ -5,11 +5,8 @@ import ChardStores
 struct RunFinder: Sendable {
     let celery: Celery
 
-    /// The levels of Celery's native delayed delivery.
-    private static let celeryDelayLevels = 0..<28
-
     private var now: Double { celery.clock.seconds }
-    private var isRedis: Bool { celery.configuration.broker.isRedis }
+    private var countsAllConsumers: Bool { celery.broker.capabilities.contains(.celeryConsumers) }
 
     func hasResult(_ id: String) async throws -> Bool { try await celery.results?.meta(of: id)?.status.isReady == true }
 
@@ -54,17 +51,18 @@ struct RunFinder: Sendable {
             let place = try await celery.waitLocation(of: run.id)
             if place == .delayQueue { return RunEvidence(place: .delayed) }
             if place == .process { return RunEvidence(place: .process) }
-            if place == .holdingQueue, try await mayBeParked(run, entry) { return RunEvidence(place: .parked) }
+            if place == .holdingQueue, try await celery.mayHaveParked(entry.task, of: run.queue) {
+                return RunEvidence(place: .parked)
+            }
             if found.mayBeQueued {
-                // Redis counts only Chard's consumers.
-                if isRedis, !found.hasConsumers, !replies.isEmpty {
+                if !countsAllConsumers, !found.hasConsumers, !replies.isEmpty {
                     found.hasConsumers = await consumers(of: run.queue, among: found.repliers) > 0
                 }
                 return found
             }
             // Celery's reply to query_task may leave out tasks with an ETA.
             if !replies.isEmpty, await isScheduled(run) { return RunEvidence(place: .delayed) }
-            if status == .retry { found.isIncomplete = try await hasCeleryDelays() }
+            if status == .retry { found.isIncomplete = try await celery.hasCeleryDelays() }
         }
         if found.hasConsumers, !found.isIncomplete {
             found.isIncomplete = await consumers(of: run.queue, among: found.repliers) < queue.consumers
@@ -85,7 +83,7 @@ struct RunFinder: Sendable {
             if occupancy.messages > 0 { return [] }
             let replies = await ask("query_task", ["ids": .array(lost.map { .string($0) })])
             lost = lost.filter { id in !replies.values.contains { $0[id] != nil } }
-            guard !lost.isEmpty, occupancy.consumers > 0 || isRedis else { continue }
+            guard !lost.isEmpty, occupancy.consumers > 0 || !countsAllConsumers else { continue }
             if await celery.mayHaveSilentHolder(of: queue, besides: Set(replies.keys)) { return [] }
             if await consumers(of: queue, among: Set(replies.keys)) < occupancy.consumers { return [] }
             for reply in await ask("scheduled").values {
@@ -93,7 +91,7 @@ struct RunFinder: Sendable {
             }
         }
         for id in lost where try await celery.waitLocation(of: id) == .holdingQueue {
-            if try await mayBeParked(CurrentRun(id: id, queue: queue, sent: 0), entry) { lost.remove(id) }
+            if try await celery.mayHaveParked(entry.task, of: queue) { lost.remove(id) }
         }
         return lost
     }
@@ -124,31 +122,6 @@ struct RunFinder: Sendable {
         await ask("active_queues").count { worker, reply in
             workers.contains(worker) && reply.arrayValue?.contains { $0["name"]?.stringValue == queue } == true
         }
-    }
-
-    /// Whether tasks of its name wait for a slot or for the end of a pause.
-    private func mayBeParked(_ run: CurrentRun, _ entry: BeatEntry) async throws -> Bool {
-        guard celery.holdStore != nil else { return false }
-        let flow = try FlowControl(celery)
-        let lines = try await flow.lines().filter { $0.queue == run.queue }
-        guard !lines.isEmpty else { return false }
-        let others = try await flow.pauses().filter { $0.task.map { GlobPattern($0).matches(entry.task) } == false }
-        let own = lines.filter { line in
-            line.task.map { $0 == entry.task } ?? !others.contains { $0.id == line.key }
-        }
-        for queue in Set(own.map(\.holdingQueue)) where try await celery.occupancy(of: queue)?.messages ?? 0 > 0 {
-            return true
-        }
-        guard !own.isEmpty else { return false }
-        return try await celery.occupancy(of: ParkedMessage.turns(of: run.queue))?.messages ?? 0 > 0
-    }
-
-    private func hasCeleryDelays() async throws -> Bool {
-        for level in Self.celeryDelayLevels {
-            guard let queue = try await celery.occupancy(of: "celery_delayed_\(level)") else { return false }
-            if queue.messages > 0 { return true }
-        }
-        return false
     }
 
     /// A queue that is never empty does not show whether the run is still in it. A task that every worker has, sent

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardStores
 
 /// Gives a dropped duplicate, called a follower, the result of the task that ran.
 final class DuplicateResults: WorkerComponent {
@@ -58,6 +59,7 @@ final class DuplicateResults: WorkerComponent {
         case (let root, .added):
             // Only a Python task has no result to share then.
             try await watch(root, isSilent: ignoringResult && root == original && run.known.rules.isPython, for: run)
+            await celery.noteDelegation(of: run.message)
             return dropped(run, for: root)
         case (let root, .ended(let end)): return try await copy(root, end, to: run, mayRun: mayRun)
         case (_, .forwarded): return nil

@@ -1,3 +1,5 @@
+import ChardStores
+
 /// Ends a run. The order of the steps is the reliability contract, see ``SettlementPlan``.
 package final class Settlement: EngineComponent {
     package let resources: EngineResources
@@ -33,6 +35,10 @@ package final class Settlement: EngineComponent {
         runs.takeBackSlot(of: run)
         if isCodeRunning { await runs.release.markStopping(run) }
         guard let (report, plan) = await followUps.publishCanvas(after: ending, of: run) else { return }
+        switch report.outcome {
+        case .ignored, .replaced: await celery.noteDelegation(of: run.message)
+        default: break
+        }
         reporter.ended(run, report)
         guard await followUps.publishRetryOrDeadLetter(plan, of: run) else { return }
         // The caller gets the state now. The remaining steps would let the next task start beside this one's code.

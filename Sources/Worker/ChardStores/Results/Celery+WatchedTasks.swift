@@ -9,16 +9,28 @@ package enum WaitLocation: String, Sendable {
     case holdingQueue = "parked"
     /// The task has started a durable process, whose end is its result.
     case process
+    /// Another task provides its result: a replacement, or the original of a duplicate.
+    case delegated
 }
 
-/// Lets beat find out whether a run still exists.
+/// Lets beat and the process engine find out whether a task still exists.
 extension Celery {
     /// Marks a task whose end beat waits for. It has no `x-chard-` prefix, so that retries keep it.
     package static let watchedHeader = "chard_watched"
+    /// The header's value for a step of a durable process.
+    package static let watchedStep: CeleryValue = "step"
+
+    /// Records that a step of a durable process has ended its run, and gets its result from another task.
+    package func noteDelegation(of message: TaskMessage) async {
+        guard message.header(Self.watchedHeader) == Self.watchedStep else { return }
+        await note(message, in: .delegated, for: .seconds(30 * 86_400))
+    }
 
     /// Records where a watched task is for the given time. A failure only makes beat lose track of the task.
     package func note(_ message: TaskMessage, in place: WaitLocation, for time: Duration) async {
-        guard let results, message.header(Self.watchedHeader) != nil else { return }
+        guard let results, let watcher = message.header(Self.watchedHeader) else { return }
+        // Only beat deletes this long-lived record. The process engine looks at the holding queues instead.
+        if place == .holdingQueue, watcher == Self.watchedStep { return }
         // The margin covers the way back from a delay queue.
         let seconds = max(0, time.components.seconds) + 15
         let command = RedisCommand("SET", key: Self.placeKey(message.id, results), place.rawValue, "EX", "\(seconds)")

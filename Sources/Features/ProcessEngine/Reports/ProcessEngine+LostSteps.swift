@@ -1,0 +1,137 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardDurableProcesses
+import ChardPostgres
+import ChardStores
+import Logging
+import Synchronization
+
+/// Ends the attempts whose message was purged, flushed, or lost after an early acknowledgement. They are in doubt.
+///
+/// The workers take turns, and share a `MissingSteps` in Redis.
+extension ProcessEngine {
+    private static let searchSize = 1000
+
+    var searchInterval: Duration { min(max(celery.configuration.worker.leaseDuration / 4, .seconds(1)), .seconds(15)) }
+
+    /// Milliseconds. The leased task of a dead worker is back in its queue well before this time.
+    private var searchGrace: Int {
+        let worker = celery.configuration.worker
+        return (worker.leaseDuration * 2 + worker.leaseCheck).milliseconds
+    }
+
+    /// - Parameter isFirst: The first round creates the record even if no process is running.
+    func searchForLostSteps(isFirst: Bool) async throws {
+        // Polling moves each process to the back of this order, so all are searched in turn.
+        let rows = try await pool.query(
+            """
+            SELECT (extract(epoch FROM now()) * 1000)::bigint, id::text FROM (SELECT) one LEFT JOIN (
+              SELECT id FROM chard.processes WHERE poll_at IS NOT NULL ORDER BY poll_at LIMIT \(Self.searchSize)
+            ) polled ON true
+            """
+        )
+        let (now, keys) = (try rows[0].int(0), try rows.compactMap { try $0.nullableText(1) })
+        guard isFirst || !keys.isEmpty else { return }
+        // Several databases may share a result backend.
+        let name = TaskID.named(settings.url.map { "\($0)" } ?? "")
+        do {
+            try await celery.takeTurn(inSearch: name, every: searchInterval) { stored in
+                let known = stored.flatMap { try? CeleryDecoder().decode(MissingSteps.self, json: $0) }
+                var record = known ?? MissingSteps(since: now)
+                try await search(Set(keys).union(record.entries.values.map(\.process)), &record, now: now)
+                hasSearchFailed.store(false, ordering: .relaxed)
+                return try CeleryEncoder().json(record)
+            }
+        } catch  where !(error is PostgresError) {
+            // Not a matter of health: a worker needs no permission to send remote control commands.
+            if !Task.isCancelled, !hasSearchFailed.exchange(true, ordering: .relaxed) {
+                celery.logger.warning("processes: cannot search for lost steps: \(error)")
+            }
+        }
+    }
+
+    private func search(_ processes: Set<String>, _ record: inout MissingSteps, now: Int) async throws {
+        let steps = try await awaitedSteps(of: processes, before: now - searchInterval.milliseconds)
+        let ids = Set(steps.map(\.id))
+        record.entries = record.entries.filter { ids.contains($0.key) }
+        let isRunning = try await subprocesses(of: steps)
+        let delegated = Set(steps.filter { Self.subprocess(of: $0).flatMap { isRunning[$0] } == true }.map(\.id))
+        for id in delegated { record.entries[id] = nil }
+        guard delegated.count < steps.count, let unsent = try await processesWithUnsentMessages() else { return }
+        let sent = steps.filter { step in
+            !delegated.contains(step.id) && !unsent.contains(step.process)
+                && Self.subprocess(of: step).map(unsent.contains) != true
+        }
+        var finder = try await StepFinder(celery)
+        record.noteCeleryWorkers(on: finder.celeryQueues, now: now)
+        let findings = try await finder.search(sent, record)
+        var lost: [StepFinder.Step] = []
+        for step in sent {
+            let finding = findings[step.id] ?? .unknown
+            if record.update(step.id, of: step.process, with: finding, grace: searchGrace, now: now) {
+                lost.append(step)
+            }
+        }
+        await reportLoss(of: lost, subprocesses: Set(isRunning.keys))
+    }
+
+    /// - Parameter subprocesses: The keys of those that exist.
+    private func reportLoss(of steps: [StepFinder.Step], subprocesses: Set<String>) async {
+        let text = "its task was lost: it is in no queue and on no worker, and has no result"
+        await withDiscardingTaskGroup { group in
+            for step in steps {
+                celery.logger.warning("processes: task \(step.id) of process \(step.process) was lost")
+                group.addTask {
+                    // A subprocess that never started has had no effect, and could not answer a compensation.
+                    if case .subprocess(let start) = step.awaited.target,
+                        !subprocesses.contains(ProcessID.of(call: start, by: step.process))
+                    {
+                        try? await self.report(.failed(call: start, text, type: ErrorType.lost), to: step.process)
+                    }
+                    let loss = ProcessCommand.failed(call: step.awaited.call, text, type: ErrorType.lost, inDoubt: true)
+                    try? await self.report(loss, to: step.process)
+                }
+            }
+        }
+    }
+
+    private func awaitedSteps(of keys: Set<String>, before time: Int) async throws -> [StepFinder.Step] {
+        guard !keys.isEmpty else { return [] }
+        var steps: [StepFinder.Step] = []
+        for process in try await load(Array(keys)) {
+            if definitions[process.name, process.version] == nil {
+                let key = DefinitionStore.Key(name: process.name, version: process.version)
+                // A definition of a later release does not hide the others.
+                _ = try? await pool.withConnection { try await self.definitions.load([key], $0) }
+            }
+            guard let definition = definitions[process.name, process.version] else { continue }
+            for awaited in process.state.awaitedCalls(definition) where awaited.began < time {
+                let id = ProcessID.of(call: awaited.call, by: process.key)
+                steps.append(StepFinder.Step(id: id, process: process.key, awaited: awaited))
+            }
+        }
+        return steps
+    }
+
+    private static func subprocess(of step: StepFinder.Step) -> String? {
+        guard case .subprocess(let call) = step.awaited.target else { return nil }
+        return ProcessID.of(call: call, by: step.process)
+    }
+
+    /// By key, whether each subprocess that exists is still running.
+    private func subprocesses(of steps: [StepFinder.Step]) async throws -> [String: Bool] {
+        let keys = steps.compactMap(Self.subprocess)
+        guard !keys.isEmpty else { return [:] }
+        let sql = "SELECT id::text, ended IS NULL FROM chard.processes WHERE id = ANY ($1::uuid[])"
+        let rows = try await pool.query(sql, [ArrayText.of(keys)])
+        return Dictionary(try rows.map { (try $0.text(0), try $0.bool(1)) }) { $1 }
+    }
+
+    /// Nil if there are too many messages to read.
+    private func processesWithUnsentMessages() async throws -> Set<String>? {
+        let sql = "SELECT message::text FROM chard.process_messages ORDER BY id LIMIT \(Self.searchSize)"
+        let rows = try await pool.query(sql)
+        guard rows.count < Self.searchSize else { return nil }
+        return Set(try rows.compactMap { ProcessMessage(json: try StoredJSON.parse(try $0.bytes(0)))?.process })
+    }
+}
