@@ -1,6 +1,6 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test lint test-cluster test-versions test-combinations conformance soak fuzz bench bench-instructions build package wheel format clean install services-up services-down services-status
+.PHONY: help run demo test lint test-cluster test-versions test-combinations test-fleet conformance soak fuzz bench bench-instructions build package wheel format clean install services-up services-down services-status
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -25,6 +25,9 @@ test-versions: ## Run the compatibility tests against the servers of Debian 12 a
 
 test-combinations: ## Run every pair of features, senders, endings, accidents and pools in a Python app (options: RUNS=solo)
 	@scripts/test combinations $(if $(RUNS),-k '$(RUNS)')
+
+test-fleet: ## Run generated histories of fleets under Chard and Celery, and compare them (options: HISTORIES=200 SEEDS=7,20-29 BROKER=redis)
+	@CHARD_TEST_FLEET_SEEDS='$(or $(SEEDS),$(if $(HISTORIES),1-$(HISTORIES)))' CHARD_TEST_FLEET_BROKER='$(BROKER)' scripts/test fleet
 
 soak: ## Run all task types while workers and servers fail, then verify every outcome (options: MINUTES=30 SOAK='--help')
 	@scripts/soak $(if $(MINUTES),--minutes $(MINUTES)) $(SOAK)

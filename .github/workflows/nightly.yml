@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [test-versions, test-combinations, soak, fuzz, bench-instructions]
+        suite: [test-versions, test-combinations, test-fleet, soak, fuzz, bench-instructions]
         # The part `kubernetes` needs cgroup v1, which GitHub's runners lack.
         include:
           - {suite: test-cluster, part: servers}

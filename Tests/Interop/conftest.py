@@ -54,7 +54,7 @@ ISOLATION = Isolation()
 # --- which tests run, how long, and what is told at the end -----------------------------------------------------------
 
 #: The files that take longest begin, so that the lanes end at about the same time.
-LONGEST = ("test_combinations", "test_monitor_outages", "test_browser_pages", "test_python_lifecycle", "test_differential",
+LONGEST = ("test_fleet", "test_combinations", "test_monitor_outages", "test_browser_pages", "test_python_lifecycle", "test_differential",
            "test_browser_incidents", "test_python_real_apps", "test_sessions", "test_monitor_broker", "test_processes",
            "test_redis_outages", "test_redis_beside_celery", "test_redis_leases",
            "test_delays", "test_python_tasks", "test_monitor_access", "test_python_operations", "test_monitor_alerts",
@@ -67,7 +67,7 @@ LONGEST = ("test_combinations", "test_monitor_outages", "test_browser_pages", "t
 
 def phase(item: pytest.Item) -> str:
     """When and beside what a test runs; see scripts/test."""
-    for mark in ("versions", "combinations", "heavy", "load"):
+    for mark in ("versions", "combinations", "fleet", "heavy", "load"):
         if item.get_closest_marker(mark):
             return mark
     return "alone" if "alone" in item.fixturenames and broker_of(item) == "rabbitmq" else "lanes"
@@ -87,7 +87,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions, combinations")
+    parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions, combinations, fleet")
     parser.addoption("--share", help="N/M: run every M-th file, from the N-th; for machines that share the work")
 
 

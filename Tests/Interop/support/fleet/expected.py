@@ -1,0 +1,85 @@
+"""Known faults, whose findings do not fail the test. Delete an entry when its fault is fixed. The list must end up empty.
+
+An entry names the rules that the fault breaks, and what the history and the task must contain.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from .history import History, Task
+
+
+@dataclass(frozen=True)
+class Fault:
+    name: str
+    rules: tuple[str, ...]
+    applies: Callable[[History, Task], object]
+    brokers: tuple[str, ...] = ("redis", "rabbitmq")
+
+
+def waits_for_its_time(task):
+    return task.countdown or task.batch.limited
+
+
+def has_later_backlog(history, task):
+    return any(one.step > task.step and one.batch.kind == "backlog" for one in history.tasks.values())
+
+
+def has_several_workers(history):
+    """After a deploy, an old worker may still run beside the new one."""
+    return history.app.workers > 1 or history.has("add_worker", "deploy")
+
+
+FAULTS = (
+    Fault(
+        "a rate-limited backlog keeps its schedule when the limit or the number of workers changes",
+        ("late", "lost"),
+        lambda history, task: task.batch.limited and history.has("deploy", "add_worker", after=task.step),
+    ),
+    Fault(
+        "a due countdown waits behind the tasks that were sent after it",
+        ("late",),
+        lambda history, task: task.countdown and has_later_backlog(history, task),
+    ),
+    Fault(
+        "a revoked task runs if its delay outlasts the revocation",
+        ("revoked",),
+        lambda history, task: waits_for_its_time(task) and history.app.revocation_lifetime < 60,
+        ("rabbitmq",),
+    ),
+    Fault(
+        "a purge misses a rate-limited backlog",
+        ("purged",),
+        lambda history, task: task.batch.limited,
+    ),
+    Fault(
+        "without a worker, due tasks do not return to their Redis list",
+        ("hidden",),
+        lambda history, task: waits_for_its_time(task),
+        ("redis",),
+    ),
+    Fault(
+        "after a rollback, Celery's workers find delayed tasks on Redis late or never",
+        ("late", "lost"),
+        lambda history, task: waits_for_its_time(task) and history.has("roll_back", after=task.step),
+        ("redis",),
+    ),
+    Fault(
+        "the prefetch limit applies to each queue, so a busy worker keeps tasks from an idle one",
+        ("late",),
+        lambda history, task: history.app.queues > 1 and has_several_workers(history),
+    ),
+    Fault(
+        "the prefetch limit applies to each queue, so more tasks survive a purge",
+        ("purged",),
+        lambda history, task: history.app.queues > 1,
+    ),
+)
+
+
+def fault_of(history, broker, finding):
+    """The name of the known fault that explains the finding, or None."""
+    for fault in FAULTS:
+        if finding.rule in fault.rules and broker in fault.brokers and fault.applies(history, finding.task):
+            return fault.name
+    return None

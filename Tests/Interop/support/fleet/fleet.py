@@ -1,0 +1,275 @@
+"""Performs one history with one kind of worker, and writes what happens into a ledger. It has a process of its own."""
+
+import json
+import os
+import signal
+import time
+from dataclasses import asdict
+from pathlib import Path
+
+from ..combinations.record import Ledger, note
+from ..private_redis import PrivateRedis
+from . import table
+from .client import Client
+from .generator import generate
+from .launcher import CELERY, Launched
+from .network import Network
+from .record import Record
+
+#: Seconds for a worker to start or to stop.
+WAIT = 90
+#: A history ends when no task has started or ended for this many seconds, although some are due.
+QUIET = 22
+#: A duplicate has this many seconds to appear after the last task, and after the end of an accident.
+LINGER, LINGER_AFTER_ACCIDENT = 2, 8
+
+
+def main(seed, kind, chard, launcher, virtual_hosts):
+    """Runs in the fleet's folder. `virtual_hosts` has a URL for each app, or none if the broker is Redis."""
+    Fleet(generate(seed), kind, chard, launcher, virtual_hosts).perform()
+    # The launcher and the kernel end the workers and Redis.
+    os._exit(0)
+
+
+class Fleet:
+    def __init__(self, history, kind, chard, launcher, virtual_hosts):
+        self.history, self.kind, self.chard, self.launcher = history, kind, chard, launcher
+        self.folder, self.ledger, self.options = Path.cwd(), Ledger(), history.options
+        self.is_on_redis = not virtual_hosts
+        self.redis = None
+        if self.is_on_redis or history.app.results:
+            self.redis = PrivateRedis(self.folder / "redis", "appendonly no", "hz 2")
+        accident = history.accident
+        needs_links = accident and accident.kind != "flush" and not self.stalls_redis(accident)
+        self.network = Network() if needs_links else None
+        self.client = self.new_client(0, virtual_hosts)
+        self.second_client = self.new_client(1, virtual_hosts) if history.app.second_app else None
+        #: Every process that was started, and the names of the first app's workers that should be running.
+        self.processes, self.workers = {}, []
+        self.batches = []
+
+    def new_client(self, number, virtual_hosts):
+        has_prefix = self.history.app.second_app == "prefix"
+        server, database = self.redis and self.redis.url.rpartition("/")[0], 0 if has_prefix else 2 * number
+        broker = virtual_hosts[number] if virtual_hosts else f"{server}/{database}"
+        backend = f"{server}/{database + 1}" if self.history.app.results else None
+        return Client(self.history, broker, backend, f"app{number}:" if has_prefix else "")
+
+    def perform(self):
+        if self.second_client:
+            self.start_second_app()
+        self.start_workers(self.history.app.workers)
+        for number, step in enumerate(self.history.steps):
+            self.note("step", step=number, action=step.action)
+            getattr(self, step.action)(*([step.subject] if step.subject else []))
+            time.sleep(step.pause)
+        self.wait_for_tasks()
+        self.note("finish", stored=self.client.with_final_state(list(self.history.tasks)))
+
+    # The ledger
+
+    def note(self, event, **fields):
+        note(self.folder, event, **fields)
+
+    def record(self):
+        return Record(self.history, self.ledger.read(self.folder).lines)
+
+    def expect(self, condition, what, worker):
+        """A worker that does not get there is killed. The rules decide whether that is a finding."""
+        process, deadline = self.processes[worker], time.monotonic() + WAIT
+        while True:
+            was_running = process.running
+            if condition():
+                return
+            if not was_running or time.monotonic() > deadline:
+                self.note("stuck", worker=worker, what=what)
+                process.signal(signal.SIGKILL)
+                return
+            time.sleep(0.2)
+
+    # Workers
+
+    def launch(self, name, words, client, folder, has_links=False):
+        options = self.options
+        conf = {**client.conf, "task_acks_late": options.acks_late}
+        conf["worker_prefetch_multiplier"] = options.prefetch_multiplier
+        for server, setting in ("broker", "broker_url"), ("results", "result_backend"):
+            if has_links and conf[setting]:
+                conf[setting] = self.network.link(name, server, conf[setting])
+        settings = {"name": name, "folder": str(folder), "conf": conf, "rate_limit": options.rate_limit}
+        variables = {
+            "FLEET_WORKER": json.dumps(settings),
+            "CELERY_WORKER_REVOKE_EXPIRES": str(self.history.app.revocation_lifetime),
+        }
+        # gevent must patch the standard library before Celery is imported.
+        how = "exec" if self.kind == "chard" or "gevent" in words else "celery"
+        command = [self.chard if self.kind == "chard" else CELERY, "-A", "support.fleet.app", *words]
+        self.processes[name] = Launched(self.launcher, how, command, folder / f"{name}.log", variables, self.kind)
+
+    def launch_worker(self, name, *arguments, **options):
+        words = ["worker", "-n", f"{name}@fleet", "-P", self.options.pool, "-c", str(self.options.concurrency)]
+        words += ["-l", "INFO", "--without-mingle", "--without-gossip", "--without-heartbeat"]
+        self.launch(name, words, *arguments, **options)
+
+    def start_workers(self, count):
+        names = [f"{self.kind}{len(self.processes) + number}" for number in range(count)]
+        for name in names:
+            self.note("launch", worker=name, options=asdict(self.options))
+            self.launch_worker(name, self.client, self.folder, has_links=bool(self.network))
+        self.workers += names
+        self.wait_until_ready(names)
+
+    def wait_until_ready(self, names):
+        for name in names:
+            self.expect(lambda name=name: self.record().is_ready(name, time.time()), "become ready", name)
+
+    def start_second_app(self):
+        folder = self.folder / "second"
+        folder.mkdir()
+        self.launch_worker("second", self.second_client, folder)
+        self.expect((folder / "ledger").exists, "become ready", "second")
+
+    def signal_workers(self, number):
+        for name in self.workers:
+            self.note("leave", worker=name)
+            self.processes[name].signal(number)
+
+    def stop_workers(self, release):
+        """A warm shutdown. Without `release`, a worker with a held task stays until a later step releases it."""
+        self.signal_workers(signal.SIGTERM)
+        names, self.workers = self.workers, []
+        if release:
+            time.sleep(1)
+            self.release()
+        for name in names:
+
+            def has_stopped(name=name):
+                return not self.processes[name].running or not release and self.has_held_task(name)
+
+            self.expect(has_stopped, "stop", name)
+
+    def has_held_task(self, worker):
+        return any(self.history.tasks[run.tag].is_held for run in self.record().running(worker, time.time()))
+
+    # The steps that send work
+
+    def send(self, batch):
+        """The second app gets the same tasks with the same IDs, like a staging system that replays production."""
+        self.batches.append(batch)
+        for client in filter(None, (self.client, self.second_client)):
+            client.send(batch)
+
+    def release(self):
+        for folder in [self.folder, *([self.folder / "second"] if self.second_client else [])]:
+            for batch in self.batches:
+                (folder / f"released-{batch.number}").touch()
+
+    # The operator's steps
+
+    def add_worker(self):
+        self.start_workers(1)
+
+    def scale_to_zero(self):
+        self.stop_workers(release=True)
+
+    def scale_from_zero(self):
+        self.note("scale_from_zero", queued=self.client.queued())
+        self.start_workers(1)
+
+    def deploy(self, options):
+        count, self.options = len(self.workers), options
+        self.stop_workers(release=False)
+        self.start_workers(count)
+
+    def roll_back(self):
+        """Celery's workers replace the fleet."""
+        self.kind = "celery"
+        self.deploy(self.options)
+
+    def hup(self):
+        self.signal_workers(signal.SIGHUP)
+        time.sleep(1)
+        self.release()
+        self.wait_until_ready(self.workers)
+
+    def revoke(self, tags):
+        self.note("revoked", tags=tags, workers=self.client.revoke(tags, len(self.workers)))
+
+    def revoke_in_second_app(self, tags):
+        self.second_client.revoke(tags, 1)
+
+    def purge(self):
+        self.run_purge(self.client)
+        self.note("purged")
+
+    def purge_in_second_app(self):
+        self.run_purge(self.second_client)
+
+    def run_purge(self, client):
+        name = f"purge{len(self.processes)}"
+        self.launch(name, ["purge", "-f"], client, self.folder)
+        self.expect(lambda: not self.processes[name].running, "end", name)
+
+    # Accidents
+
+    def flush(self, accident):
+        self.note("flushed", queued=self.client.flush(accident.server))
+
+    def stalls_redis(self, accident):
+        return accident.kind == "stall" and (self.is_on_redis or accident.server == "results")
+
+    def begin(self, accident):
+        """Other tests share RabbitMQ, so its stall is one of all links to it. A cut hits the busiest worker."""
+        hit = list(self.processes)
+        if accident.kind in ("cut", "lost_reply"):
+            record = self.record()
+            hit = [max(self.workers, key=lambda name: len(record.running(name, time.time())))]
+        self.note("begin", workers=hit)
+        if self.stalls_redis(accident):
+            self.redis.freeze()
+        elif accident.kind == "slow_link":
+            self.network.default = table.SLOW_LINK
+            self.network.change(hit, **table.SLOW_LINK)
+        else:
+            mode = "hang-downstream" if accident.kind == "lost_reply" else "hang"
+            self.network.change(hit, accident.server, mode=mode)
+
+    def recover(self):
+        accident, begin = self.history.accident, self.record().last("begin")
+        time.sleep(max(0, begin.at + accident.seconds - time.time()))
+        if self.stalls_redis(accident):
+            self.redis.thaw()
+        else:
+            if accident.kind == "lost_reply":
+                self.network.change(begin.workers, reset=True)
+            self.network.default = {}
+            self.network.change(begin.workers, mode="up", rate=0, latency=0)
+        self.note("recovered")
+
+    # The end
+
+    def wait_for_tasks(self):
+        record, tasks, accident = self.record(), self.history.tasks.values(), self.history.accident
+        # A revoked task with a countdown must have had its chance to run.
+        earliest = max(record.steps[task.step] + task.batch.countdown + 2 * bool(task.batch.countdown) for task in tasks)
+        if recovered := record.last("recovered"):
+            earliest = max(earliest, recovered.at + LINGER_AFTER_ACCIDENT - LINGER)
+        time.sleep(max(0, earliest - time.time()))
+        quiet = QUIET
+        if accident and accident.seconds is None:
+            # Celery's worker downloads a message from Redis, and uploads it again. Base64 adds a third.
+            quiet += 3 * sum(task.batch.size for task in tasks) / table.SLOW_LINK["rate"]
+        while not self.is_complete(record := self.record()):
+            # Repeated starts are no progress, or a task that repeats for ever would keep the history going.
+            progress = (runs[0].end or runs[0].start for runs in record.runs.values())
+            if time.time() > max([earliest, record.last("step").at, *progress]) + quiet:
+                return
+            time.sleep(0.5)
+        time.sleep(LINGER)
+
+    def is_complete(self, record):
+        wanted = [task for task in self.history.tasks.values() if task.tag in record.runs or record.is_wanted(task)]
+        if not all(record.has_ended(task.tag) for task in wanted):
+            return False
+        stored = [task.tag for task in wanted if record.needs_result(task)]
+        return len(self.client.with_final_state(stored)) == len(stored)

@@ -1,0 +1,120 @@
+"""What the ledger of one fleet says about its tasks and its workers."""
+
+import math
+from collections import defaultdict
+from dataclasses import dataclass
+
+from .history import Options
+
+
+@dataclass
+class Run:
+    """One execution of a task's code."""
+
+    tag: str
+    worker: str
+    start: float
+    end: float | None = None
+    error: str | None = None
+
+
+class Record:
+    def __init__(self, history, lines):
+        self.history, self.lines, self._events = history, lines, defaultdict(list)
+        #: By tag, in the order of their starts.
+        self.runs = {}
+        by_name = {}
+        for line in lines:
+            self._events[line.event].append(line)
+            if line.event == "start":
+                run = by_name[line.run] = Run(line.tag, line.worker, line.at)
+                self.runs.setdefault(line.tag, []).append(run)
+            elif line.event in ("end", "error"):
+                by_name[line.run].end, by_name[line.run].error = line.at, getattr(line, "error", None)
+        #: The time at which each step began.
+        self.steps = [line.at for line in self.all("step")]
+        self.workers = {line.worker: Options(**line.options) for line in self.all("launch")}
+
+    def all(self, event):
+        return self._events[event]
+
+    def last(self, event):
+        return next(reversed(self.all(event)), None)
+
+    # Workers
+
+    def last_ready(self, worker, moment):
+        return max((one.at for one in self.all("ready") if one.worker == worker and one.at <= moment), default=-math.inf)
+
+    def is_ready(self, worker, moment):
+        """It has started, and has not been sent TERM or HUP since."""
+        left = (line.at for line in self.all("leave") if line.worker == worker and line.at <= moment)
+        return self.last_ready(worker, moment) > max(left, default=-math.inf)
+
+    def runs_on(self, worker):
+        return [run for runs in self.runs.values() for run in runs if run.worker == worker]
+
+    def running(self, worker, moment):
+        return [run for run in self.runs_on(worker) if run.start <= moment < (run.end or math.inf)]
+
+    @property
+    def accident(self):
+        """The times of its beginning and its end. Both are infinite if there was none."""
+        return tuple(line.at if (line := self.last(event)) else math.inf for event in ("begin", "recovered"))
+
+    # Tasks
+
+    def start(self, tag):
+        return self.runs[tag][0].start if tag in self.runs else math.inf
+
+    def has_ended(self, tag):
+        return any(run.end for run in self.runs.get(tag, ()))
+
+    def has_succeeded(self, tag):
+        return any(run.end and not run.error for run in self.runs.get(tag, ()))
+
+    def ran_once(self, tag):
+        return self.has_succeeded(tag) and len(self.runs[tag]) == 1
+
+    def sent(self, task):
+        """The earliest time at which its message can have been sent."""
+        return min(map(self.start, task.after), default=self.steps[task.step])
+
+    def due(self, task):
+        """The time from which it could run."""
+        ends = (tag in self.runs and self.runs[tag][0].end or math.inf for tag in task.after)
+        return max(ends, default=self.steps[task.step]) + task.countdown
+
+    def expiry(self, task):
+        return self.steps[task.step] + task.batch.expires if task.batch.expires else math.inf
+
+    def is_revoked(self, task):
+        """Also if a task that it depends on is."""
+        return any(tag in line.tags for line in self.all("revoked") for tag in (task.tag, *task.after))
+
+    def is_wanted(self, task):
+        """Neither revoked, nor expired by the time of the last line."""
+        return not self.is_revoked(task) and self.expiry(task) > self.lines[-1].at
+
+    def may_be_purged(self, task):
+        return any(self.sent(task) < line.at for line in self.all("purged"))
+
+    def may_be_flushed(self, task):
+        """Only the server had it: in a queue, among the tasks that wait for their time, or as a chord's count."""
+        flush = self.last("flushed")
+        waits = task.countdown or task.batch.limited or len(task.after) > 1
+        return bool(flush and (task.id in flush.queued or waits and self.sent(task) < flush.at))
+
+    def needs_result(self, task):
+        """A flush may delete results. The result of a retry's first attempt is that of its second."""
+        flush = self.last("flushed")
+        is_last_attempt = f"{task.tag}/retry" not in self.history.tasks
+        return self.history.app.results and is_last_attempt and not (flush and self.start(task.tag) < flush.at)
+
+    def timeline(self, tags):
+        """The lines about these tasks and about the whole fleet, with seconds since the first step."""
+        for line in self.lines:
+            if getattr(line, "tag", None) in (None, *tags) and line.event not in ("launch", "finish"):
+                fields = {name: value for name, value in vars(line).items() if name not in ("number", "at", "event")}
+                details = " ".join(f"{name}={value}" for name, value in fields.items() if name != "run")
+                yield f"{line.at - self.steps[0]:6.1f} {line.event} {details}"[:160]

@@ -1,0 +1,140 @@
+"""Compares the records of the two fleets: "never worse than Celery", less the limits in docs/reference/guarantees.md."""
+
+import math
+from dataclasses import dataclass
+
+from .history import Task
+from .lateness import Lateness
+
+#: Seconds by which a task may be late, and by which it may be late if it then expires.
+LATE, LATE_AND_EXPIRED = 12, 6
+#: A lease lasts 10 s and is renewed every 2 s, so it can end 8 s after a cut begins.
+SHORTEST_FATAL_CUT = 7.5
+#: Seconds between a worker's last check of a task and the task's first line, or between its end and its ack.
+SLACK = 3
+
+
+@dataclass(frozen=True)
+class Finding:
+    rule: str
+    detail: str
+    task: Task | None = None
+
+    def __str__(self):
+        return f"{self.rule}: {f'task {self.task.tag} ' if self.task else ''}{self.detail}"
+
+
+def findings(history, broker, control, chard):
+    return list(Comparison(history, broker, control, chard).findings())
+
+
+class Comparison:
+    def __init__(self, history, broker, control, chard):
+        self.history, self.broker, self.control, self.chard = history, broker, control, chard
+        self.lateness = Lateness(history, control, chard)
+
+    def findings(self):
+        tasks = self.history.tasks.values()
+        if not self.control.all("stuck"):
+            yield from (Finding("stuck", f"{line.worker} did not {line.what}") for line in self.chard.all("stuck"))
+        for task in tasks:
+            if self.control.ran_once(task.tag):
+                for rule in self.lost, self.repeated, self.killed, self.stranded, self.hidden, self.late:
+                    if detail := rule(task):
+                        yield Finding(rule.__name__, detail, task)
+        discarded = [task for task in tasks if task.tag not in self.control.runs and task.tag in self.chard.runs]
+        for rule in self.revoked, self.expired, self.purged:
+            yield from (Finding(rule.__name__, detail, task) for task, detail in rule(discarded))
+
+    # Tasks that Celery ran once and to their end
+
+    def lost(self, task):
+        chard = self.chard
+        # If the task that sends it is missing, only that one is reported.
+        if task.tag in chard.runs or not all(map(chard.has_succeeded, task.after)):
+            return None
+        if chard.is_wanted(task) and not chard.may_be_purged(task) and not chard.may_be_flushed(task):
+            return "never started"
+
+    def repeated(self, task):
+        count = len(self.chard.runs.get(task.tag, ()))
+        # If Celery repeats tasks too, chance decides which ones.
+        if count < 2 or any(len(runs) > 1 for runs in self.control.runs.values()):
+            return None
+        if not any(len(self.chard.runs.get(tag, ())) > 1 for tag in task.after) and not self.was_cut_off(task):
+            return f"started {count} times"
+
+    def was_cut_off(self, task):
+        """Late acknowledgement repeats the tasks of a worker that loses its lease or its AMQP connection."""
+        accident, (begin, end) = self.history.accident, self.chard.accident
+        if begin == math.inf:
+            return False
+        is_on_rabbitmq = self.broker == "rabbitmq"
+        is_cut = accident.kind in ("cut", "lost_reply") or is_on_rabbitmq and accident.server == "broker"
+        is_reset = is_on_rabbitmq and accident.kind == "lost_reply"
+        return (is_reset or is_cut and end - begin > SHORTEST_FATAL_CUT) and any(
+            run.worker in self.chard.last("begin").workers
+            and self.chard.workers[run.worker].acks_late
+            and run.start < end + SLACK
+            and (run.end or math.inf) > begin - SLACK
+            for run in self.chard.runs[task.tag]
+        )
+
+    def killed(self, task):
+        if task.tag in self.chard.runs and not self.chard.has_succeeded(task.tag):
+            error = self.chard.runs[task.tag][-1].error
+            return f"failed with {error}" if error else "started, but never ended"
+
+    def stranded(self, task):
+        is_missing = task.tag in self.control.last("finish").stored and task.tag not in self.chard.last("finish").stored
+        if is_missing and self.chard.has_succeeded(task.tag) and self.chard.needs_result(task):
+            return "ended, but has no final state"
+
+    def hidden(self, task):
+        """An autoscaler starts the first worker only if it sees a queued message."""
+        control, chard = self.control.last("scale_from_zero"), self.chard.last("scale_from_zero")
+        if chard and control.queued and not chard.queued and self.control.start(task.tag) > control.at:
+            if self.chard.due(task) + SLACK < chard.at < self.lateness.end_of_wait(task):
+                return "was due while no worker ran, but the queues were empty"
+
+    def late(self, task):
+        if task.tag in self.chard.runs:
+            if (seconds := self.lateness.seconds(task, LATE)) >= LATE:
+                return f"started at least {seconds:.0f} s later than under Celery"
+        elif self.chard.expiry(task) < self.chard.lines[-1].at:
+            if (seconds := self.lateness.seconds(task, LATE_AND_EXPIRED)) >= LATE_AND_EXPIRED:
+                return f"expired, at least {seconds:.0f} s after it had started under Celery"
+
+    # Tasks that Celery never started, and Chard did
+
+    def revoked(self, tasks):
+        """Without mingle, only a worker that has confirmed a revocation knows it, and only until it restarts."""
+        for task in tasks:
+            run = self.chard.runs[task.tag][0]
+            if any(
+                task.tag in line.tags
+                and run.worker in line.workers
+                and self.chard.last_ready(run.worker, run.start) < line.at < run.start - SLACK
+                for line in self.chard.all("revoked")
+            ):
+                yield task, "ran after its worker had confirmed the revocation"
+
+    def expired(self, tasks):
+        for task in tasks:
+            if (seconds := self.chard.start(task.tag) - self.chard.expiry(task)) > 2 * SLACK:
+                yield task, f"ran {seconds:.0f} s after its expiry"
+
+    def purged(self, tasks):
+        """Prefetched tasks survive a purge under both workers, and chance decides which ones those are."""
+        chard = self.chard
+        for purge in chard.all("purged"):
+            step = max(number for number, began in enumerate(chard.steps) if began < purge.at)
+            survivors = [
+                task
+                for task in tasks
+                if task.step < step and not task.after and chard.start(task.tag) > purge.at + SLACK
+            ]
+            alive = (name for name in chard.workers if chard.is_ready(name, purge.at) or chard.running(name, purge.at))
+            if len(survivors) > (window := sum(chard.workers[name].window for name in alive)):
+                detail = f"ran after a purge, as one of {len(survivors)}; the workers may prefetch {window}"
+                yield from ((task, detail) for task in survivors)
