@@ -47,8 +47,6 @@ def test_chard_is_never_worse_than_celery_in_many_histories(check, capsys):
     shutil.rmtree(folder, ignore_errors=True)
 
     def progress(one):
-        if one.unexpected:
-            (one.folder / "report.txt").write_text(one.report() + "\n")
         with capsys.disabled():
             print(one, flush=True)
 

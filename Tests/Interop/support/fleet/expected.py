@@ -1,6 +1,7 @@
-"""Known faults, whose findings do not fail the test. Delete an entry when its fault is fixed. The list must end up empty.
+"""Known faults, whose findings do not fail the test. The list must end up empty.
 
 An entry names the rules that the fault breaks, and what the history and the task must contain.
+Delete the entry when you fix the fault.
 """
 
 from collections.abc import Callable
@@ -22,7 +23,24 @@ def waits_for_its_time(task):
 
 
 def has_later_backlog(history, task):
-    return any(one.step > task.step and one.batch.kind == "backlog" for one in history.tasks.values())
+    return any(one.step > task.step and is_slow_backlog(one) for one in history.tasks.values())
+
+
+def is_slow_backlog(task):
+    return task.batch.kind == "backlog" and task.batch.length
+
+
+def follows_discarded_backlog(history, task):
+    backlogs = {one.step for one in history.tasks.values() if one.batch.kind == "backlog" and one.batch.limited}
+    return any(step.action in ("flush", "purge") for first in backlogs for step in history.steps[first : task.step])
+
+
+def has_busy_worker(history):
+    return any(one.is_held or is_slow_backlog(one) for one in history.tasks.values())
+
+
+def revocations(history):
+    return sum(step.action == "revoke" for step in history.steps)
 
 
 def has_several_workers(history):
@@ -37,15 +55,19 @@ FAULTS = (
         lambda history, task: task.batch.limited and history.has("deploy", "add_worker", after=task.step),
     ),
     Fault(
-        "a due countdown waits behind the tasks that were sent after it",
-        ("late",),
-        lambda history, task: task.countdown and has_later_backlog(history, task),
+        "a rate limit stays booked for a backlog that was flushed or purged",
+        ("late", "lost"),
+        lambda history, task: task.batch.limited and follows_discarded_backlog(history, task),
     ),
     Fault(
-        "a revoked task runs if its delay outlasts the revocation",
+        "a delayed task that is due waits behind the tasks that were sent after it",
+        ("late",),
+        lambda history, task: waits_for_its_time(task) and has_later_backlog(history, task),
+    ),
+    Fault(
+        "a later revocation deletes an expired one whose task is still waiting",
         ("revoked",),
-        lambda history, task: waits_for_its_time(task) and history.app.revocation_lifetime < 60,
-        ("rabbitmq",),
+        lambda history, task: history.app.revocation_lifetime < 60 and revocations(history) > 1,
     ),
     Fault(
         "a purge misses a rate-limited backlog",
@@ -67,7 +89,7 @@ FAULTS = (
     Fault(
         "the prefetch limit applies to each queue, so a busy worker keeps tasks from an idle one",
         ("late",),
-        lambda history, task: history.app.queues > 1 and has_several_workers(history),
+        lambda history, task: history.app.queues > 1 and has_several_workers(history) and has_busy_worker(history),
     ),
     Fault(
         "the prefetch limit applies to each queue, so more tasks survive a purge",

@@ -120,8 +120,13 @@ class Fleet:
         self.wait_until_ready(names)
 
     def wait_until_ready(self, names):
+        """Celery's solo pool can start a task before it sends `worker_ready`."""
         for name in names:
-            self.expect(lambda name=name: self.record().is_ready(name, time.time()), "become ready", name)
+
+            def is_ready(name=name):
+                return self.record().is_ready(name, time.time()) or self.has_held_task(name)
+
+            self.expect(is_ready, "become ready", name)
 
     def start_second_app(self):
         folder = self.folder / "second"
@@ -251,7 +256,9 @@ class Fleet:
     def wait_for_tasks(self):
         record, tasks, accident = self.record(), self.history.tasks.values(), self.history.accident
         # A revoked task with a countdown must have had its chance to run.
-        earliest = max(record.steps[task.step] + task.batch.countdown + 2 * bool(task.batch.countdown) for task in tasks)
+        earliest = max(
+            record.steps[task.step] + task.batch.countdown + 2 * bool(task.batch.countdown) for task in tasks
+        )
         if recovered := record.last("recovered"):
             earliest = max(earliest, recovered.at + LINGER_AFTER_ACCIDENT - LINGER)
         time.sleep(max(0, earliest - time.time()))

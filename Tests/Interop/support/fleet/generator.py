@@ -1,8 +1,8 @@
 """Draws the history of a seed.
 
-A history has up to three rounds. Each sends some work, and then has one event: an operation, an accident or a long wait.
-An event therefore meets tasks that are queued, prefetched or running. Each history uses only three kinds of work, so
-that features meet more often than if every batch were drawn from the whole table.
+A history has up to three rounds. Each sends some work, and then has one event: an operation, an accident or a long
+wait. An event therefore meets tasks that are queued, prefetched or running. Each history uses only three kinds of work,
+so that features meet more often than if every batch were drawn from the whole table.
 """
 
 import random

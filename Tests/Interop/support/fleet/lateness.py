@@ -4,9 +4,6 @@ Neither worker promises an order across queues or workers, and both prefetch tas
 So a task is late only while a worker could have started it, and the busy workers cannot have prefetched it.
 """
 
-import bisect
-import math
-
 #: Seconds between two looks at the workers.
 RESOLUTION = 0.25
 
@@ -15,12 +12,14 @@ class Lateness:
     def __init__(self, history, control, chard):
         self.history, self.control, self.chard = history, control, chard
         #: For each task, the times between which it was overdue under Chard.
-        self.overdue = {task.tag: (self.expected_start(task), self.end_of_wait(task)) for task in history.tasks.values()}
+        self.overdue = {
+            task.tag: (self.expected_start(task), self.end_of_wait(task)) for task in history.tasks.values()
+        }
 
     def expected_start(self, task):
         """Celery's start on the clock of Chard's fleet. Each step synchronizes the clocks, since its length varies."""
         start = self.control.start(task.tag)
-        step = bisect.bisect(self.control.steps, start) - 1
+        step = self.control.step_at(start)
         expected = self.chard.steps[step] + start - self.control.steps[step]
         return max(expected, self.chard.due(task))
 
@@ -28,9 +27,7 @@ class Lateness:
         chard = self.chard
         if task.tag in chard.runs:
             return chard.start(task.tag)
-        if chard.is_revoked(task) or chard.may_be_purged(task) or chard.may_be_flushed(task):
-            return -math.inf
-        return min(chard.expiry(task), chard.lines[-1].at)
+        return min(chard.discarded(task), chard.expiry(task), chard.lines[-1].at)
 
     def seconds(self, task, at_least):
         """Returns 0 without measuring if the whole delay is less than `at_least`."""

@@ -58,7 +58,9 @@ class Outcome:
         return f"history {self.name}: {'; '.join(parts) or 'ok'}"
 
     def report(self):
-        shown = [one for rule in sorted(self.broken_rules) for one in [f for f in self.unexpected if f.rule == rule][:3]]
+        shown = [
+            one for rule in sorted(self.broken_rules) for one in [f for f in self.unexpected if f.rule == rule][:3]
+        ]
         lines = [str(self), str(self.history), f"Findings ({len(shown)} of {len(self.unexpected)}):"]
         lines += [f"  {finding}" for finding in shown]
         tags = [tag for one in shown if one.task for tag in (one.task.tag, *one.task.after)]

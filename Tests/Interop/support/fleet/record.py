@@ -1,5 +1,6 @@
 """What the ledger of one fleet says about its tasks and its workers."""
 
+import bisect
 import math
 from collections import defaultdict
 from dataclasses import dataclass
@@ -41,10 +42,15 @@ class Record:
     def last(self, event):
         return next(reversed(self.all(event)), None)
 
+    def step_at(self, moment):
+        return bisect.bisect(self.steps, moment) - 1
+
     # Workers
 
     def last_ready(self, worker, moment):
-        return max((one.at for one in self.all("ready") if one.worker == worker and one.at <= moment), default=-math.inf)
+        return max(
+            (one.at for one in self.all("ready") if one.worker == worker and one.at <= moment), default=-math.inf
+        )
 
     def is_ready(self, worker, moment):
         """It has started, and has not been sent TERM or HUP since."""
@@ -88,22 +94,19 @@ class Record:
     def expiry(self, task):
         return self.steps[task.step] + task.batch.expires if task.batch.expires else math.inf
 
-    def is_revoked(self, task):
-        """Also if a task that it depends on is."""
-        return any(tag in line.tags for line in self.all("revoked") for tag in (task.tag, *task.after))
+    def discarded(self, task):
+        """The beginning of the first step that may have revoked, purged or flushed it, or infinity."""
+        lines = [one for one in self.all("revoked") if not {task.tag, *task.after}.isdisjoint(one.tags)]
+        lines += [one for one in self.all("purged") if self.sent(task) < one.at]
+        # Only the server has a task that is queued or waits for its time, and only the server has a chord's count.
+        waits = task.countdown or task.batch.limited or len(task.after) > 1
+        lines += [one for one in self.all("flushed") if task.id in one.queued or waits and self.sent(task) < one.at]
+        return min((self.steps[self.step_at(line.at)] for line in lines), default=math.inf)
 
     def is_wanted(self, task):
         """Neither revoked, nor expired by the time of the last line."""
-        return not self.is_revoked(task) and self.expiry(task) > self.lines[-1].at
-
-    def may_be_purged(self, task):
-        return any(self.sent(task) < line.at for line in self.all("purged"))
-
-    def may_be_flushed(self, task):
-        """Only the server had it: in a queue, among the tasks that wait for their time, or as a chord's count."""
-        flush = self.last("flushed")
-        waits = task.countdown or task.batch.limited or len(task.after) > 1
-        return bool(flush and (task.id in flush.queued or waits and self.sent(task) < flush.at))
+        is_revoked = any(not {task.tag, *task.after}.isdisjoint(line.tags) for line in self.all("revoked"))
+        return not is_revoked and self.expiry(task) > self.lines[-1].at
 
     def needs_result(self, task):
         """A flush may delete results. The result of a retry's first attempt is that of its second."""

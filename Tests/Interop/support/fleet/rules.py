@@ -1,4 +1,4 @@
-"""Compares the records of the two fleets: "never worse than Celery", less the limits in docs/reference/guarantees.md."""
+"""Compares the records of the two fleets. Tests/README.md lists the rules and what they allow."""
 
 import math
 from dataclasses import dataclass
@@ -53,7 +53,7 @@ class Comparison:
         # If the task that sends it is missing, only that one is reported.
         if task.tag in chard.runs or not all(map(chard.has_succeeded, task.after)):
             return None
-        if chard.is_wanted(task) and not chard.may_be_purged(task) and not chard.may_be_flushed(task):
+        if chard.is_wanted(task) and chard.discarded(task) == math.inf:
             return "never started"
 
     def repeated(self, task):
@@ -98,12 +98,12 @@ class Comparison:
                 return "was due while no worker ran, but the queues were empty"
 
     def late(self, task):
-        if task.tag in self.chard.runs:
-            if (seconds := self.lateness.seconds(task, LATE)) >= LATE:
-                return f"started at least {seconds:.0f} s later than under Celery"
-        elif self.chard.expiry(task) < self.chard.lines[-1].at:
-            if (seconds := self.lateness.seconds(task, LATE_AND_EXPIRED)) >= LATE_AND_EXPIRED:
-                return f"expired, at least {seconds:.0f} s after it had started under Celery"
+        chard, end = self.chard, self.lateness.end_of_wait(task)
+        has_expired = task.tag not in chard.runs and end == chard.expiry(task)
+        if has_expired or task.tag in chard.runs or chard.discarded(task) < math.inf:
+            limit = LATE_AND_EXPIRED if has_expired else LATE
+            if (seconds := self.lateness.seconds(task, limit)) >= limit:
+                return f"waited at least {seconds:.0f} s longer than under Celery" + ", and expired" * has_expired
 
     # Tasks that Celery never started, and Chard did
 
@@ -128,7 +128,7 @@ class Comparison:
         """Prefetched tasks survive a purge under both workers, and chance decides which ones those are."""
         chard = self.chard
         for purge in chard.all("purged"):
-            step = max(number for number, began in enumerate(chard.steps) if began < purge.at)
+            step = chard.step_at(purge.at)
             survivors = [
                 task
                 for task in tasks

@@ -11,17 +11,21 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from ..combinations.record import Ledger
 from ..management import Management
 from .generator import generate
 from .launcher import Launched
 from .outcome import KINDS, Outcome
 
 #: The seeds and brokers of `make test`. test_fleet_plan.py checks that they contain the situations that matter.
-FIXED = ()
+FIXED = (
+    *((seed, "redis") for seed in (140, 194, 1585, 983, 95, 9)),
+    *((seed, "rabbitmq") for seed in (462, 9)),
+)
 #: Histories mostly wait. Each takes about 400 MB of memory.
 AT_ONCE = int(os.environ.get("CHARD_TEST_FLEETS_AT_ONCE", 24))
-#: Seconds between the starts of two histories, so that their workers do not all start together.
-SPACING = 1.5
+#: The number of histories whose first workers may be starting. This adapts the pace to the free CPU time.
+STARTING_AT_ONCE = os.cpu_count()
 #: Seconds after which a history is abandoned.
 LIMIT = 420
 
@@ -32,13 +36,18 @@ def parse_seeds(text):
     return [seed for first, _, last in ranges for seed in range(int(first), int(last or first) + 1)]
 
 
+def wait(driver, deadline, condition=lambda: False):
+    while driver.running and time.monotonic() < deadline and not condition():
+        time.sleep(0.3)
+
+
 class Runner:
-    """`services` may be None if no history runs on RabbitMQ. After `close`, `cpu` has the seconds by kind of process."""
+    """`services` may be None if no history runs on RabbitMQ. `close` sets `cpu`: seconds by kind of process."""
 
     def __init__(self, folder, chard, environment, services):
         self.folder, self.chard, self.services = folder, chard, services
         self.address, self.cpu = f"chard-fleet-{uuid.uuid4().hex}", {}
-        self.turn, self.is_closed = threading.Lock(), False
+        self.starting = threading.Semaphore(STARTING_AT_ONCE)
         variables = {"PYTHONPATH": str(Path(__file__).parents[2]), "CHARD_PYTHON": sys.executable, "C_FORCE_ROOT": "1"}
         self.launcher = subprocess.Popen(
             [sys.executable, "-m", "support.fleet.launcher", self.address],
@@ -52,7 +61,6 @@ class Runner:
         self.threads = ThreadPoolExecutor(AT_ONCE)
 
     def close(self):
-        self.is_closed = True
         self.cpu = json.loads(self.launcher.communicate(timeout=60)[0] or "{}")
         self.threads.shutdown(cancel_futures=True)
 
@@ -66,24 +74,27 @@ class Runner:
         outcome = self.run(history, broker, self.folder / f"{seed}-{broker}")
         if outcome.unexpected:
             outcome.replay = self.run(history, broker, self.folder / f"{seed}-{broker}-replay")
+            (outcome.folder / "report.txt").write_text(outcome.report() + "\n")
         return outcome
 
     def run(self, history, broker, folder):
-        with self.turn:
-            time.sleep(0 if self.is_closed else SPACING)
         with contextlib.ExitStack() as stack:
-            drivers = []
-            for kind in KINDS:
-                apps = 0 if broker == "redis" else 2 if history.app.second_app else 1
-                hosts = [stack.enter_context(self.virtual_host()) for _ in range(apps)]
-                (folder / kind).mkdir(parents=True)
-                arguments = [history.seed, kind, self.chard, self.address, hosts]
-                drivers.append(Launched(self.address, "fleet", arguments, folder / kind / "driver.log"))
-                stack.callback(drivers[-1].close)
-            deadline = time.monotonic() + LIMIT
-            while any(driver.running for driver in drivers) and time.monotonic() < deadline:
-                time.sleep(0.5)
+            with self.starting:
+                deadline = time.monotonic() + LIMIT
+                drivers = {kind: self.start(history, broker, folder / kind, stack) for kind in KINDS}
+                for kind, driver in drivers.items():
+                    wait(driver, deadline, lambda kind=kind: Ledger().read(folder / kind).find("step"))
+            for driver in drivers.values():
+                wait(driver, deadline)
         return Outcome(history, broker, folder).judge()
+
+    def start(self, history, broker, folder, stack):
+        apps = 0 if broker == "redis" else 2 if history.app.second_app else 1
+        hosts = [stack.enter_context(self.virtual_host()) for _ in range(apps)]
+        folder.mkdir(parents=True)
+        arguments = [history.seed, folder.name, self.chard, self.address, hosts]
+        driver = Launched(self.address, "fleet", arguments, folder / "driver.log")
+        return stack.enter_context(contextlib.closing(driver))
 
     @contextlib.contextmanager
     def virtual_host(self):

@@ -1,0 +1,248 @@
+"""The generator and the rules of the test of fleets, without servers."""
+
+import itertools
+import math
+from dataclasses import asdict, replace
+
+import pytest
+from support.combinations.record import Ledger
+from support.fleet import expected, rules, runner, table
+from support.fleet.fleet import Fleet
+from support.fleet.generator import generate
+from support.fleet.history import BROKERS, HELD, Accident, App, Batch, History, Options, Step, task_id
+from support.fleet.record import Record
+
+# The generator
+
+
+@pytest.fixture(scope="module")
+def histories():
+    return [generate(seed) for seed in range(1, 201)]
+
+
+def test_a_seed_always_gives_the_same_history():
+    assert generate(7) == generate(7) != generate(8)
+
+
+def test_200_histories_have_every_value_of_the_table(histories):
+    for part, values in ("app", table.APP), ("options", table.OPTIONS):
+        for name, choices in values.items():
+            assert {getattr(getattr(one, part), name) for one in histories} == set(choices)
+    assert {task.batch.kind for one in histories for task in one.tasks.values()} == {*table.WORK, "last"}
+    actions = {step.action for one in histories for step in one.steps}
+    assert actions >= {*table.OPERATIONS, "revoke_in_second_app", "purge_in_second_app"}
+    assert all(hasattr(Fleet, action) for action in actions)
+    accidents = {(one.accident.kind, one.accident.seconds) for one in histories if one.accident}
+    assert accidents == {(kind, seconds) for kind, lengths in table.ACCIDENTS.items() for seconds in lengths}
+
+
+def test_an_outage_lies_between_each_two_timeouts():
+    for low, high in itertools.pairwise([0, *sorted(table.TIMEOUTS.values()), math.inf]):
+        assert any(low < seconds < high for seconds in table.OUTAGES)
+
+
+def test_nothing_is_sent_to_a_stalled_server(histories):
+    for one in histories:
+        if one.accident and one.accident.kind == "stall":
+            actions = [step.action for step in one.steps]
+            assert "send" not in actions[actions.index("begin") : actions.index("recover")]
+
+
+def sent_before(history, action):
+    """The batches that are sent between the last release and the action."""
+    steps = history.steps[: [step.action for step in history.steps].index(action)]
+    recent = itertools.takewhile(lambda step: step.action != "release", reversed(steps))
+    return [step.subject for step in recent if step.action == "send"]
+
+
+def suffers(history, kind, longer_than=-1):
+    return history.accident and history.accident.kind == kind and (history.accident.seconds or math.inf) > longer_than
+
+
+SITUATIONS = {
+    "a busy worker with early acknowledgement is cut off for longer than its lease": lambda one: (
+        suffers(one, "cut", 10)
+        and not (one.options.acks_late or one.app.results)
+        and any(task.batch.kind == "backlog" and task.batch.length for task in one.tasks.values())
+    ),
+    "a task sends a subtask to a stalled Redis": lambda one: (
+        suffers(one, "stall", 5)
+        and any((batch.shape, batch.length) == ("subtasks", HELD) for batch in sent_before(one, "begin"))
+    ),
+    "an app in another database revokes the ID of a waiting task": lambda one: (
+        one.app.second_app == "database"
+        and any(s.action == "revoke_in_second_app" and one.tasks[s.subject[0]].countdown > 10 for s in one.steps)
+    ),
+    "the broker is flushed while tasks are prefetched": lambda one: (
+        suffers(one, "flush")
+        and one.accident.server == "broker"
+        and any(batch.length and batch.count > one.options.slots for batch in sent_before(one, "flush"))
+    ),
+    "a large message takes longer than a lease": lambda one: (
+        suffers(one, "slow_link", 60)
+        and any(task.batch.size and not one.has("begin", after=task.step) for task in one.tasks.values())
+    ),
+}
+
+
+@pytest.mark.parametrize("situation", SITUATIONS)
+def test_the_fixed_histories_contain(situation):
+    """After a change to the generator, choose other seeds for which this holds."""
+    assert any(SITUATIONS[situation](generate(seed)) for seed, broker in runner.FIXED if broker == "redis")
+
+
+def test_the_fixed_histories_use_both_brokers():
+    assert {broker for _, broker in runner.FIXED} == set(BROKERS)
+
+
+def test_seeds_are_numbers_and_ranges():
+    assert runner.parse_seeds("7,20-22 3") == [7, 20, 21, 22, 3]
+
+
+# The rules
+
+OPTIONS = Options(acks_late=False, prefetch_multiplier=1, pool="prefork", concurrency=1, rate_limit=None)
+ONE = Batch(0, "short", 1)
+
+
+def history_of(*subjects, **options):
+    """One step for each batch or accident. Step N begins at second N."""
+    steps = tuple(Step("send" if isinstance(one, Batch) else "begin", one) for one in subjects)
+    return History(0, App(1, 1, True, None, 10_800), replace(OPTIONS, **options), steps)
+
+
+def run(tag, start, end=..., worker="a", **error):
+    lines = [{"at": start, "event": "start", "tag": tag, "run": (tag, start), "worker": worker}]
+    if end is not None:
+        end = start + 0.1 if end is ... else end
+        lines.append({"at": end, "event": "error" if error else "end", "tag": tag, "run": (tag, start), **error})
+    return lines
+
+
+def event(name, at, **fields):
+    return [{"at": at, "event": name, **fields}]
+
+
+def record(history, groups, workers):
+    lines = [line for group in groups for line in group]
+    for name in workers:
+        lines += event("launch", -2, worker=name, options=asdict(history.options)) + event("ready", -1, worker=name)
+    lines += [{"at": number, "event": "step"} for number in range(len(history.steps))]
+    if not any(line["event"] == "finish" for line in lines):
+        lines += event("finish", 100, stored=list(history.tasks))
+    return Record(history, Ledger(sorted(lines, key=lambda line: line["at"])).lines)
+
+
+def broken(history, control, chard, broker="redis", workers="a"):
+    found = rules.findings(history, broker, record(history, control, workers), record(history, chard, workers))
+    return {finding.rule for finding in found}
+
+
+@pytest.mark.parametrize(
+    ("chard", "rule"),
+    [
+        ([run("0.0", 11)], None),
+        ([], "lost"),
+        ([run("0.0", 1), run("0.0", 2)], "repeated"),
+        ([run("0.0", 1, None)], "killed"),
+        ([run("0.0", 1, error="SystemExit()")], "killed"),
+        ([run("0.0", 1), event("finish", 100, stored=[])], "stranded"),
+        ([run("0.0", 14)], "late"),
+        ([run("0.0", 1), event("stuck", 90, worker="a", what="stop")], "stuck"),
+    ],
+)
+def test_a_task_that_celery_ran_once(chard, rule):
+    assert broken(history_of(ONE), [run("0.0", 1)], chard) == {rule} - {None}
+
+
+@pytest.mark.parametrize("control", [[], [run("0.0", 1, None)], [run("0.0", 1), run("0.0", 2)]])
+def test_a_task_that_celery_mishandles_is_not_compared(control):
+    assert not broken(history_of(ONE), control, [])
+
+
+@pytest.mark.parametrize(
+    ("broker", "kind", "seconds", "acks_late", "is_allowed"),
+    [
+        ("redis", "cut", 14, True, True),
+        ("redis", "cut", 14, False, False),
+        ("redis", "cut", 6.5, True, False),
+        ("redis", "stall", 14, True, False),
+        ("redis", "slow_link", 14, True, False),
+        ("redis", "lost_reply", 2, True, False),
+        ("rabbitmq", "lost_reply", 2, True, True),
+    ],
+)
+def test_only_late_acknowledgement_and_a_lost_lease_allow_a_repeat(broker, kind, seconds, acks_late, is_allowed):
+    history = history_of(ONE, Accident(kind, seconds), acks_late=acks_late)
+    once = [event("begin", 1, workers=["a"]), event("recovered", 1 + seconds), run("0.0", 0.5, 2)]
+    assert broken(history, once, [*once, run("0.0", 20)], broker) == (set() if is_allowed else {"repeated"})
+
+
+@pytest.mark.parametrize(("queued", "rule"), [([task_id("0.0")], None), ([], "lost")])
+def test_a_flush_may_delete_only_what_no_worker_has_received(queued, rule):
+    assert broken(history_of(ONE), [run("0.0", 5)], [event("flushed", 2, queued=queued)]) == {rule} - {None}
+
+
+@pytest.mark.parametrize(("count", "rule"), [(1, None), (2, "late")])
+def test_a_busy_worker_may_keep_only_its_prefetch_window_from_an_idle_one(count, rule):
+    history = history_of(Batch(0, "long", 1, length=HELD), Batch(1, "short", count))
+    control, chard = ([run("0.0", 0, 30), *(run(f"1.{n}", at + n) for n in range(count))] for at in (2, 31))
+    assert broken(history, control, chard, workers="ab") == {rule} - {None}
+
+
+@pytest.mark.parametrize(("queue", "rule"), [(0, "late"), (1, None)])
+def test_only_the_order_within_a_queue_makes_a_task_late(queue, rule):
+    history = history_of(Batch(0, "countdown", 1, countdown=2), Batch(1, "backlog", 1, length=30, queues=(queue,)))
+    control, chard = [run("0.0", 2), run("1.0", 3, 33)], [run("1.0", 1, 31), run("0.0", 31)]
+    assert broken(history, control, chard) == {rule} - {None}
+
+
+@pytest.mark.parametrize(("rate", "rule"), [(1, None), (None, "late")])
+def test_a_rate_limit_allows_another_order(rate, rule):
+    history = history_of(Batch(0, "backlog", 30, limited=True), rate_limit=rate)
+    control, chard = [run(f"0.{n}", n) for n in range(30)], [run(f"0.{n}", 29 - n) for n in range(30)]
+    assert broken(history, control, chard) == {rule} - {None}
+
+
+def test_a_task_that_expires_beside_a_free_worker_is_late():
+    assert broken(history_of(replace(ONE, expires=16)), [run("0.0", 1)], []) == {"late"}
+    assert not broken(history_of(replace(ONE, expires=2)), [run("0.0", 1)], [])
+
+
+@pytest.mark.parametrize(("queued", "rule"), [(1, None), (0, "hidden")])
+def test_a_due_task_is_in_its_queue_while_no_worker_runs(queued, rule):
+    def lines(queued):
+        away = [event("leave", 1, worker="a"), event("scale_from_zero", 20, queued=queued)]
+        return [*away, event("ready", 21, worker="a"), run("0.0", 22)]
+
+    assert broken(history_of(replace(ONE, countdown=4)), lines(1), lines(queued)) == {rule} - {None}
+
+
+@pytest.mark.parametrize(("workers", "rule"), [(["a"], "revoked"), ([], None)])
+def test_a_worker_that_has_confirmed_a_revocation_does_not_run_the_task(workers, rule):
+    revoked = event("revoked", 1, tags=["0.0"], workers=workers)
+    assert broken(history_of(ONE), [revoked], [revoked, run("0.0", 10)]) == {rule} - {None}
+
+
+def test_an_expired_task_does_not_run():
+    assert broken(history_of(replace(ONE, expires=2)), [], [run("0.0", 10)]) == {"expired"}
+
+
+@pytest.mark.parametrize(("survivors", "rule"), [(1, None), (2, "purged")])
+def test_only_the_prefetch_window_survives_a_purge(survivors, rule):
+    history, purged = history_of(Batch(0, "backlog", 5), replace(ONE, number=1)), event("purged", 1.5)
+    assert broken(history, [purged], [purged, *(run(f"0.{n}", 10) for n in range(survivors))]) == {rule} - {None}
+
+
+def test_a_known_fault_needs_its_rule_and_its_situation():
+    history = history_of(Batch(0, "backlog", 1, limited=True), Batch(1, "backlog", 1))
+
+    def fault(rule, tag):
+        return expected.fault_of(history, "redis", rules.Finding(rule, "", history.tasks[tag]))
+
+    assert fault("purged", "0.0") == "a purge misses a rate-limited backlog"
+    assert not fault("purged", "1.0") and not fault("lost", "0.0")
+
+
+def test_no_known_fault_allows_a_repeated_or_killed_task():
+    assert not {rule for fault in expected.FAULTS for rule in fault.rules} & {"repeated", "killed", "stranded"}
