@@ -22,7 +22,7 @@ FIXED = (
     *((seed, "redis") for seed in (140, 194, 1585, 983, 95, 9)),
     *((seed, "rabbitmq") for seed in (462, 9)),
 )
-#: Histories mostly wait. Each takes about 400 MB of memory.
+#: Histories mostly wait. Each takes about 200 MB of memory.
 AT_ONCE = int(os.environ.get("CHARD_TEST_FLEETS_AT_ONCE", 24))
 #: The number of histories whose first workers may be starting. This adapts the pace to the free CPU time.
 STARTING_AT_ONCE = os.cpu_count()
