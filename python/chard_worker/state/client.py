@@ -89,7 +89,7 @@ class State:
         # Threads that a task has started have no job.
         is_workers = job is not None or True in self._connections
         if is_workers not in self._connections:
-            found = settings_of_worker(job, self._app) if job else settings.of_app(self._app, self._url)
+            found = settings_of_worker(job) if job else settings.of_app(self._app, self._url)
             self._connections.setdefault(is_workers, Connection(found))
         return self._connections[is_workers]
 

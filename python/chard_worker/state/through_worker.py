@@ -6,9 +6,6 @@
 from dataclasses import asdict
 from typing import Any
 
-from celery import Celery
-
-from .. import environment
 from ..calls import call_ids
 from ..job import Job, Stopped
 from ..steps import enclosing_step
@@ -41,8 +38,8 @@ class WorkerAccess:
         return int(_call(self._job, action=write.action, **asdict(write), **self._document))
 
 
-def settings_of_worker(job: Job, app: Celery) -> Settings:
-    return Settings(environment_prefix=environment.key_prefix(app), **_call(job, action="settings"))
+def settings_of_worker(job: Job) -> Settings:
+    return Settings(**_call(job, action="settings"))
 
 
 def _call(job: Job, **fields: Any) -> Any:

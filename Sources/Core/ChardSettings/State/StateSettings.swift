@@ -7,8 +7,6 @@ public struct StateSettings: Sendable {
     package var url: RedisURL?
     /// `state.key_prefix`, including the environment's part. Nil: the result backend's prefix applies.
     package var ownPrefix: String?
-    /// The prefix that applies. Only ``WorkerConfiguration/state`` fills it in.
-    package var keyPrefix = ""
     /// How long a session is kept after its last write; nil for no limit.
     public var sessionTTL: Duration? = .seconds(86_400)
     /// Sessions and agent states of more bytes are compressed.
@@ -62,11 +60,7 @@ extension StateSettings: SettingsSection {
 extension WorkerConfiguration {
     /// The settings for sessions and other shared state.
     public var state: StateSettings {
-        get {
-            var settings = section(StateSettings.self)
-            settings.keyPrefix = stateNamespace().prefix
-            return settings
-        }
+        get { section(StateSettings.self) }
         set { sections[StateSettings.key.name] = newValue }
     }
 
@@ -75,7 +69,7 @@ extension WorkerConfiguration {
         RedisNamespace(
             keyPrefix: resultBackend.keyPrefix,
             environmentPrefix: resultBackend.environmentPrefix,
-            ownPrefix: section(StateSettings.self).ownPrefix,
+            ownPrefix: state.ownPrefix,
             backend: backend
         )
     }

@@ -83,8 +83,11 @@ struct PythonStateCalls {
         guard let url = celery.stateStore?.url else {
             throw SharedStateError(.notConfigured, "shared state needs Redis; set state.url in queues.yaml")
         }
+        let backend = celery.configuration.resultBackend
+        let ownPrefix: CeleryValue = settings.ownPrefix.map(CeleryValue.string) ?? .null
         return [
-            "url": .string(Self.text(of: url)), "key_prefix": .string(settings.keyPrefix),
+            "url": .string(Self.text(of: url)), "key_prefix": .string(backend.keyPrefix),
+            "environment_prefix": .string(backend.environmentPrefix), "own_prefix": ownPrefix,
             "session_ttl": .int(settings.sessionTTL.map { Int($0.secondsValue * 1000) } ?? 0),
             "compress_above": .int(settings.compressAbove),
         ]
