@@ -54,7 +54,7 @@ struct SessionTests {
             }
             return updated.value.lines.count
         }
-        let sessions = try worker.celery.sessions
+        let sessions = worker.celery.sessions
         let stored: CeleryValue = [
             "lines": [["sku": "a", "gift": 1], ["sku": "b", "gift": 2]], "note": "old", "coupon": "X",
         ]
