@@ -259,12 +259,12 @@ let tests: Layers = [
         """,
         "ChardStoresTests": """
         CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardRedis ChardSettings ChardStores
-        ChardTestSettings
+        ChardTestSettings OrderedCollections
         """,
         "ChardTestingTests": "CeleryWorker ChardState ChardTesting",
         "SimulationTests": """
-        CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardPython ChardRedis ChardSettings
-        ChardTestClock ChardTestSettings ChardTestWaiting
+        CeleryProtocol ChardClient ChardConfig ChardEngine ChardIO ChardMemory ChardPython ChardRedis ChardSettings
+        ChardTestClock ChardTestSettings ChardTestWaiting OrderedCollections
         """,
     ],
     "Client": [
@@ -280,6 +280,7 @@ let tests: Layers = [
         "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
         "ChardBrokerTests": """
         ChardBroker ChardClient ChardIO ChardMemory ChardRabbitMQ ChardRedis ChardRedisBroker ChardTestWaiting
+        OrderedCollections
         """,
         "ChardRabbitMQManagementTests": """
         ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings NIOCore NIOPosix

@@ -24,6 +24,13 @@ def test_a_plain_result_is_reported_as_the_apps_json(app):
         assert child.run(deliver(job.s(index)), MAY_HAND_OVER).result.decode() == json.dumps(value)
 
 
+def test_the_worker_gets_the_children_with_the_result(app):
+    job, child = define(app)(lambda *_: 1), Child(app)
+    assert is_handed_over(app, deliver(job.s() | job.s().set(task_id="next")), child=child)
+    (call,) = child.pool.calls
+    assert call["name"] == "children" and json.loads(call["json"]) == [[["next", None], None]]
+
+
 def test_only_with_the_workers_permission(app):
     job = define(app)(lambda: 1)
     assert is_handed_over(app, deliver(job.s())) and not is_handed_over(app, deliver(job.s()), flags=0)

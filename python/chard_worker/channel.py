@@ -23,7 +23,7 @@ class Role(enum.IntEnum):
 # Plain numbers rather than enums: these are used for every task.
 RUN, INTERRUPT, REPLY, REQUEST = 1, 2, 3, 4
 SOFT_LIMIT, STOP, RECYCLE = 1, 2, 3
-MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT = 1, 2, 4, 8
+MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT, BACKEND_IS_BROKER = 1, 2, 4, 8, 16
 SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
 ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
 
@@ -137,8 +137,10 @@ class Channel:
         self._send(b"".join(parts))
 
     def send_call(self, job: int, fields: dict[str, Any]) -> None:
-        text = json.dumps(fields).encode()
-        self._send(_REPORT.pack(len(text) + 9, _CALL, job) + _LENGTH.pack(len(text)) + text)
+        """The field `attachments` holds bytes, which follow the JSON as they are."""
+        attachments = fields.pop("attachments", ())
+        parts = [one for part in (json.dumps(fields).encode(), *attachments) for one in (_LENGTH.pack(len(part)), part)]
+        self._send(b"".join([_REPORT.pack(sum(map(len, parts)) + 5, _CALL, job), *parts]))
 
     def _send(self, frame: bytes) -> None:
         with self.sending:

@@ -145,11 +145,6 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
 
     def start_worker(worker: Any) -> None:
         redis_transport.is_worker_broker = redis_transport.is_broker_of(worker.app)
-        if serves and redis_transport.is_worker_broker and not redis_transport.lacks_library():
-            # Imported late, because it imports redis-py.
-            from . import redis_connections
-
-            redis_connections.install()
         if serves:
             MainProcess(worker, loader).run(lambda: describe(worker))
         else:

@@ -4,6 +4,7 @@ import contextlib
 import contextvars
 import logging
 import os
+import threading
 import time
 import traceback
 from datetime import datetime, timezone
@@ -23,13 +24,13 @@ from kombu.utils.encoding import safe_repr
 from . import (
     channel,
     chords,
-    confirms,
+    full_server,
     gateway_ends,
     handover,
     ignored_steps,
     monitor_log,
     outages,
-    redis_transport,
+    publishing,
     retry_owner,
     retry_state,
     shortcuts,
@@ -61,20 +62,16 @@ class Executor:
         self._accept = prepare_accept_content(app.conf.accept_content) | signing.opened_types()
         self._own_requests = {name for name, task in app.tasks.items() if has_own_request(task)}
         self._handover = handover.Handover(app)
-        confirms.install()
-        if redis_transport.is_broker_of(app):
-            # Imported late, because it imports redis-py.
-            from . import redis_publishing
-
-            redis_publishing.install()
+        publishing.install(app)
         monitor_log.install()
         outages.install(app)
         retry_owner.install()
         retry_state.install(app.backend)
+        full_server.install(app.backend)
         shortcuts.install()
 
     def run(self, job: Job) -> End:
-        order = job.order
+        order, job.thread = job.order, threading.get_ident()
         message = Message(order.value(), order.body)
         try:
             message.unpack(self._accept)

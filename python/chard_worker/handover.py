@@ -71,11 +71,14 @@ def _intercept(backend_class: Any) -> None:
             # Only the tracer's own call: a task may also store results itself.
             and sys._getframe(1).f_code.co_name == "trace_task"
             and task_id == job.request["id"]
-            and not (request.chord or request._children or request.ignore_result or request.is_eager)
+            and not (request.chord or request.ignore_result or request.is_eager)
         ):
             text = shortcuts.dumps(self.prepare_value(result))
             if len(text) < _MOST_BYTES:
                 job.result = text
+                if request._children:
+                    children = shortcuts.dumps(self.current_task_children(request)).decode()
+                    job.pool.send(job, {"name": "children", "json": children})
                 return None
         return original(self, task_id, result, request, store_result, state)
 

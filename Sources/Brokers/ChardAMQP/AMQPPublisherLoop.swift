@@ -59,7 +59,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         /// When another broker is tried.
         var patienceEnds: MonotonicTime
         var returned: AMQPError?
+        /// Whether its sender has had an outcome, which may be a timeout.
         var isSettled = false
+        /// Whether the broker has accepted or rejected it.
+        var isConfirmed = false
     }
 
     static let stopped = AMQPError(.invalid, attempt: "publishing", reason: "the publisher was stopped")
@@ -80,6 +83,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     private var inFlight: Deque<InFlight> = []
     private var exchanges = KnownExchanges()
     private var taken = TakenMessages()
+    private var overdue = OverduePublishes()
     /// Whether the last of `inFlight` went alone, as the broker may refuse it.
     private var isTrying = false
     /// The delivery tag of the first of `inFlight`; tags count from 1 on each channel (AMQP 0-9-1, confirm extension).
@@ -150,6 +154,10 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         while let next = waiting.first {
             switch next {
             case .publish(let publish):
+                if joinsEarlierAttempt(publish) {
+                    waiting.removeFirst()
+                    continue
+                }
                 guard isBlocked == nil, inFlight.count < Self.window, mayGo(publish.message) else { return }
                 if channel.needsReplacement {
                     // Closing the channel would lose the outstanding confirms.
@@ -168,6 +176,18 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
                 try perform(call, on: connection)
             }
         }
+    }
+
+    private func joinsEarlierAttempt(_ publish: Publish) -> Bool {
+        switch overdue.take(publish.message) {
+        case .confirmed?: publish.done(nil)
+        case .unconfirmed(let tag)? where tag >= firstTag:
+            let index = Int(tag - firstTag)
+            (inFlight[index].publish.deadline, inFlight[index].publish.done) = (publish.deadline, publish.done)
+            inFlight[index].isSettled = false
+        case .unconfirmed?, nil: return false
+        }
+        return true
     }
 
     private func mayGo(_ message: BrokerMessage) -> Bool {
@@ -229,6 +249,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         }
         for index in inFlight.indices where !inFlight[index].isSettled && inFlight[index].publish.deadline <= now {
             inFlight[index].isSettled = true
+            overdue.add(inFlight[index].publish.message, tag: firstTag + UInt64(index))
             inFlight[index].publish.done(overdueError())
         }
         changeSilentBroker(now)
@@ -290,6 +311,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
 
     private func restartTags() {
         inFlight = []
+        overdue.forgetUnconfirmed()
         firstTag = 1
         returnedTag = 0
     }
@@ -332,11 +354,15 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
         guard tag >= firstTag, tag - firstTag < UInt64(inFlight.count) else { return }
         let last = Int(tag - firstTag)
         if isTrying, error == nil, last == inFlight.count - 1 { taken.insert(inFlight[last].publish.message) }
-        for index in (multiple ? 0 : last)...last where !inFlight[index].isSettled {
+        for index in (multiple ? 0 : last)...last {
+            let failure = error ?? inFlight[index].returned
+            overdue.settle(firstTag + UInt64(index), isAccepted: failure == nil)
+            inFlight[index].isConfirmed = true
+            guard !inFlight[index].isSettled else { continue }
             inFlight[index].isSettled = true
-            inFlight[index].publish.done(error ?? inFlight[index].returned)
+            inFlight[index].publish.done(failure)
         }
-        while let first = inFlight.first, first.isSettled {
+        while let first = inFlight.first, first.isConfirmed {
             inFlight.removeFirst()
             firstTag += 1
         }
@@ -345,7 +371,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
     /// A returned message names no delivery tag; its exchange, key and properties tell it apart. Its confirm follows.
     private func noteReturn(_ message: AMQPReturn) {
         func matches(_ flight: InFlight) -> Bool {
-            !flight.isSettled && flight.returned == nil && flight.publish.message.mandatory
+            !flight.isConfirmed && flight.returned == nil && flight.publish.message.mandatory
                 && flight.publish.message.exchange == message.exchange
                 && flight.publish.message.routingKey == message.routingKey
         }

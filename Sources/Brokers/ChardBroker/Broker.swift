@@ -6,6 +6,8 @@ import Logging
 /// Messages keep Celery's model on every broker: a body, AMQP's basic properties, an exchange and a routing key.
 /// `BrokerConformanceTests` runs on every implementation.
 package protocol Broker: Sendable {
+    var capabilities: BrokerCapabilities { get }
+
     /// A connection for Swift tasks. It connects with its first call.
     ///
     /// - Parameter name: What the broker's tools show for the connection.

@@ -1,7 +1,7 @@
 /// Publishes messages and operates on queues, from any Swift task.
 ///
-/// A message is either confirmed or reported as failed (G1). After a lost connection it may arrive twice, and the
-/// second copy is then marked as a repeat.
+/// A message is either confirmed or reported as failed (G1). After a lost connection it is sent again, and its
+/// ``MessageToken`` keeps its task from running twice.
 package protocol BrokerClient: QueueCalls {
     /// Starts publishing. Messages go out in the order of the calls, whoever waits for their confirms.
     ///

@@ -56,6 +56,14 @@ package protocol ConsumerConnection: AnyObject {
     func ping(channel: UInt16) throws(BrokerError)
 }
 
+/// The connection of a broker with `leases`, where a lost acknowledgement would repeat tasks long after they have run.
+package protocol ConfirmingConnection: ConsumerConnection {
+    /// Acknowledges a delivery whose task starts with the event `mayStart`. Takes effect with the next flush.
+    ///
+    /// If the channel or the session ends before that event, the message is delivered again.
+    func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16)
+}
+
 package struct ConsumerSetup: Sendable {
     /// The queues of all partitions, including those of other workers.
     package var partitions: [QueueSettings] = []

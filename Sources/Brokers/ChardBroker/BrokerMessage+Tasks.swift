@@ -1,22 +1,61 @@
 import OrderedCollections
 
 extension TaskMessage {
-    /// The properties of a message that was sent before and may have arrived: its worker looks whether the task has run.
+    /// The properties of a message that was sent before and may have arrived. Earlier releases read only `againHeader`.
     package static func markedAsRepeat(_ bytes: [UInt8]) -> [UInt8] {
         guard var properties = try? BasicProperties(decoding: bytes) else { return bytes }
-        properties.headers = (properties.headers ?? [:]).merging([againHeader: true]) { $1 }
+        var headers = properties.headers ?? [:]
+        headers[againHeader] = true
+        if let token = MessageToken(text: headers[tokenHeader]?.stringValue) {
+            headers[tokenHeader] = .string(token.repeated.text)
+        }
+        properties.headers = headers
         return (try? properties.encoded()) ?? bytes
     }
 }
 
 extension BrokerMessage {
-    package init(_ publication: TaskPublication) {
+    /// For a broker without `deduplication`: the message with a token, if it is a task that is sent for the first time.
+    package var withToken: BrokerMessage {
+        var message = self
+        guard mandatory, MessageToken.takeRequested(from: &message) == nil else { return message }
+        let headers = RawHeaders(ofProperties: properties)
+        guard headers.contains("task"), !headers.contains(TaskMessage.tokenHeader),
+            !headers.contains(TaskMessage.againHeader)
+        else { return message }
+        message.properties = headers.setting(TaskMessage.tokenHeader, to: MessageToken().text) ?? properties
+        return message
+    }
+
+    /// For another attempt to send it, if the last one may have succeeded.
+    package var repeated: BrokerMessage {
+        let headers = RawHeaders(ofProperties: properties)
+        guard let token = MessageToken(text: headers.text(TaskMessage.tokenHeader)) else { return self }
+        var message = self
+        message.properties = headers.setting(TaskMessage.tokenHeader, to: token.repeated.text) ?? properties
+        return message
+    }
+
+    /// See ``MessageToken/sendID``. Nil if it has no token.
+    package var sendID: String? {
+        MessageToken(text: RawHeaders(ofProperties: properties).text(TaskMessage.tokenHeader))?.sendID
+    }
+
+    /// Asks for a token that later attempts, or other processes, can give to the same message.
+    package mutating func request(_ token: MessageToken) {
+        let headers = RawHeaders(ofProperties: properties)
+        properties =
+            token.request.stringValue.flatMap { headers.setting(TaskMessage.tokenHeader, to: $0) } ?? properties
+    }
+
+    package init(_ publication: TaskPublication, cause: Cause = .sender) {
         self.init(
             exchange: publication.exchange,
             routingKey: publication.routingKey,
             properties: publication.properties,
             body: publication.body
         )
+        self.cause = cause
     }
 }
 

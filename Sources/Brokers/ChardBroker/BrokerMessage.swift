@@ -1,5 +1,15 @@
 /// A message to publish.
 package struct BrokerMessage: Sendable {
+    /// Why it is published. A full broker should accept all but a sender's, or workers could not empty the queues.
+    package enum Cause: Sendable, Hashable {
+        case sender
+        /// A task's retry, next step or dead letter.
+        case task
+        /// It replaces a delivery. The broker removes that in the same step, and publishes nothing if it is gone.
+        /// The caller still acknowledges it.
+        case move(BrokerDelivery.Receipt)
+    }
+
     /// Empty for the default exchange, where the routing key is the name of a queue.
     package var exchange: String
     package var routingKey: String
@@ -8,6 +18,7 @@ package struct BrokerMessage: Sendable {
     /// The raw basic properties, flags first (AMQP 0-9-1 §4.2.6).
     package var properties: [UInt8]
     package var body: [UInt8]
+    package var cause = Cause.sender
 
     package init(
         exchange: String,

@@ -43,6 +43,8 @@ package enum BrokerEvent: Sendable {
     case unblocked
     /// The reply to ``ConsumerConnection/ping(channel:)``.
     case pong(channel: UInt16)
+    /// The reply to ``ConfirmingConnection/acknowledgeBeforeStart(_:channel:)``.
+    case mayStart(channel: UInt16, tag: UInt64)
     /// The outcome of ``BroadcastConnection/sendConfirmed(_:)``.
     case confirmed(id: UInt64, BrokerError?)
 }

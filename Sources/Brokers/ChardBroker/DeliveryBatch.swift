@@ -13,6 +13,14 @@ package final class DeliveryBatch: Sendable {
 
 /// One `basic.deliver` with its content; the ranges point into the batch's bytes.
 package struct BrokerDelivery: Sendable {
+    /// Names a delivery for all connections to a broker with `deduplication`.
+    package struct Receipt: Sendable, Hashable {
+        package let lease: UInt64
+        package let serial: Int
+
+        package init(lease: UInt64, serial: Int) { (self.lease, self.serial) = (lease, serial) }
+    }
+
     package var channel: UInt16
     package var redelivered: Bool
     package var deliveryTag: UInt64
@@ -21,6 +29,12 @@ package struct BrokerDelivery: Sendable {
     /// The raw basic properties: flags and values as AMQP 0-9-1 §4.2.6 lays them out.
     package var properties: Range<Int>
     package var body: Range<Int>
+    package var receipt: Receipt?
+    /// A digest of what its sender has made unique about the message. 0 if the broker's format has no such field.
+    package var senderTag: UInt64 = 0
+
+    /// For the copy that replaces it.
+    package var moveCause: BrokerMessage.Cause { receipt.map { .move($0) } ?? .task }
 
     package init(
         channel: UInt16,

@@ -5,6 +5,9 @@ import Logging
 /// The broker contract on RabbitMQ.
 package final class RabbitMQBroker: Broker {
     let configuration: WorkerConfiguration
+    package let capabilities: BrokerCapabilities = [
+        .deadLetterExchanges, .celeryConsumers, .declaredQueues, .quorumQueues, .heartbeats,
+    ]
 
     package init(_ configuration: WorkerConfiguration) { self.configuration = configuration }
 
@@ -26,11 +29,12 @@ package final class RabbitMQBroker: Broker {
     }
 
     func publisher(name: String, logger: Logger) -> AMQPPublisher {
-        AMQPPublisher(
-            urls: configuration.broker.urls,
-            options: configuration.broker.amqpOptions(name: name),
-            logger: logger
-        ) {
+        var options = configuration.broker.amqpOptions(name: name)
+        // Without Redis, workers share no claims on tokens. So a slow broker is awaited while it sends heartbeats.
+        if configuration.resultBackend.url == nil, configuration.broker.urls.count == 1, options.heartbeat > 0 {
+            options.confirmPatience = .seconds(3600)
+        }
+        return AMQPPublisher(urls: configuration.broker.urls, options: options, logger: logger) {
             TaskMessage.markedAsRepeat($0)
         }
     }

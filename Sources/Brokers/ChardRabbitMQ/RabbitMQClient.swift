@@ -12,7 +12,7 @@ final class RabbitMQClient: BrokerClient {
     init(_ publisher: AMQPPublisher, timeout: Duration) { (self.publisher, self.timeout) = (publisher, timeout) }
 
     func begin(_ messages: [BrokerMessage], timeout: Duration) -> PublishConfirms {
-        publisher.begin(messages, timeout: timeout)
+        publisher.begin(messages.map(\.withToken), timeout: timeout)
     }
 
     func perform<Value: Sendable>(

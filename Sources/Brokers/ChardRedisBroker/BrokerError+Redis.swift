@@ -28,6 +28,8 @@ extension BrokerError {
                 (.denied, "grant the Redis user the missing permission, see `chard check`")
             } else if has("CROSSSLOT ", "MOVED ", "non local key", "same slot") {
                 (.invalid, "in a Redis Cluster, the key prefix needs a hash tag such as {celery}, and the URL its node")
+            } else if has("undeclared key") {
+                (.invalid, "Chard's scripts compute their keys; start Dragonfly with " + Self.dragonflyFlag)
             } else if has("READONLY ") {
                 (.unavailable, "the server is a replica")
             } else if has("WRONGTYPE ") {
@@ -40,11 +42,17 @@ extension BrokerError {
         self.init(kind: kind, attempt: attempt, reason: advice.isEmpty ? text : "\(text); \(advice)")
     }
 
+    private static let dragonflyFlag = "--default_lua_flags=allow-undeclared-keys"
+
     static let leaseEnded = BrokerError(
         kind: .unavailable,
         attempt: "keeping messages in Redis",
-        reason: "they were returned to their queues after 10 s without contact, or the server has lost its data"
+        reason:
+            "the lease has ended, because this process was silent for broker.redis.lease or the server lost its data"
     )
+
+    /// The lease's session is about to restore it, or to find that its messages are back in their queues.
+    static let leaseMissing = BrokerError(kind: .refused, attempt: "moving a message", reason: "its lease has ended")
 
     static func formerMaster(_ url: BrokerURL) -> BrokerError {
         BrokerError(kind: .unavailable, attempt: "talking to \(url)", reason: "the sentinels have chosen a new master")

@@ -14,6 +14,7 @@ package final class RedisBroker: Broker {
     let urls: [BrokerURL]
     let keys: RedisKeys
     let scripts: RedisScripts
+    package let capabilities: BrokerCapabilities = [.deduplication, .leases, .exactDelays]
 
     package init(_ configuration: WorkerConfiguration) {
         self.configuration = configuration
@@ -31,6 +32,9 @@ package final class RedisBroker: Broker {
     }
 
     package func wait(for delay: Duration) -> Duration { max(delay, .zero) }
+
+    /// How often a lease is renewed.
+    var renewal: Duration { min(keys.settings.lease / 5, .seconds(2)) }
 
     /// The step of the list that a message goes to. Dead letters and partitions keep the order of arrival.
     func step(of priority: UInt8, in queue: String) -> Int {

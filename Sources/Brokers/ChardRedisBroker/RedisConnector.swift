@@ -13,8 +13,8 @@ struct RedisConnector {
     private var failures = 0
     private var connectedAt = MonotonicTime.distantFuture
     private(set) var nextAttempt = MonotonicTime(nanoseconds: 0)
-    /// Leases that nobody renews any more. Releasing them returns their messages sooner.
-    var abandoned: [String] = []
+    /// The calls that release the leases that nobody renews any more, which returns their messages sooner.
+    var abandoned: [ScriptCall] = []
 
     init(_ broker: RedisBroker, name: String, logger: Logger) {
         (self.broker, self.name, self.logger) = (broker, name, logger)
@@ -25,15 +25,19 @@ struct RedisConnector {
     mutating func connect() throws(BrokerError) -> RedisBrokerLink {
         let link = try RedisBrokerLink(broker, url: broker.urls[index], name: name, attempt: failures)
         try link.checkServer()
-        while let id = abandoned.last {
+        while let release = abandoned.last {
             do throws(BrokerError) {
-                _ = try link.call(ScriptCall(broker.scripts.lease, "release", id), "returning messages")
+                _ = try link.call(release, "returning messages")
             } catch  where !error.endsConnection {
                 // The lease ends by itself.
             }
             abandoned.removeLast()
         }
         return link
+    }
+
+    mutating func abandon(_ lease: RedisLease) {
+        abandoned.append(ScriptCall(broker.scripts.lease, "release", lease.id))
     }
 
     mutating func succeeded() {
@@ -51,7 +55,7 @@ struct RedisConnector {
     /// A server that accepts connections and then fails them at once gets the same pauses as one that refuses them.
     mutating func lost(_ error: BrokerError) {
         logger.warning("the connection to the broker was lost: \(error)")
-        let hasLasted = MonotonicTime.now.nanoseconds(since: connectedAt) > RedisLease.renewal.nanoseconds
+        let hasLasted = MonotonicTime.now.nanoseconds(since: connectedAt) > Duration.seconds(2).nanoseconds
         if hasLasted { backoff.reset() }
         nextAttempt = .now.advanced(byNanoseconds: hasLasted ? 0 : backoff.next())
     }

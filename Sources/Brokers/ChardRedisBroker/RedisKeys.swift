@@ -24,6 +24,10 @@ struct RedisKeys: Sendable {
     }
     /// A sorted set of the times at which leases end, in milliseconds by Redis's clock.
     var leases: String { own + "leases" }
+    /// A set of the receipts that were requeued when a lease ended. It exists from the lease's start.
+    func returned(by lease: RedisLease) -> String { own + "returned:" + lease.id }
+    /// A sorted set of a queue's delayed messages, by their due time.
+    func delayed(_ queue: String) -> String { own + "delayed:" + queue }
     /// A hash of declared queues, with the length at which each rejects messages, if any.
     var queues: String { own + "queues" }
     /// A hash of exchanges and their types.

@@ -4,11 +4,8 @@ import ChardRedis
 
 /// The identity under which a connection holds messages. Others return its messages when it is no longer renewed.
 struct RedisLease {
-    static let milliseconds = 10_000
-    static let renewal = Duration.seconds(2)
-
     /// What a lease can own besides messages. The lease script knows how to release each.
-    enum Property {
+    enum Property: Hashable {
         case consumer(queue: String)
         /// A queue that is deleted with the lease.
         case queue(String)
@@ -25,14 +22,15 @@ struct RedisLease {
         }
     }
 
+    let number: UInt64
     let id: String
     /// A *receipt* is the field of a held message in `unacked`: this prefix and a serial number.
     let receiptPrefix: [UInt8]
     private var nextSerial = 1
 
-    init() {
-        let (high, low) = RandomWords.pair()
-        id = String(high ^ low, radix: 36)
+    init(number: UInt64 = RandomWords.pair().0) {
+        self.number = number
+        id = String(number, radix: 36)
         receiptPrefix = Array("chard:\(id):".utf8)
     }
 
@@ -41,6 +39,8 @@ struct RedisLease {
         defer { nextSerial += count }
         return nextSerial
     }
+
+    func receipt(_ serial: Int) -> BrokerDelivery.Receipt { .init(lease: number, serial: serial) }
 
     func serial(ofReceipt receipt: [UInt8]) -> Int? {
         Int(String(decoding: receipt.dropFirst(receiptPrefix.count), as: UTF8.self))

@@ -5,8 +5,30 @@ import ChardRedis
 /// Publishes on one connection, and waits until the server has the messages, and one of its replicas if it has any.
 final class RedisPublisher {
     struct Item {
-        var message: BrokerMessage
-        var delay = Duration.zero
+        let message: BrokerMessage
+        let delay: Duration
+        /// Nil for a move, which needs none, and for messages that may arrive twice, such as replies.
+        private var token: MessageToken?
+
+        init(_ message: BrokerMessage, delay: Duration = .zero) {
+            var message = message
+            token = MessageToken.takeRequested(from: &message)
+            (self.message, self.delay) = (message, delay)
+            if token == nil, message.mandatory { token = MessageToken() }
+        }
+
+        mutating func markAsRepeat() { token?.isRepeat = true }
+
+        /// What keeps a script from adding it to the queue twice. See `RedisScripts.screening`.
+        fileprivate func condition(for queue: String) -> String {
+            if case .move(let receipt) = message.cause {
+                return "m\(String(receipt.lease, radix: 36)):\(receipt.serial)"
+            }
+            guard let token else { return "" }
+            var hash = FNV1a()
+            for text in [token.name, queue] { hash.add(text.utf8.span) }
+            return (token.isRepeat ? "r" : "f") + String(hash.value, radix: 36)
+        }
     }
 
     /// Consecutive messages for one list, which go out in one call.
@@ -14,6 +36,7 @@ final class RedisPublisher {
         let queue: String
         let list: String
         let lifetime: Int
+        let isForced: Bool
         var call: ScriptCall
         var indices: [Int] = []
 
@@ -40,8 +63,12 @@ final class RedisPublisher {
 
     /// Returns, by index, the messages that were not accepted. If it throws, any of them may have been.
     ///
-    /// - Parameter isMove: Whether the messages replace others, so that a full server accepts them.
-    func publish(_ items: [Item], isMove: Bool, awaitsReplica: Bool = true) throws(BrokerError) -> [Int: BrokerError] {
+    /// - Parameter isForced: Whether a full server accepts the messages, whatever their cause is.
+    func publish(
+        _ items: [Item],
+        isForced: Bool,
+        awaitsReplica: Bool = true
+    ) throws(BrokerError) -> [Int: BrokerError] {
         var (router, failures) = (RedisRouter(link), [Int: BrokerError]())
         var routes: [RedisRouter.Route?] = []
         for (index, item) in items.enumerated() {
@@ -58,7 +85,8 @@ final class RedisPublisher {
             case .broadcast(let channel)?:
                 send(RedisCommand("PUBLISH", channel, encode(item.message)), for: index)
             case .queues(let queues)?:
-                for queue in queues { add(item, index: index, to: queue, isMove: isMove) }
+                let isForced = isForced || item.message.cause != .sender
+                for queue in queues { add(item, index: index, to: queue, isForced: isForced) }
             case .missingExchange?, nil: break
             }
         }
@@ -98,7 +126,7 @@ final class RedisPublisher {
         return json
     }
 
-    private func add(_ item: Item, index: Int, to queue: String, isMove: Bool) {
+    private func add(_ item: Item, index: Int, to queue: String, isForced: Bool) {
         let (message, broker) = (item.message, link.broker)
         let step = broker.step(of: KombuMessage.priority(of: message.properties), in: queue)
         let list = broker.keys.list(queue, step: step)
@@ -110,12 +138,15 @@ final class RedisPublisher {
             case (false, true): Self.resultLifetime
             case (false, false): Self.controlReplyLifetime
             }
-        if open?.list != list || open?.lifetime != lifetime || open?.isFull == true { closePush() }
+        if open?.list != list || open?.lifetime != lifetime || open?.isForced != isForced || open?.isFull == true {
+            closePush()
+        }
         if open == nil {
-            let call = ScriptCall(broker.scripts.push, queue, list, isMove ? 1 : 0, lifetime)
-            open = Push(queue: queue, list: list, lifetime: lifetime, call: call)
+            let call = ScriptCall(broker.scripts.push, queue, list, isForced ? 1 : 0, lifetime)
+            open = Push(queue: queue, list: list, lifetime: lifetime, isForced: isForced, call: call)
         }
         let json = encode(message)
+        open?.call.add(item.condition(for: queue))
         open?.call.add(json)
         open?.indices.append(index)
     }
@@ -127,13 +158,14 @@ final class RedisPublisher {
         let milliseconds = Int(min(seconds, 1 << 38)) * 1000 + Int(attoseconds / 1_000_000_000_000_000) + 1
         let receipt = "chard:delayed:\(makeTag())\(link.broker.keys.store):\(step)"
         var call = ScriptCall(link.broker.scripts.queue, "delay", queue, list, receipt)
+        call.add(item.condition(for: queue))
         call.add(encode(item.message))
         call.add(RedisLease.recordEnd(for: queue))
         call.add(milliseconds)
         call.add(timeout + min(120, timeout / 2))
         closePush()
         link.append(call)
-        expected.append(([index], nil))
+        expected.append(([index], queue))
     }
 
     private func send(_ command: RedisCommand, for index: Int) {
@@ -158,7 +190,8 @@ final class RedisPublisher {
                 let count = try link.checked(reply, "publishing to \(queue ?? link.url.description)").integer ?? 0
                 guard let queue, count < indices.count else { continue }
                 for index in indices.dropFirst(max(0, count)) {
-                    failures[index] = count < 0 ? .unroutable(to: queue) : .rejected(by: queue)
+                    failures[index] =
+                        count == -2 ? .leaseMissing : count < 0 ? .unroutable(to: queue) : .rejected(by: queue)
                 }
             } catch  where !error.endsConnection {
                 for index in indices { failures[index] = error }
@@ -179,7 +212,7 @@ final class RedisPublisher {
 
     /// A master also loses its replicas when one of them is promoted. What it has accepted since then is lost.
     private func noteReplicas(_ isAny: Bool) throws(BrokerError) {
-        (hasReplica, nextReplicaCheck) = (isAny, .now.advanced(by: RedisLease.renewal))
+        (hasReplica, nextReplicaCheck) = (isAny, .now.advanced(by: .seconds(2)))
         if !isAny, link.stream.isFormerMaster { throw .formerMaster(link.url) }
     }
 }

@@ -102,7 +102,7 @@ final class RedisQueues: QueueAccess {
     func delayedCount() throws(BrokerError) -> Int {
         let (link, attempt) = (try publisher().link, "counting delayed messages")
         let names = try link.call(RedisCommand("HKEYS", broker.keys.queues), attempt).array?.compactMap(\.text) ?? []
-        for name in names { link.append(RedisCommand("ZCARD", broker.keys.own + "delayed:" + name)) }
+        for name in names { link.append(RedisCommand("ZCARD", broker.keys.delayed(name))) }
         var count = 0
         for _ in names { count += try link.nextReply().integer ?? 0 }
         return count
@@ -123,12 +123,13 @@ final class RedisQueues: QueueAccess {
         guard let json = reply.array?.first?.bytes else { return nil }
         var bytes: [UInt8] = []
         let parts = reader.append(json, from: queue, to: &bytes)
-        return DeliveryBatch(bytes: bytes, deliveries: [BrokerDelivery(parts, channel: 0, tag: UInt64(serial))])
+        let delivery = BrokerDelivery(parts, channel: 0, tag: UInt64(serial), receipt: lease.receipt(serial))
+        return DeliveryBatch(bytes: bytes, deliveries: [delivery])
     }
 
     func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError] {
         guard !messages.isEmpty else { return [:] }
-        return try publisher().publish(messages.map { RedisPublisher.Item(message: $0) }, isMove: true)
+        return try publisher().publish(messages.map { RedisPublisher.Item($0) }, isForced: true)
     }
 
     func acknowledge(_ tags: [UInt64]) throws(BrokerError) {
@@ -184,7 +185,7 @@ extension QueueStatus {
 }
 
 extension BrokerDelivery {
-    init(_ parts: KombuReader.Parts, channel: UInt16, tag: UInt64) {
+    init(_ parts: KombuReader.Parts, channel: UInt16, tag: UInt64, receipt: Receipt? = nil) {
         self.init(
             channel: channel,
             redelivered: parts.isRedelivered,
@@ -194,5 +195,6 @@ extension BrokerDelivery {
             properties: parts.properties,
             body: parts.body
         )
+        (self.receipt, senderTag) = (receipt, parts.tag)
     }
 }

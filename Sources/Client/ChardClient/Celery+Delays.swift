@@ -14,7 +14,11 @@ extension Celery {
         delay: Duration = .zero,
         isFine: Bool = false
     ) async throws(BrokerError) {
-        let (message, target) = (BrokerMessage(publication), publication.routingKey)
+        try await publish(BrokerMessage(publication), delay: delay, isFine: isFine)
+    }
+
+    package func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool = false) async throws(BrokerError) {
+        let target = message.routingKey
         // What is for every worker, or for one alone, waits where it arrives.
         guard isFine || broker.wait(for: delay) > .zero, !QueueSettings.isOfOneWorker(target),
             !configuration.catalogue.broadcasts.contains(target)
@@ -25,10 +29,10 @@ extension Celery {
     /// How much of a delay a message spends in the broker before a worker sees it again.
     package func hop(of delay: Duration) -> Duration { broker.wait(for: min(delay, longestHop ?? delay)) }
 
-    /// On Redis, a worker sees a delayed task often enough to discard it while its revocation is remembered. Celery
+    /// So that a worker sees a delayed task often enough to discard it while its revocation is remembered. Celery
     /// achieves that by delivering it again after each visibility timeout.
     private var longestHop: Duration? {
-        configuration.broker.isRedis ? max(configuration.worker.revokeExpires / 2, .seconds(1)) : nil
+        broker.capabilities.contains(.exactDelays) ? max(configuration.worker.revokeExpires / 2, .seconds(1)) : nil
     }
 }
 

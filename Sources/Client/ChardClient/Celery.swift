@@ -54,7 +54,10 @@ public final class Celery: Sendable {
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
         troubles = FailureTracker(logger: self.logger)
         let url = stores == nil ? configuration.resultBackend.url : nil
-        results = url.map { RedisResults(configuration.resultBackend, url: $0, keys: configuration.encryption.keys) }
+        results = url.map { url in
+            let isBroker = configuration.broker.urls.contains { $0.redis?.endpoint == url.endpoint }
+            return RedisResults(configuration.resultBackend, url: url, keys: configuration.encryption.keys, isBroker: isBroker)
+        }
         configuration.encryption.ring?.onProblem { [logger = self.logger] in logger.error("\($0)") }
         origin = "gen\(processID)@\(Hostname.full)"
     }

@@ -211,7 +211,9 @@ extension DeadOrder {
             decoded.userID = nil
             properties = (try? decoded.encoded()) ?? properties
         }
-        return BrokerMessage(exchange: "", routingKey: message.source, properties: properties, body: body)
+        var copy = BrokerMessage(exchange: "", routingKey: message.source, properties: properties, body: body)
+        copy.cause = batch.deliveries.first?.moveCause ?? .sender
+        return copy
     }
 }
 

@@ -17,8 +17,8 @@ struct OutboxTask: Sendable {
     private static let longestExpiry = 315_360_000.0
     /// The years 1 to 9999, which Python can represent.
     private static let validTimes = -62_135_596_800.0..<253_402_300_800.0
-    /// The properties must fit into one frame of 128 KiB, with room for the repeat header.
-    private static let largestProperties = 131_000
+    /// The properties must fit into one frame of 128 KiB, with room for the token and the repeat header.
+    private static let largestProperties = 130_900
 
     let row: OutboxRow
     let topology: MessageTopology
@@ -44,9 +44,12 @@ struct OutboxTask: Sendable {
         guard message.properties.count <= Self.largestProperties else {
             throw Invalid("the headers are larger than 128 KiB; pass large values as arguments")
         }
+        // Every relay gives a row the same token.
+        let name = MessageToken.name(from: "outbox", String(row.id), row.taskID, String(row.created))
+        if message.mandatory { message.request(MessageToken(name: name)) }
     }
 
-    /// Makes Chard's workers check whether the task has already run.
+    /// An earlier attempt or relay may have sent it.
     mutating func markAsRepeat() { message.properties = TaskMessage.markedAsRepeat(message.properties) }
 
     func refusal(_ reason: any Error) -> OutboxTable.Refusal {

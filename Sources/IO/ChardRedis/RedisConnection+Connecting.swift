@@ -109,6 +109,8 @@ extension RedisConnection {
         phase = .ready(socket, since: now)
         untried = []
         lastProgress = now
+        replicaCount = 0
+        if watchesReplicas { askForReplica() }
         change(to: .ready)
         flush()
     }

@@ -65,6 +65,8 @@ package final class RedisConnection: RedisLink {
     /// Answers that count when a replica has what they are about.
     var held: [RedisBatchReply] = []
     var isReplicationDue = false
+    /// How many replicas the master has reported last. See `watchesReplicas`.
+    var replicaCount = 0
     /// Until then there is no replica worth waiting for.
     var replicaMissing = MonotonicTime(nanoseconds: 0)
     /// Why the socket takes no more; what it still gives is read before the connection is given up.

@@ -11,7 +11,9 @@ package final class RedisStream {
     private let address: RedisAddress
     private let socket: RedisSocket
     /// How long the server may be silent while it owes something.
-    private let timeout: Duration
+    package var timeout: Duration {
+        didSet { if timeout != oldValue { socket.setTCPTimeouts(limit: timeout) } }
+    }
     private var replies: Deque<RedisValue> = []
     /// When bytes last arrived.
     package private(set) var lastInput = MonotonicTime.now

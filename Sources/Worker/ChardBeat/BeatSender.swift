@@ -34,6 +34,8 @@ struct BeatSender: Sendable {
         options.id = id
         options.headers["celery_beat_task"] = true
         if isAgain { options.headers[TaskMessage.againHeader] = true }
+        let token = MessageToken(name: MessageToken.name(from: "beat", id), isRepeat: isAgain)
+        options.headers[TaskMessage.tokenHeader] = token.request
         if isBackfill {
             options.headers[Self.timeHeader] = .string(time.iso)
             // The runs for different times have equal arguments, but are no duplicates.

@@ -109,8 +109,12 @@ package final class Engine: Sendable {
         return entry
     }
 
-    package func takeOutput() -> Output {
-        var (output, items) = (Output(), [Outbox.Item]())
+    /// For a caller that plays the broker's side of a connection.
+    package func makeAcknowledgements() -> Acknowledgements { Acknowledgements(core.pool, core.broker) }
+
+    /// The states to store, and the answers to send after that.
+    package func takeItems() -> (documents: [ResultDocument], items: [Outbox.Item]) {
+        var items: [Outbox.Item] = []
         func giveBackWaiting(_ lane: Int?) {
             items += core.pool.runners.removeWaiting(lane: lane).map { entry, lane in
                 Outbox.Item(Delivery(entry, lane: core.pool.lanes[lane]), .requeue)
@@ -125,11 +129,14 @@ package final class Engine: Sendable {
             default: break
             }
         }
-        if let batch = core.outbox.take() {
-            output.documents = batch.documents
-            items += batch.ready + batch.items
-        }
-        output.receipts = items.compactMap(\.receipt)
+        guard let batch = core.outbox.take() else { return ([], items) }
+        return (batch.documents, items + batch.ready + batch.items)
+    }
+
+    /// The same for a caller that has no connection to play.
+    package func takeOutput() -> Output {
+        let (documents, items) = takeItems()
+        var output = Output(documents: documents, receipts: items.compactMap(\.receipt))
         output.answers = items.compactMap { item in
             guard item.answer != .none, core.pool.lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch else {
                 cleanUp(item.cleanup, isConfirmed: false)

@@ -7,6 +7,7 @@ package final class EngineResources: Sendable {
     let events: EventSink
     let log: RunLog
     let retrier: Retrier
+    let tokens: MessageTokens
     /// Nil unless the worker runs a Python app.
     let python: PythonHelper?
     /// Nil in a worker with connections.
@@ -23,6 +24,7 @@ package final class EngineResources: Sendable {
             keys: context.configuration.encryption.keys
         )
         log = RunLog(context)
+        tokens = MessageTokens(context)
         pool = WorkerPool(context, broker, events: events, hasThreads: embedding?.isStepped != true)
         python = pool.python.map { PythonHelper($0, context) }
         outbox = Outbox(

@@ -5,6 +5,8 @@ import ChardIO
 struct MemoryBroker: Broker, BrokerClient {
     let link: MemoryLink
 
+    var capabilities: BrokerCapabilities { [.celeryConsumers, .declaredQueues, link.faults.hasLeases ? .leases : []] }
+
     func client(name: String, logger: Logger) -> any BrokerClient { self }
     func session(name: String, logger: Logger, waker: Waker) -> any BrokerSession { MemorySession(link.servers) }
     func wait(for delay: Duration) -> Duration { max(delay, .zero) }
@@ -14,7 +16,7 @@ struct MemoryBroker: Broker, BrokerClient {
         await link.broker { queues, now in
             for (index, message) in messages.enumerated() {
                 do throws(BrokerError) {
-                    try queues.publish(message, now: now)
+                    try publish(message, delay: .zero, to: &queues, now: now)
                     confirms.note(nil, of: index)
                 } catch {
                     confirms.note(error, of: index)
@@ -25,8 +27,19 @@ struct MemoryBroker: Broker, BrokerClient {
     }
 
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError) {
-        try await link.broker { (queues, now) throws(BrokerError) in try queues.publish(message, delay: delay, now: now)
+        try await link.broker { (queues, now) throws(BrokerError) in
+            try publish(message, delay: delay, to: &queues, now: now)
         }
+    }
+
+    private func publish(
+        _ message: BrokerMessage,
+        delay: Duration,
+        to queues: inout MemoryQueues,
+        now: Int64
+    ) throws(BrokerError) {
+        try queues.publish(link.faults.lacksTokens ? message : message.withToken, delay: delay, now: now)
+        if let error = link.faults.published(message) { throw error }
     }
 
     func perform<Value: Sendable>(

@@ -23,6 +23,7 @@ package struct MemoryResults: WorkerStore {
         package var receipts: [UInt64: Int] = [:]
         var leases: [String: MemoryLeases.Record] = [:]
         var retried: Set<String> = []
+        var tokens = TokenTable()
         var groups: [String: [UInt8]] = [:]
         var chords: [String: Chord] = [:]
         package var checkpoints: [String: (fence: Int, bytes: [UInt8]?, after: String)] = [:]
@@ -152,22 +153,40 @@ package struct MemoryResults: WorkerStore {
     // MARK: Receipts
 
     package func addReceipt(of message: MessageIdentity) async throws {
-        try await perform { state, now in state.receipts[message.digest] = now }
+        try await perform { state, now in state.receipts[message.receipt] = now }
     }
 
     package func hasReceipt(of message: MessageIdentity) async throws -> Bool {
-        try await perform { state, _ in state.receipts[message.digest] != nil }
+        try await perform { state, _ in state.receipts[message.receipt] != nil }
     }
 
     package func takeReceipt(of message: MessageIdentity, olderThan age: Duration) async throws -> Receipt {
         try await perform { state, now in
-            guard let time = state.receipts[message.digest], now - time < Receipt.lifetime * 1000 else {
+            guard let time = state.receipts[message.receipt], now - time < Receipt.lifetime * 1000 else {
                 return .missing
             }
             guard .milliseconds(now - time) >= age else { return .recent }
-            state.receipts[message.digest] = nil
+            state.receipts[message.receipt] = nil
             return .taken
         }
+    }
+
+    // MARK: Tokens
+
+    package func claim(_ token: MessageToken, of key: String) async throws -> Bool {
+        try await perform { state, _ in state.tokens.claim(token, of: key) }
+    }
+
+    package func assign(_ names: [(key: String, name: String)]) async throws {
+        try await perform { state, now in state.tokens.assign(names, now: now) }
+    }
+
+    package func takeName(of key: String, olderThan age: Duration) async throws -> AssignedName {
+        try await perform { state, now in state.tokens.takeName(of: key, olderThan: age, now: now) }
+    }
+
+    package func forget(_ name: String, of key: String) async throws {
+        try await perform { state, _ in state.tokens.forget(name, of: key) }
     }
 
     // MARK: Groups and chords

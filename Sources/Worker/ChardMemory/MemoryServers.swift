@@ -38,12 +38,18 @@ package final class MemoryLink: Sendable {
         package var latency: @Sendable () async -> Void = {}
         /// The same for Redis. An error after a request is a lost reply.
         package var redis: @Sendable () throws -> Void = {}
+        /// Called when the broker has taken a message. An error is a lost confirm.
+        package var published: @Sendable (BrokerMessage) -> BrokerError? = { _ in nil }
+        /// Whether it publishes as Celery's producers do.
+        package var lacksTokens = false
+        /// Whether early acknowledgements must be confirmed, which the caller's connection then does.
+        package var hasLeases = false
 
         package init() {}
     }
 
     private let target: Mutex<MemoryServers>
-    private let faults: Faults
+    let faults: Faults
 
     package init(to servers: MemoryServers, faults: Faults = Faults()) {
         target = Mutex(servers)

@@ -20,7 +20,7 @@ package enum PythonFrame {
         case ready = 1
         /// A ``PythonJobResult``, and then what the task has used, if it was measured.
         case end = 2
-        /// A running task asks for one of Chard's features, in JSON.
+        /// A running task asks for one of Chard's features, in JSON. Any contents after that are its attachments.
         case call = 3
     }
 
@@ -44,6 +44,8 @@ package enum PythonFrame {
         /// Monitors want the result's text, the task's log lines and its use of CPU and memory.
         package static let hasEvents = Flags(rawValue: 4)
         package static let ignoresResult = Flags(rawValue: 8)
+        /// See `FullServer`.
+        package static let backendIsBroker = Flags(rawValue: 16)
     }
 
     /// Where the job's number is in an order.

@@ -1,7 +1,7 @@
 import ChardClient
 
 /// A result store that also holds what only running tasks need.
-package protocol WorkerStore: ResultStore {
+package protocol WorkerStore: ResultStore, TokenStore {
     func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger
     var onceLedger: any OnceLedger { get }
     func leases(_ configuration: WorkerConfiguration) -> (any LeaseLedger)?

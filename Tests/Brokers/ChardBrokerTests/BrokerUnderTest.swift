@@ -1,10 +1,11 @@
 import ChardClient
 import ChardMemory
 import ChardRabbitMQ
-import ChardRedisBroker
 import ChardTestWaiting
 import Foundation
 import Testing
+
+@testable import ChardRedisBroker
 
 /// An implementation of the broker contract. A new one needs a case here, and must pass every test of this target.
 enum BrokerUnderTest {
@@ -18,6 +19,29 @@ enum BrokerUnderTest {
     /// `make test` starts both servers, and sets `CHARD_TEST_BROKER_URL` and `CHARD_TEST_REDIS_URL`.
     static var available: [BrokerUnderTest] {
         [.memory] + (url == nil ? [] : [.rabbitMQ]) + (redisURL == nil ? [] : [.redis])
+    }
+
+    /// Those that have a connection to lose. The simulation loses the memory broker's.
+    static var servers: [BrokerUnderTest] { available.filter { $0 != .memory } }
+
+    /// The same as `use`, with a second way to the broker that leads through a faulty link.
+    func useLink(
+        lease: Duration = .seconds(60),
+        _ body: (BrokerFixture, _ faulty: BrokerFixture, FaultyLink) async throws -> Void
+    ) async throws {
+        try await use { fixture in
+            var url = try #require(URLComponents(string: (self == .redis ? Self.redisURL : Self.url) ?? ""))
+            let link = FaultyLink(to: try #require(url.port))
+            defer { link.stop() }
+            (url.host, url.port) = ("127.0.0.1", link.port)
+            var configuration = WorkerConfiguration()
+            configuration.broker.urls = [try BrokerURL(try #require(url.string))]
+            (configuration.broker.redis.keyPrefix, configuration.broker.redis.lease) = (fixture.keyPrefix, lease)
+            configuration.broker.redis.timeout = .seconds(60)
+            let faulty = BrokerFixture(configuration.makeBroker(), queue: fixture.queue)
+            defer { faulty.client.stop() }
+            try await body(fixture, faulty, link)
+        }
     }
 
     /// Runs `body` with a queue of its own, which is not declared yet.
@@ -57,9 +81,13 @@ enum BrokerUnderTest {
 struct BrokerFixture {
     let broker: any Broker
     let client: any BrokerClient
-    let queue = QueueSettings(name: "chard-test-\(UUID().uuidString)")
+    let queue: QueueSettings
 
-    init(_ broker: any Broker) { (self.broker, client) = (broker, broker.silentClient(name: "chard test")) }
+    init(_ broker: any Broker, queue: QueueSettings = QueueSettings(name: "chard-test-\(UUID().uuidString)")) {
+        (self.broker, self.queue, client) = (broker, queue, broker.silentClient(name: "chard test"))
+    }
+
+    var keyPrefix: String { (broker as? RedisBroker)?.keys.settings.keyPrefix ?? "" }
 
     var holdingQueue: String { ParkedMessage.holdingQueue(0, of: queue.name) }
 

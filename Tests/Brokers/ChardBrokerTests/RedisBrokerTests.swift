@@ -141,8 +141,76 @@ struct RedisBrokerTests {
             try await session.consume(broker.queue)
             #expect(await session.next() == ["1:a"])
             try await redis("DEL", redis.keys.leases)
-            #expect(await session.next().first?.contains("returned to their queues") == true)
+            #expect(await session.next().first?.contains("the lease has ended") == true)
             try await broker.waitUntilReady(1)
+        }
+    }
+
+    @Test func aSessionRestoresWhatAFlushHasDeleted() async throws {
+        try await use { broker, redis in
+            try await broker.fill("done", "requeued", "held")
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            #expect(await session.next(3).count == 3)
+            let script = "return redis.call('DEL', unpack(redis.call('KEYS', ARGV[1] .. '*')))"
+            try await redis("EVAL", script, 0, broker.keyPrefix)
+            try await session.run { (connection) throws(BrokerError) in
+                connection.acknowledge(1, multiple: false, channel: Self.channel)
+                try connection.requeue(2, channel: Self.channel)
+                try connection.flushAcknowledgements()
+            }
+            #expect(await session.next() == ["4:requeued!"])
+            try await broker.client.publish([broker.message("new")])
+            #expect(await session.next() == ["5:new"])
+            session.stop()
+            try await broker.waitUntilReady(3)
+            #expect(try await broker.contents() == ["held", "requeued", "new"])
+        }
+    }
+
+    @Test func aLeaseIsRenewedWhileAReplyIsOnItsWay() async throws {
+        try await BrokerUnderTest.redis.useLink(lease: .seconds(2)) { broker, faulty, link in
+            let (session, redis) = (TestSession(faulty.broker), try Server(broker))
+            try await broker.fill("a")
+            try await session.consume(broker.queue)
+            #expect(await session.next() == ["1:a"])
+            func end() async throws -> Double {
+                try await redis("ZRANGE", redis.keys.leases, 0, 0, "WITHSCORES").array?.last?.text.flatMap(Double.init)
+                    ?? 0
+            }
+            link.hold(.replies)
+            let first = try await end()
+            try await eventually("it has outlasted its length", within: .seconds(50)) { try await end() > first + 2000 }
+        }
+    }
+
+    /// Whether or not Redis has had the acknowledgement, the task either starts here or is delivered again.
+    @Test(arguments: [FaultyLink.Direction.requests, .replies], [false, true])
+    func aTaskStartsOnlyWhenRedisHasConfirmedItsAcknowledgement(held: FaultyLink.Direction, ends: Bool) async throws {
+        try await BrokerUnderTest.redis.useLink { broker, faulty, link in
+            let (session, redis) = (TestSession(faulty.broker), try Server(broker))
+            try await broker.fill("a")
+            try await session.consume(broker.queue)
+            #expect(await session.next() == ["1:a"])
+            _ = try await session.settle()
+            link.hold(held)
+            try await session.run { (connection) throws(BrokerError) in
+                (connection as? any ConfirmingConnection)?.acknowledgeBeforeStart(1, channel: Self.channel)
+                try connection.flushAcknowledgements()
+            }
+            try await eventually("it is on its way") { link.isHolding }
+            link.cut(refusingMore: ends)
+            guard ends else { return #expect(await session.next(2) == ["resumed", "may start 1"]) }
+            let lease = try #require(try await redis("ZRANGE", redis.keys.leases, 0, 0).array?.first?.text)
+            let other = RedisLease().id
+            let script = try #require(broker.broker as? RedisBroker).scripts.lease.source
+            try await redis("ZADD", redis.keys.leases, 0, lease, Int.max / 2048, other)
+            try await redis("EVAL", script, 1, redis.keys.leases, "renew", other, 1)
+            link.cut()
+            #expect(await session.next().first?.hasPrefix("lost") == true)
+            try await session.consume(broker.queue)
+            #expect(await session.next() == ["1:a!"])
+            #expect(try await session.settle() == [])
         }
     }
 

@@ -11,6 +11,7 @@ final class TestSession: Sendable {
 
     private final class Inbox: Sendable {
         let calls = Mutex<[(Call, CheckedContinuation<Void, any Error>)]>([])
+        let deliveries = Mutex<[BrokerDelivery]>([])
     }
 
     private let inbox = Inbox()
@@ -27,6 +28,8 @@ final class TestSession: Sendable {
     }
 
     deinit { stop() }
+
+    var deliveries: [BrokerDelivery] { inbox.deliveries.withLock { $0 } }
 
     func stop() { reactor.stop() }
 
@@ -82,6 +85,7 @@ final class TestSession: Sendable {
         }
 
         func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) {
+            inbox.deliveries.withLock { $0 += batch.deliveries }
             for (delivery, body) in zip(batch.deliveries, batch.bodies) {
                 lines.yield("\(delivery.deliveryTag):\(body)\(delivery.redelivered ? "!" : "")")
             }
@@ -90,6 +94,7 @@ final class TestSession: Sendable {
         func session(_ connection: any BrokerConnection, received event: BrokerEvent) {
             switch event {
             case .pong: lines.yield("pong")
+            case .mayStart(_, let tag): lines.yield("may start \(tag)")
             case .consumerCancelled: lines.yield("cancelled")
             case .confirmed(let id, nil): lines.yield("confirmed \(id)")
             default: lines.yield("\(event)")
@@ -97,6 +102,8 @@ final class TestSession: Sendable {
         }
 
         func sessionDidLose(_ error: BrokerError) { lines.yield("lost: \(error)") }
+
+        func sessionDidResume(_ connection: any BrokerConnection) { lines.yield("resumed") }
 
         func sessionCannotConnect(_ error: BrokerError) {
             for (_, continuation) in takeCalls() { continuation.resume(throwing: error) }

@@ -75,30 +75,25 @@ def test_the_gateway_sends_again(orders, backend_url, tmp_path):
         assert send("orders.pack") == [202]
 
 
-@pytest.mark.parametrize("confirm_publish", [False, True])
-def test_a_python_task_sends_again(proj, orders, confirm_publish):
+def test_a_python_task_sends_again(proj, orders):
     source = """
         @app.task(name="forward", bind=True)
         def forward(self):
-            # With its own ID it continues the task, so Chard waits for the confirm.
-            # Without retries, because kombu would reconnect for them.
-            with app.producer_or_acquire() as producer:
-                try:
-                    app.send_task(
-                        "pack", task_id=self.request.id, exchange="", routing_key="orders", exchange_type="topic",
-                        declare=[], producer=producer, ignore_result=True, retry=False,
-                    )
-                except Exception as error:
-                    return type(error.__cause__ or error).__name__, len(producer.connection.connection.channels)
-                return "sent", None
+            # With its own ID it continues the task, so the worker publishes it.
+            try:
+                app.send_task(
+                    "pack", task_id=self.request.id, exchange="", routing_key="orders", exchange_type="topic",
+                    declare=[], ignore_result=True,
+                )
+            except Exception as error:
+                return type(error.__cause__ or error).__name__
+            return "sent"
     """
-    proj.write(source, broker_transport_options={"confirm_publish": confirm_publish}).start("-P", "solo")
+    proj.write(source).start("-P", "solo")
     orders.fill()
-    answers = [proj.call("forward") for _ in range(5)]
-    assert [answer for answer, _ in answers] == ["MessageNacked"] * 5
-    assert answers[-1][1] == answers[0][1], "rejected channels stay open"
+    assert proj.call("forward") == "MessageNacked"
     orders.free()
-    assert proj.call("forward")[0] == "sent"
+    assert proj.call("forward") == "sent"
 
 
 def test_the_monitor_sends_control_commands_again(orders, new_monitor):

@@ -4,6 +4,7 @@ import datetime
 import ssl
 import subprocess
 import uuid
+from pathlib import Path
 
 import pytest
 from kombu import Exchange, Queue
@@ -186,15 +187,14 @@ def test_tasks_leave_a_frozen_primary(redis_proj, redis_broker, new_redis):
     replica = new_redis(f"replicaof 127.0.0.1 {redis_broker.port}")
     redis_proj.broker = f"{redis_broker.url};{replica.url}"
     proj = redis_proj.write(SENDERS, backend=None)
-    worker = proj.start("-c", "3")
+    proj.start("-c", "3")
     names = ["chain", "retry", "send"]
     start_senders(proj, names)
     eventually(lambda: replica.client.info()["master_link_status"] == "up", what="the replica")
     redis_broker.freeze()
     replica.client.replicaof("no", "one")
     proj.open()
-    worker.wait_for_log("waits for the broker", count=2)
-    eventually(lambda: {name for (name,) in proj.notes("last")} == set(names), 2 * WAIT, what="each task's message")
+    eventually(lambda: sorted(name for (name,) in proj.notes("last")) == names, 2 * WAIT, what="each task's message")
 
 
 def test_an_environment_on_a_unix_socket_with_rpc_results(redis_proj, new_redis, tmp_path_factory):
@@ -214,10 +214,13 @@ def test_tls_is_verified_as_the_app_asks(redis_proj, new_redis, tmp_path):
     pem = authority.issue()
     new_redis(f"tls-port {port}", f"tls-cert-file {pem}", f"tls-key-file {pem}", f"tls-ca-cert-file {authority.file}")
     redis_proj.broker = f"rediss://localhost:{port}/1"
-    tls = {"ssl_cert_reqs": int(ssl.CERT_REQUIRED), "ssl_ca_certs": authority.file, "ssl_certfile": pem}
-    proj = redis_proj.write(AGAIN, broker_use_ssl=tls)
+    tls = {"ssl_cert_reqs": int(ssl.CERT_REQUIRED), "ssl_certfile": pem}
+    proj = redis_proj.write(AGAIN, broker_use_ssl=tls | {"ssl_ca_data": Path(authority.file).read_text()})
     proj.start("-c", "1")
-    assert proj.call("again", 5) == 5
+    # AMQP's limit for the names of headers does not apply.
+    assert proj.send("again", 5, headers={"k" * 300: 1}).get(WAIT) == 5
+    proj.write(broker_use_ssl=tls | {"ssl_ca_certs": authority.file})
+    assert proj.run("purge", "-f").returncode == 0
     proj.write(broker_use_ssl=tls | {"ssl_ca_certs": Authority(tmp_path).file})
     refused = proj.run("purge", "-f")
     assert refused.returncode != 0 and "certificate" in refused.stderr

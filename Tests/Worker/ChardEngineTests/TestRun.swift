@@ -8,7 +8,9 @@ enum TestRun {
         queue: QueueSettings = QueueSettings(name: "q")
     ) -> TaskRun {
         let lane = Lane(index: 0, queue: queue, registry: TaskRegistry(), catalogue: .celeryDefault)
-        let entry = PriorityDispatch.Entry(batch: DeliveryBatch(bytes: [], deliveries: []), index: 0, epoch: 0)
+        let empty = BrokerMessage(exchange: "", routingKey: queue.name, properties: [], body: [])
+        let batch = DeliveryBatch.single(empty, redelivered: false, channel: 0, tag: 0)
+        let entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: 0)
         let rules = TaskRules(queue: queue, task: task.options, settings: nil)
         return TaskRun(
             delivery: Delivery(entry, lane: lane),

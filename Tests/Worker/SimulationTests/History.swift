@@ -17,14 +17,16 @@ final class History {
     init(seed: Int, logger: Logger = Logger(label: "") { _ in SwiftLogNoOpLogHandler() }) {
         world = World(seed: seed, logger: logger)
         events = world.scenario.events[...]
-        let link = MemoryLink(to: world.servers)
-        (client, plainClient) = (world.celery(link.stores()), world.celery(link.stores(withHolds: false)))
+        var plain = MemoryLink.Faults()
+        plain.lacksTokens = true
+        client = world.celery(MemoryLink(to: world.servers).stores())
+        plainClient = world.celery(MemoryLink(to: world.servers, faults: plain).stores(withHolds: false))
     }
 
     /// Returns the violated invariants.
     func play() throws -> [String] {
         for _ in 0..<world.scenario.workers { try addWorker() }
-        let deadline = Invariants(world.scenario, world.ledger.current).deadline
+        let deadline = Invariants(world.scenario, world.ledger.current).deadline + (world.losesConfirms ? 30_000 : 0)
         var problems: [String] = []
         while true {
             try runUntilIdle()

@@ -77,6 +77,17 @@ struct Invariants {
         return problems
     }
 
+    /// The order of a settlement: a message is acknowledged only when the broker has its retry.
+    func ofAcknowledgement(of entry: MemoryQueues.Entry, by worker: Int) -> [String] {
+        let attempt = Ledger.Attempt(entry.message)
+        guard ledger.retrying[attempt] == worker, scenario.focus == .flow, ledger.revoked.isEmpty, !redelivers,
+            let call = scenario.calls.first(where: { $0.id == attempt.id }), !scenario.rules[call.kind].isAtMostOnce,
+            !scenario.rules[call.kind].isLeased,
+            !ledger.published.contains(Ledger.Attempt(id: attempt.id, retries: attempt.retries + 1))
+        else { return [] }
+        return ["task \(call.number) is acknowledged before its retry is published"]
+    }
+
     func ofEnd(_ servers: MemoryServers) -> [String] {
         let documents = servers.results { $0.documents }
         var problems = scenario.calls.compactMap { call in

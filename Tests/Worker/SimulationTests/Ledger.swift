@@ -1,4 +1,6 @@
+import CeleryProtocol
 import ChardEngine
+import OrderedCollections
 import Synchronization
 
 /// What has really happened in a history. Times are milliseconds.
@@ -27,6 +29,11 @@ final class Ledger: Sendable {
         var workflow: [Int] = []
     }
 
+    struct Attempt: Hashable {
+        let id: String
+        let retries: Int
+    }
+
     struct State: Sendable {
         var runs: [Run] = []
         var submissions: [Int: Submission] = [:]
@@ -38,6 +45,10 @@ final class Ledger: Sendable {
         /// Tasks that a crashed worker had acknowledged early.
         var lost: Set<Int> = []
         var purges: [(end: Double, isComplete: Bool)] = []
+        /// The attempts of Swift tasks that have asked for a retry, with their workers.
+        var retrying: [Attempt: Int] = [:]
+        /// What workers have published.
+        var published: Set<Attempt> = []
         var problems: [String] = []
     }
 
@@ -46,4 +57,11 @@ final class Ledger: Sendable {
     func update<Value: Sendable>(_ change: (inout State) -> Value) -> Value { state.withLock { change(&$0) } }
 
     var current: State { update { $0 } }
+}
+
+extension Ledger.Attempt {
+    init(_ message: BrokerMessage) {
+        let headers = try? BasicProperties(decoding: message.properties).headers
+        self.init(id: headers?["id"]?.stringValue ?? "", retries: headers?["retries"]?.intValue ?? 0)
+    }
 }

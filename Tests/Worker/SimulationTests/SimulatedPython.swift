@@ -38,17 +38,14 @@ final class SimulatedPython: PythonHost, PythonExecutor {
 
     // MARK: A child
 
-    func run(
-        _ run: TaskRun,
-        flags: PythonFrame.Flags,
-        start: @escaping @Sendable (TaskRun) -> Void
-    ) async -> PythonTaskExit {
-        guard !Task.isCancelled else { return .notStarted }
-        start(run)
+    func run(_ run: TaskRun, flags: PythonFrame.Flags, start: RunStart) async -> PythonTaskExit {
+        guard !Task.isCancelled,
+            await withCheckedContinuation({ waiter in start.announce(run) { waiter.resume(returning: $0) } })
+        else { return .notStarted }
         do {
             let arguments = try run.message.body.values().kwargs["call"] ?? .null
             let call = try CeleryDecoder().decode(Scenario.Call.self, from: arguments)
-            return try await trace(try await code.run(call, attempt: run.message.retries), run, flags)
+            return try await trace(try await code.run(call, attempt: run.message.retries), run, flags, start)
         } catch {
             return .lost("Worker exited prematurely: exitcode 1.")
         }
@@ -57,7 +54,8 @@ final class SimulatedPython: PythonHost, PythonExecutor {
     private func trace(
         _ end: SimulatedCode.End,
         _ run: TaskRun,
-        _ flags: PythonFrame.Flags
+        _ flags: PythonFrame.Flags,
+        _ start: RunStart
     ) async throws -> PythonTaskExit {
         switch end {
         case .value(let number):
@@ -73,7 +71,7 @@ final class SimulatedPython: PythonHost, PythonExecutor {
             return .reported(PythonJobResult(.failed))
         case .retry(let delay):
             let eta = Timestamp(microsecondsSince1970: celery.clock.wallTime).advanced(by: delay)
-            try await publish(try run.message.retryDraft(eta: delay > .zero ? eta : nil), after: run)
+            try await publish(try run.message.retryDraft(eta: delay > .zero ? eta : nil), after: run, start)
             var end = PythonJobResult(.retried)
             end.delay = delay + .seconds(1)
             return .reported(end)
@@ -85,16 +83,26 @@ final class SimulatedPython: PythonHost, PythonExecutor {
                 origin: ""
             )
             draft.replacedTaskNesting = run.message.replacedTaskNesting + 1
-            try await publish(draft, after: run)
+            try await publish(draft, after: run, start)
             return .reported(PythonJobResult(.ignored))
         case .requeue: return .reported(PythonJobResult(.rejected, answer: .requeue))
         case .crash: return .lost("Worker exited prematurely: signal 9 (SIGKILL).")
         }
     }
 
-    private func publish(_ draft: TaskMessage.Draft, after run: TaskRun) async throws {
+    private func publish(_ draft: TaskMessage.Draft, after run: TaskRun, _ start: RunStart) async throws {
         let now = Timestamp(microsecondsSince1970: celery.clock.wallTime)
-        try await celery.publish(try celery.publication(of: draft, routingKey: run.delivery.lane.queue.name, now: now))
+        let (queue, resources) = (run.delivery.lane.queue.name, start.services.resources)
+        let publication = try celery.publication(of: draft, routingKey: queue, now: now)
+        let call: CeleryValue = [
+            "task_id": .string(draft.id), "task": .string(draft.task), "retries": .int(draft.retries),
+            "continues": true, "declarations": "", "is_json": false, "exchange": "", "routing_key": .string(queue),
+            "mandatory": true,
+        ]
+        let message = try PythonPublisher.Message(CallFields(call), [publication.properties, publication.body])
+        var tokens = await resources.tokens.tokens(causedBy: run)
+        let token = tokens.next(id: draft.id, task: draft.task, retries: draft.retries)
+        _ = try await PythonPublisher(resources).publish(message, of: run, token: token)
     }
 
     /// Waits for the backend, as `outages.py` does.

@@ -1,10 +1,11 @@
+import ChardIO
 import ChardMemory
 import ChardTestClock
 import Synchronization
 
 @testable import ChardEngine
 
-/// The real engine, and the broker's side of its connection.
+/// The real engine and its acknowledgements, on a ``SimulatedConnection``.
 final class SimulatedWorker {
     enum Phase {
         case running
@@ -19,10 +20,10 @@ final class SimulatedWorker {
     private let link: MemoryLink
     private let code: SimulatedCode
     private let keeping: [Task<Void, Never>]
-    private var unacknowledged: [UInt64: (lane: Int, entry: MemoryQueues.Entry)] = [:]
-    /// Their results are stored, and the broker has not had them yet.
-    private var answers: [Engine.Answer] = []
-    private var tag: UInt64 = 0
+    private let connection: SimulatedConnection
+    private let acknowledgements: Acknowledgements
+    /// When it next asks the broker to confirm its acknowledgements. Their spacing costs no simulated time.
+    private var pingTime = MonotonicTime(nanoseconds: 0)
 
     init(_ number: Int, _ world: World) throws {
         (self.number, self.world) = (number, world)
@@ -35,7 +36,9 @@ final class SimulatedWorker {
             switch try await code.run(task.call, attempt: context.retries) {
             case .value(let number): return number
             case .failure(let exception): throw exception
-            case .retry(let delay): throw context.retry(after: delay)
+            case .retry(let delay):
+                ledger.update { $0.retrying[Ledger.Attempt(id: context.id, retries: context.retries)] = number }
+                throw context.retry(after: delay)
             case .replace(let call): throw TaskReplaced(signature: try call.signature)
             case .requeue: throw TaskRejected("not now", requeue: true)
             case .crash: throw TaskCrashed(reason: "killed")
@@ -61,40 +64,54 @@ final class SimulatedWorker {
             options: options
         )
         self.engine = engine
+        (connection, acknowledgements) = (SimulatedConnection(world), engine.makeAcknowledgements())
+        connection.onAcknowledge = { entry in
+            let problems = Invariants(world.scenario, ledger.current).ofAcknowledgement(of: entry, by: number)
+            ledger.update { $0.problems += problems }
+        }
         engine.revoke(ledger.current.revoked.sorted().map { world.scenario.calls[$0].id }, terminate: false)
         let hasLeases = world.scenario.rules.contains(where: \.isLeased)
         keeping = [clock.spawn { await engine.keepFlow() }, clock.spawn { if hasLeases { await engine.keepLeases() } }]
     }
 
     var isGone: Bool { if case .gone = phase { true } else { false } }
-    var isIdle: Bool { unacknowledged.isEmpty && answers.isEmpty && engine.isIdle && !engine.hasRuns }
+    var isIdle: Bool { connection.isIdle && engine.isIdle && !engine.hasRuns }
 
     /// One turn of the connection. Returns whether anything moved.
     func exchange(isServed: Bool) -> Bool {
-        guard !isGone else { return false }
-        let sent = Swift.exchange(&answers, with: [])
-        for answer in sent {
-            guard let entry = unacknowledged.removeValue(forKey: answer.tag)?.entry else {
-                world.ledger.update { $0.problems.append("a message was answered twice") }
-                continue
-            }
-            if answer.requeues { world.servers.broker { $0.requeue(entry) } }
-            // The broker's confirmation takes no time here. The manual describes what a crash before it can do.
-            if let receipt = answer.receipt { world.servers.results { $0.receipts[receipt] = nil } }
-            engine.cleanUp(answer.cleanup, isConfirmed: true)
+        guard !isGone else {
+            // Lets the tasks end that wait for a confirmation.
+            let starts = engine.takeItems().items.compactMap(\.start)
+            for start in starts { start(false) }
+            return !starts.isEmpty
         }
-        let output = engine.takeOutput()
-        for document in output.documents { world.servers.results { $0.store(document) } }
-        for receipt in output.receipts { world.servers.results { $0.receipts[receipt] = world.servers.now } }
-        for document in output.documents where document.status == .success {
+        // The broker's replies take no time here. The manual describes what a crash before them can do.
+        let replies = connection.transmit()
+        for reply in replies ?? [] { acknowledgements.received(reply) }
+        for receipt in Swift.exchange(&acknowledgements.confirmedReceipts, with: []) {
+            world.servers.results { $0.receipts[receipt] = nil }
+        }
+        let (documents, items) = engine.takeItems()
+        for document in documents { world.servers.results { $0.store(document) } }
+        for receipt in items.compactMap(\.receipt) {
+            world.servers.results { $0.receipts[receipt] = world.servers.now }
+        }
+        for document in documents where document.status == .success {
             world.ledger.update { $0.stored[document.taskID] = $0.stored[document.taskID] ?? world.clock.elapsed }
         }
-        answers = output.answers
-        if !sent.isEmpty || !answers.isEmpty || !output.documents.isEmpty { return true }
+        send(items)
+        if replies != nil || !items.isEmpty { return true }
         guard case .draining(let end) = phase else { return isServed && deliver() }
         if world.clock.elapsed >= end { engine.interrupt() }
         if engine.isIdle, !engine.hasRuns { disconnect() }
         return isGone
+    }
+
+    private func send(_ items: [Outbox.Item]) {
+        _ = acknowledgements.add(items, on: connection)
+        try? acknowledgements.flush(on: connection)
+        pingTime = pingTime.advanced(by: .seconds(1))
+        _ = try? acknowledgements.confirm(on: connection, now: pingTime) { _ in true }
     }
 
     private func deliver() -> Bool {
@@ -102,11 +119,11 @@ final class SimulatedWorker {
         var hasDelivered = false
         for consumer in engine.consumers {
             for queue in consumer.queues {
-                while unacknowledged.values.count(where: { $0.entry.queue == queue }) < consumer.prefetch,
+                while connection.count(from: queue) < consumer.prefetch,
                     let entry = world.servers.broker({ $0.take(from: queue) })
                 {
-                    tag += 1
-                    unacknowledged[tag] = (consumer.lane, entry)
+                    let tag = connection.deliver(entry, on: BrokerChannel.first + UInt16(consumer.lane))
+                    acknowledgements.trackers[consumer.lane].received(tag)
                     engine.deliver(entry.message, redelivered: entry.isRedelivered, tag: tag, lane: consumer.lane)
                     hasDelivered = true
                     if world.dice.chance(50) { return true }
@@ -117,12 +134,10 @@ final class SimulatedWorker {
     }
 
     func loseConnection() {
-        for (_, delivery) in unacknowledged.sorted(by: { $0.key < $1.key }) {
-            world.servers.broker { $0.requeue(delivery.entry) }
-        }
-        for answer in answers { engine.cleanUp(answer.cleanup, isConfirmed: false) }
-        (unacknowledged, answers) = ([:], [])
+        connection.close()
         engine.connectionLost()
+        acknowledgements.trackers = acknowledgements.trackers.map { _ in DeliveryTracker() }
+        send([])
     }
 
     func shutDown() {

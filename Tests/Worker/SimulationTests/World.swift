@@ -13,6 +13,9 @@ final class World: Sendable {
     let ledger = Ledger()
     /// Until then, in milliseconds, requests to Redis and their replies get lost.
     let redisFailsUntil = Atomic(0)
+    /// Whether the broker's confirms to workers get lost. Workers need Redis to recognise the copies.
+    let losesConfirms: Bool
+    private let hasLeases: Bool
     private let configuration: WorkerConfiguration
     private let logger: Logger
 
@@ -20,6 +23,8 @@ final class World: Sendable {
         dice = Dice(seed: seed)
         scenario = Scenario(dice)
         configuration = scenario.configuration
+        let failsRedis = scenario.events.contains { if case .redisErrors = $0.event { true } else { false } }
+        (losesConfirms, hasLeases) = (seed % 3 == 1 && !failsRedis, seed % 4 == 2)
         servers = MemoryServers(clock: clock)
         self.logger = logger
     }
@@ -32,6 +37,12 @@ final class World: Sendable {
             guard clock.elapsed < Double(redisFailsUntil.load(ordering: .relaxed)), dice.chance(30) else { return }
             throw RedisError.protocolError(endpoint: "simulated", reason: "connection lost")
         }
+        faults.published = { [self] message in
+            ledger.update { _ = $0.published.insert(Ledger.Attempt(message)) }
+            guard losesConfirms, dice.chance(15) else { return nil }
+            return BrokerError(kind: .timedOut, attempt: "publishing", reason: "the confirm was lost")
+        }
+        faults.hasLeases = hasLeases
         return MemoryLink(to: servers, faults: faults)
     }
 

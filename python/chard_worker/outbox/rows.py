@@ -8,12 +8,11 @@ from typing import Any
 
 from amqp import Message
 from amqp.exceptions import AMQPError
-from kombu import Exchange, Queue, serialization
+from kombu import Queue, serialization
 from kombu.compression import compress
 from kombu.entity import maybe_delivery_mode
-from kombu.transport.base import to_rabbitmq_queue_arguments
 
-from ..settings.bindings import bindings_of
+from .. import declarations
 
 Row = dict[str, Any]
 
@@ -42,7 +41,6 @@ def make_row(
     name = task or fields.get("type") or "message"
     exchange_name, routing_key = getattr(exchange, "name", exchange) or "", routing_key or ""
     queues = [one for one in declare or () if isinstance(one, Queue)]
-    exchanges = [one for one in (exchange, *(declare or ())) if isinstance(one, Exchange)]
     try:
         data, encoded = _encode(body, headers, serializer, compression, properties)
         _check([exchange_name, routing_key, *(one.name for one in queues)], headers, expiration, encoded, data)
@@ -51,8 +49,7 @@ def make_row(
             "routing_key": routing_key,
             # An event may have no listener, but a task that reaches no queue must not disappear.
             "mandatory": task is not None,
-            "exchanges": [_exchange(one) for one in dict.fromkeys(exchanges) if one.name and not one.no_declare],
-            "queues": [_queue(one) for one in queues if not one.no_declare],
+            **declarations.describe([exchange, *(declare or ())]),
             "properties": b64encode(encoded).decode(),
             "body": b64encode(data).decode(),
         }
@@ -113,41 +110,3 @@ def _uuid(task_id: object) -> str:
         return str(uuid.UUID(str(task_id)))
     except ValueError:
         return str(uuid.uuid4())
-
-
-def _queue(queue: Queue) -> dict[str, Any]:
-    if queue.name.startswith("amq.") and not queue.name.startswith("amq.gen-"):
-        raise ValueError("RabbitMQ reserves queue names that start with amq.")
-    names = ("expires", "message_ttl", "max_length", "max_length_bytes", "max_priority")
-    arguments = to_rabbitmq_queue_arguments(queue.queue_arguments or {}, **{one: getattr(queue, one) for one in names})
-    return {
-        "name": queue.name,
-        "durable": queue.durable,
-        "auto_delete": queue.auto_delete,
-        "arguments": _arguments(arguments),
-        "bindings": [
-            {
-                "exchange": _exchange(one.exchange),
-                "routing_key": one.routing_key,
-                "arguments": _arguments(one.arguments),
-            }
-            for one in bindings_of(queue)
-        ],
-    }
-
-
-def _exchange(exchange: Exchange) -> dict[str, Any]:
-    return {
-        "name": exchange.name,
-        "type": exchange.type,
-        "durable": exchange.durable,
-        "auto_delete": exchange.auto_delete,
-        "arguments": _arguments(exchange.arguments or {}),
-    }
-
-
-def _arguments(arguments: Mapping[str, object]) -> dict[str, object]:
-    for name, value in arguments.items():
-        if not isinstance(value, (str, int)):
-            raise ValueError(f"the queue or exchange argument {name} must be a string, an integer or a boolean")
-    return dict(arguments)

@@ -172,6 +172,8 @@ _MAIN_PROCESS = (
     Entry("celery.worker.state:REVOKE_EXPIRES", _STATE),
 )
 
+_PUBLISH = "publish through the worker"
+
 _TRACER = (
     Entry("celery:Task.signature_from_request", "keep a task's tenant in its retries", "self request"),
     Entry("celery.app.trace:get_actual_ignore_result", "store the ends of the gateway's tasks", since=(5, 7)),
@@ -218,10 +220,11 @@ _MESSAGES = (
         "recognize a custom JSON serializer",
         shape=("maps names to codecs", lambda codecs: all(hasattr(one, "encoder") for one in codecs.values())),
     ),
-    Entry(
-        "amqp.channel:Channel.basic_publish", "confirm retries and workflows", "self msg", keywords="confirm_timeout"
-    ),
-    Entry("amqp.channel:Channel.basic_publish_confirm", "confirm retries and workflows", uses="MessageNacked"),
+    Entry("kombu:Producer.publish", _PUBLISH, "self body", keywords="headers retry exchange", uses="_publish"),
+    Entry("kombu:Producer._publish", _PUBLISH, uses="channel prepare_message maybe_declare basic_publish"),
+    Entry("kombu.pools:producers", "confirm the retries and workflows for another broker"),
+    Entry("kombu:Producer._get_channel", _PUBLISH, uses="_channel"),
+    Entry("amqp:Message._serialize_properties", _PUBLISH, "self"),
 )
 
 _OUTCOMES = (
@@ -276,29 +279,9 @@ REDIS = (
     ),
 )
 
-_PROTECT = "protect retries and workflows on Redis"
-_FAIL_OVER = "find the new primary after a failover of Redis"
-
 #: For apps with a Redis broker.
 REDIS_BROKER = (
-    Entry("kombu:Producer.publish", _PROTECT, "self body", keywords="headers retry declare"),
-    Entry("kombu:Producer.maybe_declare", _FAIL_OVER, "self entity retry"),
-    Entry("kombu:Connection.maybe_switch_next", _FAIL_OVER, "self"),
-    Entry("kombu.transport.redis:Channel.__init__", _FAIL_OVER, uses="client ping"),
-    Entry("kombu.transport.redis:Channel.keyprefix_queue", _FAIL_OVER),
-    Entry("kombu.transport.redis:Channel._connparams", _FAIL_OVER, uses="socket_timeout socket_connect_timeout"),
-    Entry("kombu.transport.redis:SentinelChannel._sentinel_managed_pool", _FAIL_OVER, "self", uses="sentinel_kwargs"),
-    Entry("kombu.transport.redis:Channel.typeof", _PROTECT, "self exchange", uses="state exchanges exchange_types"),
-    Entry("kombu.transport.redis:Channel._lookup", _PROTECT, "self exchange routing_key", uses="typeof get_table"),
-    Entry(
-        "kombu.transport.redis:Channel._put",
-        _PROTECT,
-        "self queue message",
-        uses="_get_message_priority _q_for_pri conn_or_acquire",
-    ),
     Entry("kombu.transport.redis:Channel._get_client", "check the version of redis-py", "self"),
-    Entry("kombu.transport.redis:Channel._size", _PROTECT, "self queue"),
-    Entry("kombu.transport.redis:Channel._queue_bind", _PROTECT, "self exchange routing_key pattern queue"),
     Entry("kombu.transport.redis:Transport.register_with_event_loop", _STEPS, "self connection loop", uses="on_tick"),
     Entry("kombu.transport.redis:MultiChannelPoller.fds", _STEPS),
 )
@@ -352,7 +335,6 @@ OUTBOX = (
     Entry("celery:Celery.send_task", "record messages for the outbox", uses="producer_or_acquire"),
     Entry("amqp:Message._serialize_properties", "record messages for the outbox", "self"),
     Entry("kombu.entity:maybe_delivery_mode", "record messages for the outbox", "v"),
-    Entry("kombu.transport.base:to_rabbitmq_queue_arguments", "record messages for the outbox", "arguments"),
 )
 
 #: For `chard_worker.gateway`, which needs `OUTBOX` too.

@@ -1,7 +1,9 @@
 """One job at a time on the main thread: the prefork and solo pools."""
 
+import contextlib
 import signal
 import threading
+from collections.abc import Iterator
 from types import FrameType
 from typing import Any
 
@@ -27,6 +29,8 @@ class ExclusivePool:
         self._job: Job | None = None
         #: Held while a task's code uses the socket, which the signal handler must then leave alone.
         self._busy = threading.Lock()
+        #: The thread that holds that lock.
+        self.caller: int | None = None
         self._is_signalled = False
         #: What `worker_process_shutdown` reports.
         self.exit_code = 0
@@ -76,30 +80,33 @@ class ExclusivePool:
         self._job = None
 
     def send(self, job: Job, fields: dict[str, Any]) -> None:
-        try:
-            with self._busy:
-                self._channel.send_call(job.order.job, fields)
-        finally:
-            self._catch_up()
+        with self._using_socket():
+            self._channel.send_call(job.order.job, fields)
 
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
         if job is not self._job:
             raise Stopped(1)
+        with self._using_socket():
+            self._channel.send_call(job.order.job, fields)
+            while order := self._channel.receive():
+                if order.kind == REPLY and (reply := order.value())["id"] == fields["id"]:
+                    return dict(reply)
+                self._obey(order, job, None)
+            raise Stopped(1)
+
+    @contextlib.contextmanager
+    def _using_socket(self) -> Iterator[None]:
         try:
             with self._busy:
-                self._channel.send_call(job.order.job, fields)
-                while order := self._channel.receive():
-                    if order.kind == REPLY and (reply := order.value())["id"] == fields["id"]:
-                        return dict(reply)
-                    self._obey(order, job, None)
-                raise Stopped(1)
+                try:
+                    self.caller = threading.get_ident()
+                    yield
+                finally:
+                    self.caller = None
         finally:
-            self._catch_up()
-
-    def _catch_up(self) -> None:
-        """Repeats a signal that arrived while the socket was in use."""
-        if self._is_signalled:
-            signal.pthread_kill(threading.main_thread().ident or 0, READ_SOCKET)
+            # Repeats a signal that arrived while the socket was in use.
+            if self._is_signalled:
+                signal.pthread_kill(threading.main_thread().ident or 0, READ_SOCKET)
 
     def _on_signal(self, _number: int, frame: FrameType | None) -> None:
         self._is_signalled = True

@@ -20,12 +20,12 @@ _NAMES = (
 )
 _TRANSLATED = {option for option, _, _ in _NAMES} | {
     "ack_emulation", "body_encoding", "deadletter_queue", "fanout_patterns", "fanout_prefix", "master_name",
-    "priority_steps", "queue_order_strategy", "sentinel_fanout_compat", "sentinel_kwargs", "socket_connect_timeout",
-    "socket_timeout", "visibility_timeout",
+    "polling_interval", "priority_steps", "queue_order_strategy", "sentinel_fanout_compat", "sentinel_kwargs",
+    "socket_connect_timeout", "socket_timeout", "visibility_timeout",
 }  # fmt: skip
 _ONLY_PYTHON = {
     "callback", "client_name", "connect_retries_timeout", "errback", "health_check_interval", "interval_max",
-    "interval_start", "interval_step", "max_connections", "max_retries", "min_other_sentinels", "polling_interval",
+    "interval_start", "interval_step", "max_connections", "max_retries", "min_other_sentinels",
     "reauth_check_interval", "retry_on_timeout", "socket_keepalive", "socket_keepalive_options",
     "unacked_mutex_expire", "unacked_mutex_key", "unacked_restore_interval", "unacked_restore_limit",
     "unacked_restore_throttle",
@@ -42,6 +42,7 @@ def translate(app: Celery, is_sentinel: bool, report: Report) -> dict[str, Any]:
     section = {key: _name(option, options.get(option), usual, report) for option, key, usual in _NAMES}
     timeout = number(options.get("socket_timeout"))
     is_short = timeout is not None and 1 <= timeout <= _TIMEOUT
+    polling = number(options.get("polling_interval"))
     redis = present(
         **section,
         visibility_timeout=_visibility_timeout(options.get("visibility_timeout"), report),
@@ -49,6 +50,8 @@ def translate(app: Celery, is_sentinel: bool, report: Report) -> dict[str, Any]:
         fanout_prefix=_fanout_prefix(options.get("fanout_prefix", True), is_sentinel, report),
         fanout_patterns=None if options.get("fanout_patterns", True) else False,
         timeout=timeout if is_short else None,
+        # Under Celery, a long interval delays no task. So it must not delay one by more than a second here.
+        polling_interval=min(max(polling, 0.1), 1) if polling else None,
     )
     _note_others(options, _ONLY_PYTHON | (set() if is_short else {"socket_timeout"}), report)
     name = "broker_transport_options: socket_connect_timeout"

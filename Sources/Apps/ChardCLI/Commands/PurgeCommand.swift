@@ -69,7 +69,7 @@ struct PurgeCommand: AsyncParsableCommand {
 
     /// On Redis, an empty queue that only Celery uses may have no key.
     private static func mayHaveNoKey(_ name: String, _ configuration: WorkerConfiguration) -> Bool {
-        configuration.broker.isRedis && configuration.catalogue[name] != nil
+        !configuration.makeBroker().capabilities.contains(.declaredQueues) && configuration.catalogue[name] != nil
     }
 
     private func show(_ purged: [(queue: String, count: Int?)]) {

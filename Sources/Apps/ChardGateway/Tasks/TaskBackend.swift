@@ -174,25 +174,25 @@ final class TaskBackend: Sendable {
     }
 
     private func probe() async {
-        let (before, isRedis) = (status.withLock { $0 }, celery.configuration.broker.isRedis)
+        let (before, storesProbe) = (status.withLock { $0 }, !celery.broker.capabilities.contains(.declaredQueues))
         do throws(BrokerError) {
             if before.broker != nil {
                 // Only a publish shows whether the broker still blocks. This one reaches no queue.
                 // Redis stores it in a list all the same, which is deleted.
-                let list = isRedis ? "chard.gateway.probe" : ""
+                let list = storesProbe ? "chard.gateway.probe" : ""
                 var probe = BrokerMessage(exchange: "", routingKey: list, properties: [0, 0], body: [])
                 probe.mandatory = false
                 try await celery.publisher.publish([probe], timeout: timeout)
-                if isRedis {
+                if storesProbe {
                     try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
                         try queues.delete(list)
                     }
                 }
                 status.withLock { $0.broker = nil }
             } else if before.lastConfirm.advanced(by: .seconds(2)) < .now {
-                // A connection to Redis has no heartbeats.
+                let hasHeartbeats = celery.broker.capabilities.contains(.heartbeats)
                 try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
-                    if isRedis { try queues.ping() }
+                    if !hasHeartbeats { try queues.ping() }
                 }
             }
         } catch {

@@ -13,10 +13,10 @@ extension RabbitMQClient {
     private static let gateTrust = Duration.seconds(10)
 
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(AMQPError) {
+        var message = message.withToken
         guard let level = isFine ? DelayQueue.fineLevel(of: delay) : DelayQueue.level(of: delay) else {
             return try await publisher.publish(message, timeout: timeout)
         }
-        var message = message
         let gate = DelayGate(target: message.routingKey)
         let version = try await ensure(gate)
         let priority = (try? BasicProperties(decoding: message.properties))?.priority

@@ -24,11 +24,11 @@ final class RedisBrokerClient: BrokerClient {
     deinit { stop() }
 
     func begin(_ messages: [BrokerMessage], timeout: Duration) -> PublishConfirms {
-        begin(messages.map { RedisPublisher.Item(message: $0) }, timeout: timeout)
+        begin(messages.map { RedisPublisher.Item($0) }, timeout: timeout)
     }
 
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError) {
-        let confirms = begin([RedisPublisher.Item(message: message, delay: delay)], timeout: timeout)
+        let confirms = begin([RedisPublisher.Item(message, delay: delay)], timeout: timeout)
         if let failure = await confirms.failures.first { throw failure.error }
     }
 

@@ -1,4 +1,3 @@
-import CeleryProtocol
 import ChardIO
 import ChardRedis
 import DequeModule
@@ -41,6 +40,8 @@ final class RedisClientLoop: ReactorSource {
 
     static let stopped = BrokerError(kind: .invalid, attempt: "talking to the broker", reason: "the client has stopped")
     private static let pause = Duration.milliseconds(100)
+    /// In bytes per second.
+    private static let slowestLink = 10_000
 
     private var connector: RedisConnector
     private let inbox: RedisBrokerClient.Inbox
@@ -51,6 +52,8 @@ final class RedisClientLoop: ReactorSource {
     private var retryAt = MonotonicTime(nanoseconds: 0)
     private var nextDeadlineCheck = MonotonicTime(nanoseconds: 0)
     private var lastError: BrokerError?
+    /// Whether the last attempt to send has lost the connection.
+    private var hasFailed = false
     /// `queues` is nil after the reader has lost its connection.
     private var reader: (id: Int, queues: RedisQueues?)?
     private var nextRenewal = MonotonicTime.distantFuture
@@ -99,7 +102,7 @@ final class RedisClientLoop: ReactorSource {
         _ body: (any QueueAccess) throws(BrokerError) -> Value
     ) throws(BrokerError) -> Value {
         let queues = RedisQueues(publisher)
-        defer { if let lease = queues.lease { connector.abandoned.append(lease.id) } }
+        defer { if let lease = queues.lease { connector.abandon(lease) } }
         let result = Result { () throws(BrokerError) in try body(queues) }
         if case .failure(let error) = result, error.endsConnection { throw error }
         try queues.release()
@@ -109,7 +112,7 @@ final class RedisClientLoop: ReactorSource {
     func reader(_ id: Int, on publisher: RedisPublisher) throws(BrokerError) -> RedisQueues {
         if reader?.id != id {
             try reader?.queues?.release()
-            (reader, nextRenewal) = ((id, RedisQueues(publisher)), .now.advanced(by: RedisLease.renewal))
+            (reader, nextRenewal) = ((id, RedisQueues(publisher)), .now.advanced(by: connector.broker.renewal))
         }
         guard let queues = reader?.queues else {
             throw BrokerError(kind: .unavailable, attempt: "reading a queue", reason: "the connection was lost")
@@ -140,7 +143,7 @@ final class RedisClientLoop: ReactorSource {
     }
 
     private func disconnect() {
-        if let lease = reader?.queues?.lease { connector.abandoned.append(lease.id) }
+        if let lease = reader?.queues?.lease { connector.abandon(lease) }
         reader?.queues = nil
         (publisher, nextRenewal) = (nil, .distantFuture)
     }
@@ -148,7 +151,7 @@ final class RedisClientLoop: ReactorSource {
     /// Does one step, so that new requests and a stop are noticed.
     private func work(_ publisher: RedisPublisher, now: MonotonicTime) throws(BrokerError) {
         if now >= nextRenewal {
-            nextRenewal = now.advanced(by: RedisLease.renewal)
+            nextRenewal = now.advanced(by: connector.broker.renewal)
             try reader?.queues?.renew()
         }
         if case .call(let call)? = waiting.first {
@@ -165,8 +168,8 @@ final class RedisClientLoop: ReactorSource {
         let isBlocked = !blocked.isEmpty
         while case .publish(let next)? = waiting.first, batch.count < 4000, bytes < 16 << 20 {
             waiting.removeFirst()
-            // Delays and broadcasts succeed on a full server.
-            if isBlocked, next.item.delay <= .zero, next.item.message.mandatory {
+            // Delays, broadcasts and the messages of tasks succeed on a full server.
+            if isBlocked, next.item.delay <= .zero, next.item.message.mandatory, next.item.message.cause == .sender {
                 blocked.append(next)
             } else {
                 batch.append(next)
@@ -183,12 +186,19 @@ final class RedisClientLoop: ReactorSource {
     /// Returns the messages that a full server has refused.
     private func send(_ batch: [Publish], with publisher: RedisPublisher) throws(BrokerError) -> [Publish] {
         let failures: [Int: BrokerError]
+        let (stream, timeout) = (publisher.link.stream, publisher.link.stream.timeout)
+        defer { stream.timeout = timeout }
+        // The server has just accepted this connection, so the last attempt may have failed for a slow link.
+        if exchange(&hasFailed, with: false) {
+            stream.timeout += .seconds(batch.reduce(0) { $0 + $1.item.message.body.count } / Self.slowestLink)
+        }
         do throws(BrokerError) {
-            failures = try publisher.publish(batch.map(\.item), isMove: false)
+            failures = try publisher.publish(batch.map(\.item), isForced: false)
         } catch {
+            hasFailed = true
             let repeats = batch.map { publish in
                 var publish = publish
-                publish.item.message.properties = TaskMessage.markedAsRepeat(publish.item.message.properties)
+                publish.item.markAsRepeat()
                 return Request.publish(publish)
             }
             waiting.prepend(contentsOf: repeats)

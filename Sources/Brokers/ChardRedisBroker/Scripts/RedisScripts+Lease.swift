@@ -30,14 +30,21 @@ extension RedisScripts {
           end
         end
 
-        local function release(id)
-          local held, owned, count = own .. 'held:' .. id, own .. 'owned:' .. id, 0
+        -- If the lease's session may come back, the set `returned` shows it what was requeued for it.
+        local function release(id, isRecorded)
+          local held, owned, returned, count = own .. 'held:' .. id, own .. 'owned:' .. id, own .. 'returned:' .. id, 0
           local receipts = call('HKEYS', held)
           -- The newest first, so that the oldest ends up at the front.
           table.sort(receipts, function(a, b) return #a > #b or (#a == #b and a > b) end)
           unacked, index = keysOf(call('HGET', own .. 'stores', id))
           for _, receipt in ipairs(receipts) do count = count + giveBack(held, receipt, 'RPUSH') end
           unacked, index = keysOf(store)
+          if isRecorded and call('EXISTS', returned) == 1 then
+            for i = 1, #receipts, 1000 do call('SADD', returned, unpack(receipts, i, math.min(i + 999, #receipts))) end
+            call('EXPIRE', returned, '604800')
+          else
+            call('UNLINK', returned)
+          end
           for _, entry in ipairs(call('SMEMBERS', owned)) do drop(id, entry) end
           call('DEL', owned)
           if call('EXISTS', held) == 0 then
@@ -47,11 +54,36 @@ extension RedisScripts {
           return count
         end
 
-        if action == 'release' then return release(me) end
+        local held, returned = own .. 'held:' .. me, own .. 'returned:' .. me
+
+        -- Arguments: the receipt, the list and the message of each task that was acknowledged and has not started.
+        if action == 'release' then
+          for i = 3, #ARGV, 3 do
+            if call('HEXISTS', held, ARGV[i]) == 0 and call('SISMEMBER', returned, ARGV[i]) == 0 then
+              call('RPUSH', ARGV[i + 1], marked(ARGV[i + 2]))
+              call('SADD', returned, ARGV[i])
+            end
+          end
+          return release(me, #ARGV > 2)
+        end
+
         local seconds, time = now()
-        if action == 'begin' then return beginLease(me, time) end
+        if action == 'begin' then
+          call('SADD', returned, '')
+          return beginLease(me, time)
+        end
         local deadline = call('ZSCORE', leases, me)
         if not deadline then return false end
+
+        -- Arguments: the receipt, the list and the record of each message that the server has lost.
+        if action == 'hold' then
+          for i = 3, #ARGV, 3 do
+            call('HSET', held, ARGV[i], ARGV[i + 1])
+            call('ZADD', index, text(seconds + leaseTime / 1000), ARGV[i])
+            call('HSET', unacked, ARGV[i], ARGV[i + 2])
+          end
+          return 1
+        end
 
         if action == 'drop' then
           drop(me, ARGV[3])
@@ -79,7 +111,7 @@ extension RedisScripts {
         -- Renews. Arguments: whether to end expired leases, then queues with their new acknowledgements.
         -- Returns the time, the number of messages returned from expired leases, and this lease's receipts.
         call('ZADD', leases, text(time + leaseTime), me)
-        local receipts, score = call('HKEYS', own .. 'held:' .. me), text(seconds + leaseTime / 1000)
+        local receipts, score = call('HKEYS', held), text(seconds + leaseTime / 1000)
         for first = 1, #receipts, 1000 do
           local scores = {}
           for i = first, math.min(first + 999, #receipts) do
@@ -89,14 +121,14 @@ extension RedisScripts {
           call('ZADD', index, 'XX', unpack(scores))
         end
         for i = 4, #ARGV, 2 do call('HINCRBY', own .. 'finished', ARGV[i], ARGV[i + 1]) end
-        local returned = 0
+        local count = 0
         -- If this renewal is late, the server may have been stopped, and the other renewals are late too.
-        if ARGV[3] == '1' and deadline - time > leaseTime / 2 then
+        if ARGV[3] == '1' and leaseTime - (deadline - time) < math.min(leaseTime / 2, 5000) then
           for _, id in ipairs(call('ZRANGEBYSCORE', leases, '-inf', text(time), 'LIMIT', '0', '50')) do
-            returned = returned + release(id)
-            if returned > 5000 then break end
+            count = count + release(id, true)
+            if count > 5000 then break end
           end
         end
-        return {time, returned, receipts}
+        return {time, count, receipts}
         """#
 }

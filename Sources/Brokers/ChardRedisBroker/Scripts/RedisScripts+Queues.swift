@@ -1,10 +1,12 @@
 extension RedisScripts {
-    /// Adds messages to one list. Returns how many it has accepted, or -1 if the queue does not exist.
+    /// Adds messages to one list. Returns how many it has accepted, -1 if the queue does not exist, or -2 if the lease
+    /// of a move has ended.
     ///
-    /// Arguments: the queue, the list, whether a full server accepts them, a lifetime, and the messages. The lifetime
-    /// applies to a queue that was not declared: -1 if it must exist, 0 for no limit, or milliseconds.
+    /// Arguments: the queue, the list, whether a full server accepts them, a lifetime, and each message after its
+    /// condition. The lifetime applies to a queue that was not declared: -1 if it must exist, 0 for no limit, or
+    /// milliseconds.
     static let pushSource = """
-        local queue, list, lifetime, count = ARGV[1], ARGV[2], 0, #ARGV - 4
+        local queue, list, lifetime, room = ARGV[1], ARGV[2], 0, -1
         if ARGV[3] == '1' then allowFullServer() end
         local limit = call('HGET', own .. 'queues', queue)
         if not limit then
@@ -12,9 +14,18 @@ extension RedisScripts {
           if lifetime < 0 then lifetime = tonumber(ARGV[4]) end
           if lifetime < 0 and not exists(queue) then return -1 end
         elseif limit ~= '' then
-          count = math.max(0, math.min(count, limit - length(listsOf(queue))))
+          room = math.max(0, limit - length(listsOf(queue)))
         end
-        if count > 0 then call('LPUSH', list, unpack(ARGV, 5, 4 + count)) end
+        local conditions, messages, count = {}, {}, 0
+        for i = 5, #ARGV, 2 do conditions[#conditions + 1] = ARGV[i] end
+        local isNew = screen(conditions)
+        if not isNew then return -2 end
+        while count < #conditions and (#messages ~= room or not isNew[count + 1]) do
+          count = count + 1
+          if isNew[count] then messages[#messages + 1] = ARGV[4 + 2 * count] end
+        end
+        if #messages > 0 then call('LPUSH', list, unpack(messages)) end
+        remember(conditions, isNew, count)
         if lifetime > 0 then call('PEXPIRE', list, text(lifetime)) end
         return count
         """
@@ -122,16 +133,22 @@ extension RedisScripts {
           return call('HDEL', unacked, ARGV[3])
         end
 
-        -- Delays. Arguments: the list, a receipt, the message, the end of a record, the delay in milliseconds, and how
-        -- many seconds before it is due Celery should consider the entry received.
+        -- Delays. Arguments: the list, a receipt, a condition, the message, the end of a record, the delay in
+        -- milliseconds, and how many seconds before it is due Celery should consider the entry received.
+        local isNew = screen({ARGV[5]})
+        if not isNew then return -2 end
         -- Without one of Chard's consumers nobody would move it in time, and Celery's workers honour its ETA themselves.
-        if call('EXISTS', consumers) == 0 then return call('LPUSH', ARGV[3], ARGV[5]) end
-        local _, time = now()
-        local due = time + ARGV[7]
-        call('ZADD', delayed, text(due), ARGV[4])
-        call('ZADD', index, text(math.max(1, due / 1000 - ARGV[8])), ARGV[4])
-        call('HSET', unacked, ARGV[4], '[' .. ARGV[5] .. ARGV[6])
-        if call('ZRANGE', delayed, '0', '0')[1] == ARGV[4] then wakeNext(queue) end
+        if isNew[1] and call('EXISTS', consumers) == 0 then
+          call('LPUSH', ARGV[3], ARGV[6])
+        elseif isNew[1] then
+          local _, time = now()
+          local due = time + ARGV[8]
+          call('ZADD', delayed, text(due), ARGV[4])
+          call('ZADD', index, text(math.max(1, due / 1000 - ARGV[9])), ARGV[4])
+          call('HSET', unacked, ARGV[4], '[' .. ARGV[6] .. ARGV[7])
+          if call('ZRANGE', delayed, '0', '0')[1] == ARGV[4] then wakeNext(queue) end
+        end
+        remember({ARGV[5]}, isNew, 1)
         return 1
         """#
 }

@@ -18,14 +18,22 @@ struct RedisScripts: Sendable {
             local unacked, index = \(Self.literal(keys.unacked)), \(Self.literal(keys.unackedIndex))
             local wakeChannel, suffixes = \(Self.literal(keys.wake)), {\(suffixes.joined(separator: ", "))}
             local store = \(Self.literal(keys.store))
-            local leaseTime, batchBytes = \(RedisLease.milliseconds), 8388608
+            local leaseTime, batchBytes = \(Int(keys.settings.lease / .milliseconds(1))), 4194304
 
             """
         func script(_ parts: String...) -> RedisScript { RedisScript(names + parts.joined(separator: "\n")) }
         settle = script(Self.basics, Self.returning, Self.waking, Self.taking, Self.settleSource)
         lease = script(Self.basics, Self.returning, Self.waking, Self.leaseSource)
-        push = script(Self.basics, Self.counting, Self.pushSource)
-        queue = script(Self.basics, Self.returning, Self.waking, Self.taking, Self.counting, Self.queueSource)
+        push = script(Self.basics, Self.counting, Self.screening, Self.pushSource)
+        queue = script(
+            Self.basics,
+            Self.returning,
+            Self.waking,
+            Self.taking,
+            Self.counting,
+            Self.screening,
+            Self.queueSource
+        )
     }
 
     /// A Lua string with every byte but letters escaped, so that no setting can end it.
@@ -52,6 +60,11 @@ struct RedisScripts: Sendable {
           local lists = {}
           for i, suffix in ipairs(suffixes) do lists[i] = prefix .. queue .. suffix end
           return lists
+        end
+        local function forget(held, ...)
+          call('HDEL', unacked, ...)
+          call('ZREM', index, ...)
+          call('HDEL', held, ...)
         end
         local function length(lists)
           local sum = 0
@@ -93,11 +106,6 @@ struct RedisScripts: Sendable {
           local comma = string.find(message, '^%s*}', at + 1) and '' or ', '
           return string.sub(message, 1, at) .. '"redelivered": true' .. comma .. string.sub(message, at + 1)
         end
-        local function forget(held, ...)
-          call('HDEL', unacked, ...)
-          call('ZREM', index, ...)
-          call('HDEL', held, ...)
-        end
         -- Does nothing if another worker has returned the message. It stays held if its list cannot be written.
         local function giveBack(held, receipt, push)
           local list = call('HGET', held, receipt)
@@ -128,18 +136,23 @@ struct RedisScripts: Sendable {
         -- Moves messages from a list to `unacked` and appends them to `out`. Returns how many, and their bytes.
         -- Celery restores an entry a visibility timeout after its score, so the score is the end of the lease.
         local function take(list, wanted, room, id, serial, tail, out)
-          local found = call('LRANGE', list, text(-wanted), '-1')
+          local found = call('LRANGE', list, '-1', '-1')
           if #found == 0 then return 0, 0 end
           local score, start = text(now() + leaseTime / 1000), 'chard:' .. id .. ':'
-          local records, scores, places, count, bytes = {}, {}, {}, 0, 0
-          for i = #found, 1, -1 do
-            local message, receipt, k = found[i], start .. text(serial + count), 2 * count
-            records[k + 1], records[k + 2] = receipt, '[' .. message .. tail
-            scores[k + 1], scores[k + 2] = score, receipt
-            places[k + 1], places[k + 2] = receipt, list
-            out[#out + 1] = message
-            count, bytes = count + 1, bytes + #message
-            if bytes >= room then break end
+          local records, scores, places, count, bytes, asked = {}, {}, {}, 0, 0, 1
+          while true do
+            for i = #found, 1, -1 do
+              local message, receipt, k = found[i], start .. text(serial + count), 2 * count
+              records[k + 1], records[k + 2] = receipt, '[' .. message .. tail
+              scores[k + 1], scores[k + 2] = score, receipt
+              places[k + 1], places[k + 2] = receipt, list
+              out[#out + 1] = message
+              count, bytes = count + 1, bytes + #message
+            end
+            if #found < asked or count == wanted or bytes >= room then break end
+            -- Reading a large message into Lua is expensive, so it reads only as many as are likely to fit.
+            asked = math.min(wanted - count, 8 * count, 64, math.ceil((room - bytes) * count / (bytes + 1)))
+            found = call('LRANGE', list, text(-count - asked), text(-count - 1))
           end
           call('HSET', own .. 'held:' .. id, unpack(places))
           call('ZADD', index, unpack(scores))

@@ -29,8 +29,10 @@ final class RedisConsumer {
     /// Whether it is the first idle consumer, and whether Redis has been asked to report changes of the lists since.
     var isWatching = false
     var isTracked = false
-    /// When a delayed message is due, or it polls.
+    /// When a delayed message is due.
     var nextLook = MonotonicTime.distantFuture
+    /// For servers that do not report changes of keys.
+    var nextPoll = MonotonicTime.distantFuture
 
     init(_ queue: String, tag: String, channel: RedisChannel, keys: RedisKeys) {
         (self.queue, self.tag, self.channel) = (queue, tag, channel)

@@ -59,7 +59,8 @@ final class RedisListener {
         pingedAt = .now
     }
 
-    func receive(isReadable: Bool) throws(BrokerError) -> [Notice] {
+    func receive(isReadable: Bool, notSilentBefore: MonotonicTime?) throws(BrokerError) -> [Notice] {
+        if let pingedAt, let notSilentBefore { self.pingedAt = max(pingedAt, notSilentBefore) }
         try link.flush()
         try link.io { (stream) throws(RedisError) in
             if isReadable { try stream.receive() }

@@ -62,7 +62,8 @@ final class RedisSession: BrokerSession {
     func shutDown() { close() }
 
     private func abandon(_ connection: RedisSessionConnection) {
-        if connection.hasLease { connector.abandoned.append(connection.lease.id) }
+        if connection.hasLease { connector.abandoned.append(connection.releaseCall) }
+        connection.keeper = nil
         current = nil
     }
 

@@ -53,7 +53,7 @@ extension RedisSessionConnection {
             guard let index = subscribers.firstIndex(where: { $0.name == subscription.name }) else {
                 let binding = binding(key, of: subscription)
                 if isListening { return try own(binding, by: channel) }
-                _ = try write(leaseCall("drop", binding), "removing a binding")
+                _ = try write(drop(binding), "removing a binding")
                 return
             }
             subscribers[index].keys.removeAll { $0 == key }
@@ -78,9 +78,7 @@ extension RedisSessionConnection {
     /// A full server accepts replies too, so that its workers can be inspected.
     private func publish(_ message: BrokerMessage) throws(BrokerError) -> BrokerError? {
         try noting { () throws(BrokerError) in
-            try settledPublisher().publish([RedisPublisher.Item(message: message)], isMove: true, awaitsReplica: false)[
-                0
-            ]
+            try settledPublisher().publish([RedisPublisher.Item(message)], isForced: true, awaitsReplica: false)[0]
         }
     }
 
@@ -119,7 +117,9 @@ extension RedisSessionConnection {
     }
 
     func receiveBroadcasts(isReadable: Bool) throws(BrokerError) {
-        for notice in try listener?.receive(isReadable: isReadable) ?? [] {
+        // On a slow link, the reply to a ping waits behind a fetch.
+        let excuse = round.isEmpty ? nil : link?.stream.lastInput
+        for notice in try listener?.receive(isReadable: isReadable, notSilentBefore: excuse) ?? [] {
             switch notice {
             case .wake(let queue):
                 for consumer in consumers where consumer.queue == queue { consumer.wantsFetch = true }
@@ -135,7 +135,7 @@ extension RedisSessionConnection {
                         continue
                     }
                     let list = broker.keys.list(queue, step: broker.step(of: 0, in: queue))
-                    operations.append(ScriptCall(broker.scripts.push, queue, list, 1, 0, json))
+                    operations.append(ScriptCall(broker.scripts.push, queue, list, 1, 0, "", json))
                 }
             }
         }

@@ -2,7 +2,7 @@ import ChardRedis
 
 extension RedisSessionConnection {
     func prepare(for worker: ConsumerSetup) throws(BrokerError) {
-        isWorker = true
+        (isWorker, partitions) = (true, worker.partitions)
         // Celery's senders drop a message for a partition that has no binding.
         for partition in worker.partitions { try queues.declare(partition) }
     }
@@ -32,6 +32,7 @@ extension RedisSessionConnection {
             if let settings, settings.broadcast != nil { try own(broadcastQueue: settings) }
             try start(consumer)
             keepsDeliveries = true
+            if keeper == nil { keeper = RedisLeaseKeeper(broker, name: name, lease: lease.id) }
             // Redis keeps no broadcasts, so they are collected in the queue's list from now on.
             guard !subscribers.contains(where: { $0.queue == queue }) else { return }
             for binding in settings?.redisBindings ?? [] where binding.type == "fanout" {
@@ -73,7 +74,7 @@ extension RedisSessionConnection {
         consumer.isCancelled = true
         consumers.removeAll { $0 === consumer }
         guard !consumers.contains(where: { $0.queue == consumer.queue }) else { return }
-        operations.append(leaseCall("drop", .consumer(queue: consumer.queue)))
+        operations.append(drop(.consumer(queue: consumer.queue)))
         wake()
     }
 

@@ -7,16 +7,19 @@ extension RedisSessionConnection {
     /// The serial numbers of answered deliveries.
     struct Answers {
         var acknowledged: [Int] = []
+        /// Those that are acknowledged, and whose tasks wait for the reply.
+        var starting: [Int] = []
         /// Those that return to the front of their list, and to the back.
         var front: [Int] = []
         var back: [Int] = []
         /// The channels that get a `pong` when Redis has these answers.
         var pings: [UInt16] = []
 
-        var hasMessages: Bool { !acknowledged.isEmpty || !front.isEmpty || !back.isEmpty }
+        var hasMessages: Bool { !acknowledged.isEmpty || !starting.isEmpty || !front.isEmpty || !back.isEmpty }
 
         mutating func merge(_ other: Answers) {
             acknowledged += other.acknowledged
+            starting += other.starting
             front += other.front
             back += other.back
             pings += other.pings
@@ -29,15 +32,17 @@ extension RedisSessionConnection {
     enum Step {
         case settle(Answers, [Fetch])
         case operation(ScriptCall)
-        case track([RedisConsumer])
+        /// The number of their lists that exist.
+        case look([RedisConsumer])
         case renewal
+        /// Whether an idle lease was extended, at this time by Redis's clock.
+        case extended(from: Int)
+        case expiredLeases
         case role
         case statistics
         case ignored
     }
 
-    /// For servers that do not report changes of keys.
-    private static let pollInterval = Duration.milliseconds(100)
     /// A call costs Redis as much as ten messages, so under a backlog the rounds are this far apart.
     private static let spacing = Duration.milliseconds(2)
 
@@ -47,14 +52,19 @@ extension RedisSessionConnection {
     func flush(fetching: Bool = true) {
         guard round.isEmpty, let link else { return }
         let now = MonotonicTime.now
-        if fetching, mayWait(at: now) { return }
+        let isStocked = fetching && mayWait(at: now)
+        if isStocked, answers.starting.isEmpty { return }
+        if operations.isEmpty { answers.front += exchange(&requeuedAfterOperations, with: []) }
         if !fetching || upkeep.quietTime(at: now) == nil {
             // A consumer must be registered before it fetches, and its messages must be back before it leaves.
-            appendSettlement(fetching: fetching && operations.isEmpty, to: link)
+            appendSettlement(fetching: fetching && !isStocked && operations.isEmpty, to: link)
             for call in operations { append(call, .operation(call), to: link) }
             if !operations.isEmpty { operations = [] }
         }
-        if fetching { appendTracking(to: link) }
+        if fetching {
+            appendTracking(to: link)
+            appendLook(for: consumers.filter { $0.nextPoll <= now }, to: link)
+        }
         if now >= upkeep.next { appendUpkeep(now, to: link) }
         guard !round.isEmpty else { return }
         roundStart = now
@@ -84,10 +94,10 @@ extension RedisSessionConnection {
         let sent = exchange(&answers, with: Answers())
         var call = ScriptCall(broker.scripts.settle)
         call.add(lease.id)
-        call.add(sent.acknowledged.count)
+        call.add(sent.acknowledged.count + sent.starting.count)
         call.add(sent.front.count)
         call.add(sent.back.count)
-        for serial in sent.acknowledged { call.add(receipt: serial, of: lease) }
+        for serial in sent.acknowledged + sent.starting { call.add(receipt: serial, of: lease) }
         // The newest first, so that the oldest ends up at the front.
         for serial in sent.front.sorted(by: >) + sent.back { call.add(receipt: serial, of: lease) }
         var fetches: [Fetch] = []
@@ -100,6 +110,7 @@ extension RedisSessionConnection {
             call.add(consumer.isExclusive ? "exclusive" : canBeWoken ? "shared" : "polling")
             call.add(consumer.recordEnd)
             (consumer.wantsFetch, consumer.isWatching, consumer.nextLook) = (false, false, .distantFuture)
+            consumer.nextPoll = .distantFuture
             fetches.append((consumer, first))
         }
         append(call, .settle(sent, fetches), to: link)
@@ -113,8 +124,23 @@ extension RedisSessionConnection {
         let watchers = consumers.filter { $0.isWatching && !$0.isTracked }
         for consumer in watchers { consumer.isTracked = true }
         append(RedisCommand("CLIENT", "CACHING", "YES"), .ignored, to: link)
-        append(RedisCommand("EXISTS", arguments: watchers.flatMap(\.lists)), .track(watchers), to: link)
+        append(RedisCommand("EXISTS", arguments: watchers.flatMap(\.lists)), .look(watchers), to: link)
     }
+
+    /// One command shows whether a fetch, which takes ten, is worth it.
+    func appendLook(for idle: [RedisConsumer], to link: RedisBrokerLink) {
+        guard !idle.isEmpty else { return }
+        var keys = idle.flatMap(\.lists)
+        for consumer in idle {
+            if !isWokenWhenDue(consumer) { keys.append(broker.keys.delayed(consumer.queue)) }
+            if consumer.nextPoll != .distantFuture { consumer.nextPoll = nextPoll }
+        }
+        append(RedisCommand("EXISTS", arguments: keys), .look(idle), to: link)
+    }
+
+    func isWokenWhenDue(_ consumer: RedisConsumer) -> Bool { consumer.isWatching && listener?.canBeWoken == true }
+
+    private var nextPoll: MonotonicTime { .now.advanced(by: broker.keys.settings.pollingInterval) }
 
     /// Waits until Redis has all answers and operations, or the sockets have failed.
     func finishRounds() {
@@ -162,7 +188,7 @@ extension RedisSessionConnection {
         let spaced = roundStart.advanced(by: Self.spacing)
         if now < spaced, consumers.contains(where: \.isStocked) { return spaced }
         if upkeep.givesWay { return upkeep.quietTime(at: now) ?? now.advanced(by: .milliseconds(25)) }
-        return consumers.reduce(upkeep.next) { min($0, $1.nextLook) }
+        return consumers.reduce(upkeep.next) { min($0, $1.nextLook, $1.nextPoll) }
     }
 
     private func handle(_ reply: RedisValue, _ link: RedisBrokerLink) throws(BrokerError) {
@@ -173,7 +199,13 @@ extension RedisSessionConnection {
         switch step {
         case .settle(let sent, let fetches):
             // After an error the step stays in the round, so that its answers are sent again.
-            guard let replies = try link.checked(reply, "fetching messages from \(url)").array else { throw endLease() }
+            guard let replies = try link.checked(reply, "fetching messages from \(url)").array else {
+                answers.merge(sent)
+                leaseState = .missing
+                break
+            }
+            for serial in [sent.acknowledged, sent.front, sent.back].joined() { copies[serial] = nil }
+            confirmedStarts += sent.starting
             for (fetch, reply) in zip(fetches, replies) { received(reply.array ?? [], fetch) }
             for channel in sent.pings where channels[channel] != nil { post(.pong(channel: channel)) }
         case .operation:
@@ -183,14 +215,17 @@ extension RedisSessionConnection {
                 // Repeating it would fail again. A consumer that was not registered is cancelled by its first fetch.
                 logger.warning("\(error)")
             }
-        case .track(let watchers):
-            if reply.integer != 0 { for consumer in watchers { consumer.wantsFetch = true } }
-        case .renewal: try renewed(try link.checked(reply, "renewing the lease at \(url)"))
+        case .look(let idle):
+            if reply.integer != 0 { for consumer in idle { consumer.wantsFetch = true } }
+        case .renewal: renewed(try link.checked(reply, "renewing the lease at \(url)"))
+        case .extended(let time): if reply.integer == 1 { noteRenewal(at: time) } else { upkeep.requestFullRenewal() }
+        case .expiredLeases: if reply.integer != 0 { upkeep.requestFullRenewal() }
         case .role: try checkMaster(reply, link)
         case .statistics: upkeep.noteStatistics(reply.text ?? "")
         case .ignored: break
         }
         round.removeFirst()
+        if round.isEmpty, leaseState != .held { try recoverLease(on: link) }
     }
 
     private func received(_ reply: [RedisValue], _ fetch: Fetch) {
@@ -218,7 +253,8 @@ extension RedisSessionConnection {
         case .wait: break
         case .watch:
             (consumer.isWatching, consumer.isTracked) = (true, false)
-            var pause = listener?.isTracking == true ? Duration.seconds(60) : Self.pollInterval
+            if listener?.isTracking != true { consumer.nextPoll = nextPoll }
+            var pause = Duration.seconds(60)
             if let due = reply[1].integer, due >= 0 { pause = min(pause, .milliseconds(due)) }
             consumer.nextLook = .now.advanced(by: pause)
         case .cancel:
@@ -229,6 +265,8 @@ extension RedisSessionConnection {
 
     func deliver(_ json: [UInt8], from queue: String, on channel: RedisChannel, held: RedisChannel.Held?) {
         let parts = reader.append(json, from: queue, to: &bytes)
-        deliveries.append(BrokerDelivery(parts, channel: channel.number, tag: channel.nextTag(for: held)))
+        if let held { copies[held.serial] = Copy(json: json, consumer: held.consumer, priority: parts.priority) }
+        let (tag, receipt) = (channel.nextTag(for: held), held.map { lease.receipt($0.serial) })
+        deliveries.append(BrokerDelivery(parts, channel: channel.number, tag: tag, receipt: receipt))
     }
 }

@@ -7,7 +7,10 @@ import Logging
 extension RedisSessionConnection {
     /// Starts anew with each pair of sockets.
     struct Upkeep {
-        var next = MonotonicTime.now.advanced(by: RedisLease.renewal)
+        var next: MonotonicTime
+        /// An idle session renews with one command. It needs the script only to read Redis's clock, and to end leases.
+        var nextFullRenewal = MonotonicTime.now
+        var count = 0
         var nextRestore = MonotonicTime.now.advanced(by: .seconds(1))
         /// Where the search for overdue messages continues.
         var restoreRank = 0
@@ -21,9 +24,13 @@ extension RedisSessionConnection {
         var watchCount: Int?
         var givesWay = false
 
-        /// After an outage, the others need as much time to renew their leases as a lease lasts. It is asked
-        /// for the next renewal, which comes two seconds later.
-        var mayEndLeases: Bool { renewed - steadySince >= RedisLease.milliseconds - 2500 }
+        init(_ broker: RedisBroker) { next = .now.advanced(by: broker.renewal) }
+
+        /// After an outage, the others get 10 s to reconnect and renew their leases. It is asked for the next renewal,
+        /// which comes two seconds later.
+        var mayEndLeases: Bool { renewed - steadySince >= 7500 }
+
+        mutating func requestFullRenewal() { (next, nextFullRenewal) = (.now, .now) }
 
         /// Celery's workers return messages under `WATCH unacked`, and start again after each write to that hash. While
         /// one does so, all of Chard's workers leave it alone for the same 25 of every 100 ms. Returns the end of that time.
@@ -42,11 +49,13 @@ extension RedisSessionConnection {
     }
 
     func appendUpkeep(_ now: MonotonicTime, to link: RedisBrokerLink) {
-        upkeep.next = now.advanced(by: RedisLease.renewal)
-        listener?.ping()
+        upkeep.next = now.advanced(by: broker.renewal)
+        upkeep.count += 1
+        let isIdle = copies.isEmpty && now < upkeep.nextFullRenewal && consumers.allSatisfy { $0.finishedCount == 0 }
+        if !isIdle || upkeep.count.isMultiple(of: 3) { listener?.ping() }
         guard hasLease else { return append(RedisCommand("PING"), .ignored, to: link) }
         let isBusy = consumers.reduce(0) { $0 + $1.finishedCount } >= 20
-        append(renewal(), .renewal, to: link)
+        if isIdle { appendIdleRenewal(now, to: link) } else { append(renewal(), .renewal, to: link) }
         guard keepsDeliveries else { return }
         if isBusy {
             append(RedisCommand("INFO", "commandstats"), .statistics, to: link)
@@ -54,6 +63,26 @@ extension RedisSessionConnection {
             (upkeep.watchCount, upkeep.givesWay) = (nil, false)
         }
         if case .sentinel? = url.redis?.endpoint { append(RedisCommand("ROLE"), .role, to: link) }
+    }
+
+    /// Some hosts bill each command, including those in scripts.
+    private func appendIdleRenewal(_ now: MonotonicTime, to link: RedisBrokerLink) {
+        let time = Int(now.nanoseconds / 1_000_000) + upkeep.clockOffset
+        let end = time + Int(broker.keys.settings.lease / .milliseconds(1))
+        append(RedisCommand("ZADD", broker.keys.leases, "XX", "CH", end, lease.id), .extended(from: time), to: link)
+        let isEven = upkeep.count.isMultiple(of: 2)
+        if !isEven, upkeep.mayEndLeases {
+            append(RedisCommand("ZCOUNT", broker.keys.leases, "-inf", time), .expiredLeases, to: link)
+        }
+        // The first idle consumer of a queue may have died or stalled without passing its turn on.
+        appendLook(for: consumers.filter { isEven || !isWokenWhenDue($0) }, to: link)
+    }
+
+    func noteRenewal(at time: Int) {
+        let late = min(5000, Int(broker.keys.settings.lease / .milliseconds(2)))
+        if abs(time - upkeep.renewed) > late { upkeep.steadySince = time }
+        upkeep.renewed = time
+        keeper?.noteRenewal()
     }
 
     func renewal() -> ScriptCall {
@@ -65,20 +94,23 @@ extension RedisSessionConnection {
         return call
     }
 
-    func renewed(_ reply: RedisValue) throws(BrokerError) {
-        guard let parts = reply.array, parts.count == 3, let time = parts[0].integer else { throw endLease() }
-        if abs(time - upkeep.renewed) > RedisLease.milliseconds / 2 { upkeep.steadySince = time }
-        upkeep.renewed = time
+    func renewed(_ reply: RedisValue) {
+        guard let parts = reply.array, parts.count == 3, let time = parts[0].integer else {
+            leaseState = .missing
+            return
+        }
+        noteRenewal(at: time)
+        upkeep.nextFullRenewal = .now.advanced(by: .seconds(300))
         upkeep.clockOffset = time - Int(MonotonicTime.now.nanoseconds / 1_000_000)
         if let count = parts[1].integer, count > 0 {
-            logger.warning("requeued \(count.counted("message")) of workers that have been silent for 10 s")
+            logger.warning("requeued \(count.counted("message")) of workers whose leases have ended")
         }
         // A reply that was lost has left messages that only Redis knows about.
         var unknown = Set((parts[2].array ?? []).compactMap { lease.serial(ofReceipt: $0.bytes ?? []) })
         for channel in channels.values { unknown.subtract(channel.held.values.lazy.map(\.serial)) }
-        unknown.subtract([answers.acknowledged, answers.front, answers.back].joined())
+        unknown.subtract([answers.acknowledged, answers.starting, answers.front, answers.back].joined())
+        unknown.subtract(requeuedAfterOperations)
         answers.front += unknown
-        // The first idle consumer of a queue may have died or stalled without passing its turn on.
         for consumer in consumers { consumer.wantsFetch = true }
     }
 

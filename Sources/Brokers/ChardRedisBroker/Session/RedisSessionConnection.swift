@@ -9,6 +9,13 @@ import Logging
 /// Commands go out in *rounds*. A round is one pipeline, and the next starts when all its replies are in. Whatever piles up
 /// meanwhile shares one script call. Calls that wait for a reply first let the rounds finish.
 final class RedisSessionConnection: BrokerConnection {
+    enum LeaseState {
+        case held
+        /// Redis has not found it: other workers have ended it, or the server has lost its data.
+        case missing
+        case restoring
+    }
+
     let broker: RedisBroker
     let name: String
     let logger: Logger
@@ -23,6 +30,10 @@ final class RedisSessionConnection: BrokerConnection {
 
     var lease = RedisLease()
     var hasLease = false
+    var leaseState = LeaseState.held
+    /// Nil until it consumes a queue.
+    var keeper: RedisLeaseKeeper?
+    private(set) var owned: Set<RedisLease.Property> = []
     /// Whether the delegate has set the connection up.
     var isEstablished = false
     /// Whether it has been prepared for a worker, which flushes in every turn.
@@ -33,8 +44,16 @@ final class RedisSessionConnection: BrokerConnection {
     var channels: [UInt16: RedisChannel] = [:]
     var consumers: [RedisConsumer] = []
     var prepared: [String: QueueSettings] = [:]
+    var partitions: [QueueSettings] = []
     var subscribers: [RedisSubscriber] = []
     var confirmCount: UInt64 = 0
+
+    /// By their serial numbers.
+    var copies: [Int: Copy] = [:]
+    var starts: [Int: Start] = [:]
+    var confirmedStarts: [Int] = []
+    /// Starts that nobody waits for any more. They are requeued when the lease holds them again.
+    var requeuedAfterOperations: [Int] = []
 
     var answers = Answers()
     /// Calls that may be repeated. They are sent after the answers and before the next fetch.
@@ -42,7 +61,7 @@ final class RedisSessionConnection: BrokerConnection {
     /// The replies that are due, and since when.
     var round: Deque<Step> = []
     var roundStart = MonotonicTime(nanoseconds: 0)
-    var upkeep = Upkeep()
+    var upkeep: Upkeep
 
     var reader = KombuReader()
     /// What the delegate gets next.
@@ -53,6 +72,7 @@ final class RedisSessionConnection: BrokerConnection {
     init(_ link: RedisBrokerLink, name: String, logger: Logger, waker: Waker) {
         (broker, url, publisher) = (link.broker, link.url, RedisPublisher(link))
         (self.name, self.logger, self.waker) = (name, logger, waker)
+        upkeep = Upkeep(link.broker)
     }
 
     var link: RedisBrokerLink? { publisher?.link }
@@ -60,7 +80,10 @@ final class RedisSessionConnection: BrokerConnection {
     var isResumable: Bool { isEstablished && keepsDeliveries }
     var server: String { queues.brokerVersion }
     var heartbeat: Int { 0 }
-    var hasInput: Bool { !deliveries.isEmpty || !events.isEmpty || failure != nil || listener?.hasInput == true }
+    var hasInput: Bool {
+        !deliveries.isEmpty || !events.isEmpty || !confirmedStarts.isEmpty || failure != nil
+            || listener?.hasInput == true
+    }
 
     // MARK: Channels
 
@@ -74,7 +97,7 @@ final class RedisSessionConnection: BrokerConnection {
         answers.front += channel.held.values.map(\.serial)
         deliveries.removeAll { $0.channel == number }
         for consumer in consumers where consumer.channel === channel { cancel(consumer) }
-        for property in channel.properties { operations.append(leaseCall("drop", property)) }
+        for property in channel.properties { operations.append(drop(property)) }
         subscribers.removeAll { $0.channel === channel }
         try? updateListener()
         wake()
@@ -140,6 +163,12 @@ final class RedisSessionConnection: BrokerConnection {
         ScriptCall(broker.scripts.lease, action, lease.id, property.entry)
     }
 
+    /// The call that releases it.
+    func drop(_ property: RedisLease.Property) -> ScriptCall {
+        owned.remove(property)
+        return leaseCall("drop", property)
+    }
+
     /// False if another session has it.
     @discardableResult
     func acquire(_ property: RedisLease.Property) throws(BrokerError) -> Bool {
@@ -150,8 +179,13 @@ final class RedisSessionConnection: BrokerConnection {
             (hasLease, upkeep.next) = (true, .now)
         }
         let reply = try write(leaseCall("acquire", property), "registering with the broker")
-        if reply?.isNull == true { throw endLease() }
-        return reply?.integer != 0
+        guard reply?.integer != 0 else { return false }
+        owned.insert(property)
+        if reply?.isNull == true, let link {
+            leaseState = .missing
+            try noting { () throws(BrokerError) in try recoverLease(on: link) }
+        }
+        return true
     }
 
     /// Another worker has returned this one's messages, so their deliveries cannot be answered any more.
@@ -178,11 +212,12 @@ final class RedisSessionConnection: BrokerConnection {
 
     /// Sets `failure` if that is not possible.
     func resume(on link: RedisBrokerLink) {
-        (url, publisher, upkeep) = (link.url, RedisPublisher(link), Upkeep())
+        (url, publisher, upkeep) = (link.url, RedisPublisher(link), Upkeep(broker))
         for consumer in consumers { (consumer.wantsFetch, consumer.isWatching) = (true, false) }
         do throws(BrokerError) {
             // First, so that the messages of a lost reply return together with the others, in order.
-            try renewed(try link.call(renewal(), "renewing the lease"))
+            if leaseState == .held { renewed(try link.call(renewal(), "renewing the lease")) }
+            if leaseState != .held { try recoverLease(on: link) }
             try openListener()
             finishRounds()
         } catch {
@@ -194,11 +229,16 @@ final class RedisSessionConnection: BrokerConnection {
     func close() {
         finishRounds()
         if hasLease, let link {
-            if consumers.contains(where: { $0.finishedCount > 0 }) { _ = try? link.call(renewal(), "counting tasks") }
-            let call = ScriptCall(broker.scripts.lease, "release", lease.id)
-            hasLease = (try? link.call(call, "returning messages")) == nil
+            // A renewal adds to the counters, and shows whether Redis still has the messages.
+            if !copies.isEmpty || consumers.contains(where: { $0.finishedCount > 0 }),
+                (try? link.call(renewal(), "renewing the lease"))?.isNull == true, !copies.isEmpty
+            {
+                leaseState = .missing
+                try? recoverLease(on: link)
+            }
+            hasLease = (try? link.call(releaseCall, "returning messages")) == nil
         }
-        (publisher, listener) = (nil, nil)
+        (publisher, listener, keeper) = (nil, nil, nil)
     }
 
     // MARK: Input
@@ -214,7 +254,7 @@ final class RedisSessionConnection: BrokerConnection {
     func takeInput() -> (batch: DeliveryBatch?, events: [BrokerEvent]) {
         let (bytes, deliveries) = (exchange(&bytes, with: []), exchange(&deliveries, with: []))
         let batch = deliveries.isEmpty ? nil : DeliveryBatch(bytes: bytes, deliveries: deliveries)
-        return (batch, exchange(&events, with: []))
+        return (batch, takeConfirmedStarts() + exchange(&events, with: []))
     }
 
     /// Deliveries that arrived just before an interruption must not start during it.

@@ -12,13 +12,15 @@ extension Celery {
     ///   sends them to the queue that it consumes, since nobody may consume the default one.
     /// - Parameter parentPriority: That of messages without one of their own.
     /// - Parameter headers: Added to each message.
+    /// - Parameter tokens: Nil for random ones, or for none if they may be repeats.
     /// - Throws: `UnsendableSignature` before anything was sent, or what Redis or the broker said.
     package func carryOut(
         _ plan: CanvasPlan,
         mayRepeat: Bool = false,
         builtinsQueue: String? = nil,
         parentPriority: UInt8? = nil,
-        headers: CeleryMap = [:]
+        headers: CeleryMap = [:],
+        tokens: SendTokens? = nil
     ) async throws {
         let signatures = await directTasks.handOver(plan.messages)
         let (groups, chords) = plan.records
@@ -28,7 +30,8 @@ extension Celery {
         let now = Timestamp(microsecondsSince1970: now)
         let chain = middleware.chain
         try await SendSpans.during { spans in
-            var outgoing: [OutgoingTask] = []
+            var (outgoing, tokens) = ([OutgoingTask](), tokens)
+            let cause: BrokerMessage.Cause = builtinsQueue == nil ? .sender : .task
             let messages = try signatures.map { signature in
                 do {
                     return try SignatureMessage(
@@ -42,6 +45,9 @@ extension Celery {
                     ) { draft, queue in
                         for (name, value) in headers { draft.headers[name] = value }
                         if let chain { outgoing.append(try chain.prepare(&draft, queue: queue)) }
+                        if let token = tokens?.next(id: draft.id, task: draft.task, retries: draft.retries) {
+                            draft.headers[TaskMessage.tokenHeader] = token.request
+                        }
                     }
                 } catch  where !(error is SigningError) {
                     throw UnsendableSignature(error)
@@ -49,9 +55,10 @@ extension Celery {
             }
             @Sendable func publishAll() async throws {
                 try await results?.prepare(groups: groups, chords: chords)
-                try await publish(messages.filter { $0.delay == .zero }.map { BrokerMessage($0.publication) })
+                let due = messages.filter { $0.delay == .zero }
+                try await publish(due.map { BrokerMessage($0.publication, cause: cause) })
                 for message in messages where message.delay > .zero {
-                    try await publish(message.publication, delay: message.delay)
+                    try await publish(BrokerMessage(message.publication, cause: cause), delay: message.delay)
                 }
             }
             guard let chain else { return try await publishAll() }

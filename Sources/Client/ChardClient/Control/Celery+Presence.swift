@@ -6,7 +6,7 @@ extension Celery {
     ///
     /// Redis does not know the queues of Celery's workers, so any worker that listens and does not reply counts.
     package func mayHaveSilentHolder(of queue: String, besides repliers: Set<String>) async -> Bool {
-        guard configuration.broker.isRedis else { return false }
+        guard !broker.capabilities.contains(.celeryConsumers) else { return false }
         guard configuration.worker.remoteControl else { return true }
         do {
             var request = ControlRequest("ping", arguments: [:])

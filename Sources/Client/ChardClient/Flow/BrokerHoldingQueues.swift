@@ -178,7 +178,8 @@ extension ParkedMessage {
         self.init(
             properties: Array(batch.bytes[delivery.properties]),
             body: Array(batch.bytes[delivery.body]),
-            isRedelivered: delivery.redelivered
+            isRedelivered: delivery.redelivered,
+            cause: delivery.moveCause
         )
     }
 }

@@ -25,8 +25,10 @@ package struct ParkedMessage {
     private let properties: BasicProperties?
     private let body: [UInt8]
     private let isRedelivered: Bool
+    private let cause: BrokerMessage.Cause
 
-    package init(properties: [UInt8], body: [UInt8], isRedelivered: Bool) {
+    package init(properties: [UInt8], body: [UInt8], isRedelivered: Bool, cause: BrokerMessage.Cause = .task) {
+        self.cause = cause
         bytes = properties
         self.properties = try? BasicProperties(decoding: properties)
         self.body = body
@@ -71,11 +73,14 @@ package struct ParkedMessage {
         var properties = properties
         properties?.headers?[Self.turnHeader] = token.map { .string($0) }
         properties?.headers?[Self.lineHeader] = line.map { .string($0.text) }
-        if isRedelivered, var headers = properties?.headers {
-            TaskMessage.markAsRedelivered(&headers)
+        if var headers = properties?.headers {
+            if isRedelivered { TaskMessage.markAsRedelivered(&headers) }
+            MessageToken.renew(in: &headers)
             properties?.headers = headers
         }
         let encoded = try? properties?.forTheSameQueue.encoded()
-        return BrokerMessage(exchange: "", routingKey: queue, properties: encoded ?? bytes, body: body)
+        var copy = BrokerMessage(exchange: "", routingKey: queue, properties: encoded ?? bytes, body: body)
+        copy.cause = cause
+        return copy
     }
 }

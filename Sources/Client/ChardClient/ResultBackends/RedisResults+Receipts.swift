@@ -22,33 +22,41 @@ extension RedisResultCommands {
 
 extension RedisResults {
     package func addReceipt(of message: MessageIdentity) async throws {
-        _ = try await client.pipeline(commands.addReceipts([message.digest]))
+        _ = try await client.pipeline(commands.addReceipts([message.receipt]))
     }
 
     package func hasReceipt(of message: MessageIdentity) async throws -> Bool {
-        try await !client.send(RedisCommand("ZSCORE", key: commands.receiptsKey, message.digestText)).isNull
+        let commands = Self.names(of: message).map { RedisCommand("ZSCORE", key: self.commands.receiptsKey, $0) }
+        return try await client.pipeline(commands).contains { $0.bytes != nil }
     }
 
     package func takeReceipt(of message: MessageIdentity, olderThan age: Duration) async throws -> Receipt {
         let now = Int(WallClock.microseconds / 1000)
         let newest = age > .zero ? now - Int(age.nanoseconds / 1_000_000) : .max
+        let names = Self.names(of: message)
         let reply = try await client.evaluate(
             Self.takeScript,
             keys: [commands.receiptsKey],
-            arguments: [message.digestText, now - Receipt.lifetime * 1000, newest]
+            arguments: [now - Receipt.lifetime * 1000, newest, names[0], names[1]]
         )
         return reply.integer == 2 ? .taken : reply.integer == 1 ? .recent : .missing
     }
 
-    /// Arguments: the digest, the time of the oldest receipt that still counts, and of the newest that may be taken.
+    /// Up to format 4, a receipt was kept under the digest alone.
+    private static func names(of message: MessageIdentity) -> [String] {
+        [String(message.receipt, radix: 16), message.digestText]
+    }
+
+    /// Arguments: the time of the oldest receipt that still counts, of the newest that may be taken, and its names.
     private static let takeScript = RedisScript(
         """
-        redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', ARGV[2])
-        local time = redis.call('ZSCORE', KEYS[1], ARGV[1])
-        if not time then return 0 end
-        if tonumber(time) > tonumber(ARGV[3]) then return 1 end
-        redis.call('ZREM', KEYS[1], ARGV[1])
-        return 2
+        redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', ARGV[1])
+        for i = 3, #ARGV do
+          local time = redis.call('ZSCORE', KEYS[1], ARGV[i])
+          if time and tonumber(time) > tonumber(ARGV[2]) then return 1 end
+          if time then return 1 + redis.call('ZREM', KEYS[1], ARGV[i]) end
+        end
+        return 0
         """
     )
 }

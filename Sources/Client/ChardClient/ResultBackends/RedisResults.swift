@@ -10,10 +10,11 @@ package final class RedisResults: ResultReader {
     let chords: ChordCommands
     package let client: RedisClient
     package let echoes: ResultEchoes
+    package let fullServer: FullServer?
     private let subscriber = Mutex<RedisSubscriber?>(nil)
     private let url: RedisURL
 
-    init(_ settings: ResultBackendSettings, url: RedisURL, keys: KeyRing? = nil) {
+    init(_ settings: ResultBackendSettings, url: RedisURL, keys: KeyRing? = nil, isBroker: Bool = false) {
         self.url = url
         commands = RedisResultCommands(
             keyPrefix: settings.keyPrefix,
@@ -22,6 +23,7 @@ package final class RedisResults: ResultReader {
             environmentPrefix: settings.environmentPrefix,
             keys: keys
         )
+        fullServer = isBroker && !url.isCluster ? FullServer(key: commands.prefix + "chard-full") : nil
         chords = ChordCommands(
             keyPrefix: commands.prefix,
             expires: commands.expiry,
@@ -43,7 +45,7 @@ package final class RedisResults: ResultReader {
     package func store(_ document: ResultDocument) async throws {
         var stamp = DateStamp()
         let bytes = commands.protect(document.bytes(now: WallClock.microseconds, stamp: &stamp))
-        _ = try await client.evaluateState(
+        _ = try await evaluateToFinish(
             RedisResultCommands.storeScript,
             keys: [commands.key(of: document.taskID)],
             arguments: commands.arguments(bytes, runBegan: document.runBegan)
@@ -59,7 +61,7 @@ package final class RedisResults: ResultReader {
         ]
         let prefixes = try await commands.namespace.prefixes(of: names, on: client)
         let keys: [String] = [commands.key(of: message.taskID)] + zip(prefixes, names).map { $0.0 + $0.1 }
-        let reply = try await client.evaluateState(
+        let reply = try await evaluateToFinish(
             RedisResultCommands.startScript,
             keys: keys,
             arguments: ["86400", unlessFinished ? "1" : "0", start, commands.namespace.mark]

@@ -8,6 +8,8 @@ package struct KombuReader {
         package var body: Range<Int>
         package var isRedelivered = false
         package var priority: UInt8 = 0
+        /// A digest of the sender's `delivery_tag`; 0 if there is none.
+        package var tag: UInt64 = 0
     }
 
     /// The texts are ranges of `texts`, and the body is a range of the JSON with its quotes.
@@ -19,6 +21,7 @@ package struct KombuReader {
         var isBodyPlain = true
         var isBase64 = false
         var isRedelivered = false
+        var tag: UInt64 = 0
     }
 
     private var found = Found()
@@ -113,7 +116,12 @@ package struct KombuReader {
         if scanner.holds("delivery_info", at: key) {
             try readDeliveryInfo(&scanner)
         } else if scanner.holds("delivery_tag", at: key) {
+            let start = scanner.position
             try scanner.skipValue(depth: 2)
+            let json = scanner.bytes
+            var hash = FNV1a()
+            hash.add(json.span.extracting(start..<scanner.position))
+            found.tag = hash.value
         } else if scanner.holds("body_encoding", at: key) {
             guard scanner.byte == ASCII.quote else { return (try? scanner.word("null")) != nil }
             found.isBase64 = (try? scanner.word(#""base64""#)) != nil
@@ -233,7 +241,8 @@ package struct KombuReader {
             properties: propertiesStart..<bytes.count,
             body: bytes.count..<bytes.count,
             isRedelivered: found.isRedelivered,
-            priority: raw.priority ?? 0
+            priority: raw.priority ?? 0,
+            tag: found.tag
         )
     }
 

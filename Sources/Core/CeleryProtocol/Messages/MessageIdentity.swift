@@ -8,6 +8,8 @@ package struct MessageIdentity: Sendable, Hashable {
     package let retries: Int
     /// Covers the ID, the retry count, the task's name, how often it was replaced, the queue and the body.
     package let digest: UInt64
+    /// Distinguishes messages with the same contents: a digest of the sender's token. 0 if it has given none.
+    package var tag: UInt64 = 0
 
     package init(taskID: String, retries: Int = 0, digest: UInt64 = 0) {
         self.taskID = taskID
@@ -26,6 +28,9 @@ package struct MessageIdentity: Sendable, Hashable {
         self.init(taskID: message.id, retries: message.retries, digest: hash.value)
     }
 
+    /// What its receipt is kept under.
+    package var receipt: UInt64 { digest ^ tag }
+
     package var digestText: String { String(digest, radix: 16) }
 
     /// The identity as far as a task under `celery worker` can know it, which has no access to the body's bytes.
@@ -37,12 +42,16 @@ package struct MessageIdentity: Sendable, Hashable {
 }
 
 /// Unlike `Hasher`, it gives the same value in every process.
-private struct FNV1a {
-    private(set) var value: UInt64 = 0xCBF2_9CE4_8422_2325
+package struct FNV1a {
+    package private(set) var value: UInt64 = 0xCBF2_9CE4_8422_2325
 
-    mutating func add(_ number: Int) { value = (value ^ UInt64(truncatingIfNeeded: number)) &* 0x100_0000_01B3 }
+    package init() {}
 
-    mutating func add(_ bytes: Span<UInt8>) {
+    package mutating func add(_ number: Int) {
+        value = (value ^ UInt64(truncatingIfNeeded: number)) &* 0x100_0000_01B3
+    }
+
+    package mutating func add(_ bytes: Span<UInt8>) {
         for index in bytes.indices { add(Int(bytes[index])) }
         add(bytes.count)
     }

@@ -14,6 +14,7 @@ struct PlainHeaders {
     var expires = 0..<0
     var argsRepr = 0..<0
     var kwargsRepr = 0..<0
+    var token = 0..<0
     var groupIndex: Int?
     var retries = 0
     var hardTimeLimit: Double?
@@ -65,6 +66,7 @@ struct PlainHeaders {
         case .expires: expires = text
         case .argsRepr: argsRepr = text
         case .kwargsRepr: kwargsRepr = text
+        case .token: token = text
         case .groupIndex, .retries, .timelimit, .ignoreResult, .compression, .again: return false
         }
         return true

@@ -4,7 +4,7 @@
 /// covers all of it up to 16 bytes.
 enum TaskHeaderName {
     case task, id, shadow, eta, expires, group, groupIndex, retries, timelimit, rootID, parentID, ignoreResult
-    case compression, again, argsRepr, kwargsRepr
+    case compression, again, token, argsRepr, kwargsRepr
 
     /// The words of the names, first 8 bytes; of longer names also the last 8.
     enum Word {
@@ -24,6 +24,8 @@ enum TaskHeaderName {
         static let compression: (UInt64, UInt64) = (0x636f_6d70_7265_7373, 0x7072_6573_7369_6f6e)
         /// `x-chard-again`
         static let again: (UInt64, UInt64) = (0x782d_6368_6172_642d, 0x7264_2d61_6761_696e)
+        /// The last 8 bytes of `x-chard-token`, whose first 8 are those of `again`.
+        static let tokenEnd: UInt64 = 0x7264_2d74_6f6b_656e
         static let ignoreResult: (UInt64, UInt64) = (0x6967_6e6f_7265_5f72, 0x655f_7265_7375_6c74)
     }
 
@@ -65,7 +67,7 @@ enum TaskHeaderName {
         case Word.kwargsRepr.0: count == 10 && last == Word.kwargsRepr.1 ? .kwargsRepr : nil
         case Word.groupIndex.0: count == 11 && last == Word.groupIndex.1 ? .groupIndex : nil
         case Word.compression.0: count == 11 && last == Word.compression.1 ? .compression : nil
-        case Word.again.0: count == 13 && last == Word.again.1 ? .again : nil
+        case Word.again.0: count != 13 ? nil : last == Word.again.1 ? .again : last == Word.tokenEnd ? .token : nil
         case Word.ignoreResult.0: count == 13 && last == Word.ignoreResult.1 ? .ignoreResult : nil
         default: nil
         }

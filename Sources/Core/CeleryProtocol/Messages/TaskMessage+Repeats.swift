@@ -4,9 +4,17 @@ extension TaskMessage {
     /// Indicates that a worker, not the sender, has set `againHeader`.
     private static let redeliveredHeader = "x-chard-redelivered"
 
-    /// Whether its sender says that it may have sent the message with this ID before. That means nothing for a replacement, whose
-    /// ID is another message's too.
-    package var isResent: Bool { isAgain && header(Self.redeliveredHeader) == nil && replacedTaskNesting == 0 }
+    /// See `MessageToken`.
+    package static let tokenHeader = "x-chard-token"
+
+    package var hasToken: Bool { !tokenRange.isEmpty }
+    package var tokenText: String? { hasToken ? AMQPTable.text(bytes, tokenRange) : nil }
+
+    /// Whether a sender without tokens says that it may have sent the message with this ID before. That means nothing for a
+    /// replacement, whose ID is another message's too.
+    package var isResent: Bool {
+        isAgain && !hasToken && header(Self.redeliveredHeader) == nil && replacedTaskNesting == 0
+    }
 
     /// Marks the copy of a message that may have been started, because the broker does not mark the copy as redelivered.
     package static func markAsRedelivered(_ headers: inout CeleryMap) {

@@ -39,6 +39,8 @@ public final class TaskMessage: Sendable {
     public static let againHeader = "x-chard-again"
     /// Monitors know of the message, though it was put off: Chard's header `x-chard-told`.
     public static let toldHeader = "x-chard-told"
+    /// The text of the header `x-chard-token`; empty if there is none.
+    let tokenRange: Range<Int>
     /// 0 if the message has none.
     public let priority: UInt8
     public let contentType: ContentType
@@ -93,6 +95,7 @@ public final class TaskMessage: Sendable {
         softTimeLimit = headers.softTimeLimit
         ignoreResult = headers.ignoreResult
         isAgain = headers.isAgain
+        tokenRange = RawHeaders(source.bytes, table: source.raw.headers).range(ofText: Self.tokenHeader) ?? 0..<0
         priority = source.raw.priority ?? 0
         contentType = source.contentType
         correlationID = source.text(source.raw.correlationID)
@@ -132,6 +135,7 @@ public final class TaskMessage: Sendable {
         softTimeLimit = headers.softTimeLimit
         ignoreResult = headers.ignoreResult
         isAgain = headers.isAgain
+        tokenRange = headers.token
         priority = source.raw.priority ?? 0
         contentType = .json
         correlationID = text(source.raw.correlationID ?? 0..<0)

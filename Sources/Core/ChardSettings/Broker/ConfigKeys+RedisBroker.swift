@@ -40,9 +40,17 @@ extension ConfigKeys {
             "timeout",
             "How long Redis may be silent before Chard reconnects, 100ms to 10m. Default: 5s."
         )
+        static let lease = ConfigKey(
+            "lease",
+            "How long a worker may be silent before others requeue its unacknowledged tasks, 2s to 1h. Default: 10s."
+        )
+        static let pollingInterval = ConfigKey(
+            "polling_interval",
+            "How often an idle worker looks for tasks on a server without CLIENT TRACKING, 10ms to 1m. Default: 100ms."
+        )
         package static let all = [
             keyPrefix, visibilityTimeout, prioritySteps, separator, unackedKey, unackedIndexKey, fanoutPrefix,
-            fanoutPatterns, timeout,
+            fanoutPatterns, timeout, lease, pollingInterval,
         ]
     }
 }

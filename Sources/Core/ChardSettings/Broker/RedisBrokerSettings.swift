@@ -14,8 +14,10 @@ package struct RedisBrokerSettings: Sendable, Hashable {
     /// `{db}` stands for the database's number.
     package var fanoutPrefix = "/{db}."
     package var fanoutPatterns = true
-    /// Half of a lease, so that a worker can reconnect before its lease ends.
+    /// Half of the default lease, so that a worker can reconnect before its lease ends.
     package var timeout = Duration.seconds(5)
+    package var lease = Duration.seconds(10)
+    package var pollingInterval = Duration.milliseconds(100)
 
     package init() {}
 
@@ -33,6 +35,9 @@ package struct RedisBrokerSettings: Sendable, Hashable {
         let decade = Duration.seconds(315_360_000)
         visibilityTimeout = reader.duration(keys.visibilityTimeout, in: .seconds(1)...decade) ?? visibilityTimeout
         timeout = reader.duration(keys.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
+        lease = reader.duration(keys.lease, in: .seconds(2) ... .seconds(3600)) ?? lease
+        pollingInterval =
+            reader.duration(keys.pollingInterval, in: .milliseconds(10) ... .seconds(60)) ?? pollingInterval
         guard let values = reader.values(keys.prioritySteps) else { return }
         let steps = values.compactMap { Int($0.text) }
         guard steps.count == values.count, (1...256).contains(steps.count), steps.allSatisfy((0...255).contains),
@@ -48,6 +53,7 @@ package struct RedisBrokerSettings: Sendable, Hashable {
     func hasSameLayout(as other: Self) -> Bool {
         var other = other
         (other.visibilityTimeout, other.timeout) = (visibilityTimeout, timeout)
+        (other.lease, other.pollingInterval) = (lease, pollingInterval)
         return self == other
     }
 }

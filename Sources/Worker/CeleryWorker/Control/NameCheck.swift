@@ -19,7 +19,9 @@ extension WorkerCore {
     private static let timeout = Duration.seconds(5)
 
     /// On Redis, Celery's workers may share a name. Partitions are assigned by name, so their workers may not.
-    var mayShareName: Bool { configuration.broker.isRedis && !configuration.consumesPartitions }
+    var mayShareName: Bool {
+        !celery.broker.capabilities.contains(.celeryConsumers) && !configuration.consumesPartitions
+    }
 
     /// Throws if a running worker has the same name, as Celery does. Call it before anything is consumed.
     ///

@@ -48,7 +48,7 @@ extension ConsumerLoop {
                 parts.pool.runners.running(lane: index) == 0
             else { continue }
             // The next owner must not find receipts of this one.
-            guard confirmations[index]?.isEmpty != false else { continue }
+            guard !acknowledgements.isConfirming(lane: index) else { continue }
             session.connection?.closeChannel(lane.channel)
             endRelease(lane)
         }

@@ -20,7 +20,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
 
     func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) throws(BrokerError) {
         watch.received()
-        Self.track(batch, &trackers, &releases)
+        Self.track(batch, &acknowledgements.trackers, &releases)
         if isDraining {
             for delivery in batch.deliveries {
                 if isPartition(delivery.channel) {
@@ -78,8 +78,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
             logger.warning("the broker is blocking publishers: \(reason)")
         case .unblocked:
             logger.info("the broker is accepting messages again")
-        case .pong(let channel):
-            confirmed(channel)
+        case .pong, .mayStart:
+            acknowledgements.received(event)
         case .confirmed:
             break
         }

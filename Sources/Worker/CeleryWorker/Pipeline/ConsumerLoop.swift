@@ -43,7 +43,7 @@ final class ConsumerLoop: ReactorSource {
     let results: RedisResults?
     let session: any BrokerSession
     let redis: (any RedisLink)?
-    var trackers: [DeliveryTracker]
+    let acknowledgements: Acknowledgements
     /// Lanes whose channel is open, and whether a consumer is on it.
     var channels: [Int: Bool] = [:]
     /// Those on whose channel there is a second consumer, for messages that have waited for their turn.
@@ -56,10 +56,7 @@ final class ConsumerLoop: ReactorSource {
     var interruption: (start: MonotonicTime, error: BrokerError)?
     var releases = PartitionReleases()
     var absent = AbsentQueues()
-    /// By lane.
-    var confirmations: [Int: Confirmations] = [:]
-    /// Receipts whose acknowledgements are confirmed, and those whose removal Redis has not answered yet.
-    var unremoved: [UInt64] = []
+    /// Receipts whose removal Redis has not answered yet.
     var removing: [UInt64: [UInt64]] = [:]
     private var storing: [UInt64: Outbox.Batch] = [:]
     /// Bytes of all batches that Redis has not taken yet.
@@ -85,7 +82,7 @@ final class ConsumerLoop: ReactorSource {
         results = parts.site.celery.results
         self.session = session
         self.redis = redis
-        trackers = parts.pool.lanes.all.map { _ in DeliveryTracker() }
+        acknowledgements = Acknowledgements(parts.pool, parts.broker)
         session.delegate = self
         redis?.handler = { [unowned self] reply in stored(reply) }
         redis?.onStateChange = { [logger] state in
@@ -119,7 +116,12 @@ final class ConsumerLoop: ReactorSource {
 
     func shutDown() { session.close() }
 
-    var unanswered: Int { trackers.reduce(0) { $0 + $1.unanswered } }
+    var unanswered: Int { acknowledgements.unanswered }
+
+    var trackers: [DeliveryTracker] {
+        _read { yield acknowledgements.trackers }
+        _modify { yield &acknowledgements.trackers }
+    }
 
     // MARK: Results
 
@@ -161,6 +163,7 @@ final class ConsumerLoop: ReactorSource {
             // Storing twice does no harm, so nothing needs to be known of what arrived.
             retry(batch, after: .zero)
         case .answered where reply.firstError != nil:
+            if FullServer.isCause(of: reply.firstError), storeInFullServer(batch) { return }
             if let error = reply.firstError { parts.troubles.note("storing results", RedisError.server(error)) }
             retry(batch, after: .seconds(1))
         case .answered where reply.nullCount > 0:
@@ -205,6 +208,19 @@ final class ConsumerLoop: ReactorSource {
         redis.flush()
     }
 
+    /// False if the server has rejected that too, or is not the broker.
+    private func storeInFullServer(_ batch: Outbox.Batch) -> Bool {
+        guard let redis, let results, let server = results.fullServer else { return false }
+        let guarded = results.commands.guarded(batch.commands) ?? (batch.commands, batch.replies)
+        var forced = batch
+        (forced.commands, forced.replies) = (server.forcing(guarded.commands), guarded.replies)
+        guard forced.commands != batch.commands else { return false }
+        unstored += forced.commands.count - batch.commands.count
+        store(forced, redis)
+        redis.flush()
+        return true
+    }
+
     /// A Python worker has compressed what is there, which no script can read.
     private func storeUnpacked(_ batch: Outbox.Batch) {
         let token = takeToken()
@@ -235,41 +251,14 @@ final class ConsumerLoop: ReactorSource {
 
     /// Notes what the broker is to hear, at the end of this turn.
     private func note(_ items: [Outbox.Item]) {
-        guard !items.isEmpty else { return }
-        let lanes = parts.pool.lanes.all
-        for item in items {
-            let isCurrent = lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch
-            if item.receipt != nil || item.cleanup != nil { awaitConfirmation(of: item, isCurrent: isCurrent) }
-            guard isCurrent else { continue }
-            switch item.answer {
-            case .acknowledge: trackers[item.lane].done(item.tag)
-            case .requeue, .reject: reject(item.tag, lane: item.lane, requeue: item.answer == .requeue)
-            case .none: break
-            }
-        }
+        guard !items.isEmpty, let error = acknowledgements.add(items, on: session.connection) else { return }
+        session.lose(error)
     }
 
-    private func reject(_ tag: UInt64, lane: Int, requeue: Bool) {
-        guard let connection = session.connection else { return }
-        do throws(BrokerError) {
-            try connection.reject(tag, requeue: requeue, channel: parts.pool.lanes[lane].channel)
-            trackers[lane].answered(tag)
-        } catch {
-            session.lose(error)
-        }
-    }
-
-    /// Sends the acknowledgements that are due, all in one go.
     private func answer() {
         guard let connection = session.connection else { return }
-        for lane in trackers.indices where trackers[lane].hasAcknowledgements {
-            let channel = parts.pool.lanes[lane].channel
-            trackers[lane].takeAcknowledgements { tag, multiple in
-                connection.acknowledge(tag, multiple: multiple, channel: channel)
-            }
-        }
         do throws(BrokerError) {
-            try connection.flushAcknowledgements()
+            try acknowledgements.flush(on: connection)
         } catch {
             session.lose(error)
         }
@@ -313,8 +302,14 @@ final class ConsumerLoop: ReactorSource {
     func nap(after batch: DeliveryBatch) {
         let (now, count) = (MonotonicTime.now, batch.deliveries.count)
         let pause = pacing.pause(afterBatchOf: count, held: unanswered, prefetch: parts.pool.prefetch, now: now)
-        guard pause > 0, !isDraining else { return }
+        guard pause > 0, !isDraining, !awaitsStarts else { return }
         napsUntil = now.advanced(byNanoseconds: pause)
         parts.outbox.isPaced.store(true, ordering: .relaxed)
+    }
+
+    /// Whether tasks wait for this thread before they start, so that a pause would leave their slots idle.
+    private var awaitsStarts: Bool {
+        parts.site.celery.broker.capabilities.contains(.leases)
+            && parts.pool.lanes.all.contains(where: \.hasEarlyAcknowledgements)
     }
 }

@@ -56,7 +56,7 @@ extension ConsumerLoop {
     /// With Khepri, such a node keeps its connections and reports its last known queue lengths. Adding a consumer to a
     /// quorum queue needs a majority, and needs no further permission.
     fileprivate func checkQuorum(on connection: any BrokerConnection) throws(BrokerError) {
-        guard connection.url.redis == nil else { return }
+        guard parts.site.celery.broker.capabilities.contains(.quorumQueues) else { return }
         let lanes = parts.pool.consumed.filter { $0.queue.kind == .quorum && !$0.isPartition }
         guard let lane = lanes.first(where: { channels[$0.index] == true }) else { return }
         let tag = "\(parts.site.nodename).probe"

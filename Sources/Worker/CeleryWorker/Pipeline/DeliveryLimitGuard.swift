@@ -46,7 +46,7 @@ struct DeliveryLimitGuard: WorkerComponent {
         let indices = nearLimit.keys.sorted()
         var renewed = nearLimit
         do {
-            let copies = try indices.compactMap { try nearLimit[$0].map { BrokerMessage(try $0.copy(at: context)) } }
+            let copies = try indices.compactMap { try nearLimit[$0]?.copy(at: context) }
             // A full queue may accept some of them, and those must not run here too.
             let failures = await celery.publisher.failures(of: copies, timeout: Self.timeout)
             for failure in failures { renewed[indices[failure.index]] = nil }

@@ -11,6 +11,7 @@ package final class FlowSupervisor: EngineComponent {
     private let runs: Runs
     /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
+    private let nextCheck = Mutex(MonotonicTime(nanoseconds: 0))
 
     init(_ runs: Runs, _ parts: FlowComponents) { (resources, self.runs, self.parts) = (runs.resources, runs, parts) }
 
@@ -184,7 +185,11 @@ package final class FlowSupervisor: EngineComponent {
     private func checkLines(_ store: any HoldStore) async throws {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
         let known = state.known
-        for (lane, made) in zip(lanes, try await store.holdingQueueCounts(of: lanes.map(\.queue.name))) {
+        // Some hosts bill each command, so a worker without rules looks less often while nothing has been parked.
+        guard lanes.contains(where: isControlled) || clock.now >= nextCheck.withLock(\.self) else { return }
+        let counts = try await store.holdingQueueCounts(of: lanes.map(\.queue.name))
+        nextCheck.withLock { $0 = clock.now.advanced(by: .seconds(counts.allSatisfy { $0 == 0 } ? 5 : 0)) }
+        for (lane, made) in zip(lanes, counts) {
             guard let made else {
                 try await state.open(lane.queue.name, known: known)
                 continue

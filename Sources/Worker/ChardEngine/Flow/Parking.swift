@@ -8,11 +8,15 @@ import Synchronization
 final class Parking: EngineComponent {
     /// A message that is to be parked.
     struct Message: Sendable {
-        var delivery: Delivery
+        var run: TaskRun
         var line: FlowLine
         /// The line's concurrency limit; 0 for a pause.
         var limit: Int
         var headers: CeleryMap
+        /// What was last sent for it.
+        var copy: BrokerMessage?
+
+        var delivery: Delivery { run.delivery }
     }
 
     /// The messages of a batch that share a queue and a line.
@@ -42,7 +46,7 @@ final class Parking: EngineComponent {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
         }
-        if flow.park(Message(delivery: delivery, line: line, limit: limit, headers: headers)) { startParking() }
+        if flow.park(Message(run: run, line: line, limit: limit, headers: headers)) { startParking() }
     }
 
     /// Lets later messages be parked without waiting for this one. A second call does nothing.
@@ -91,6 +95,7 @@ final class Parking: EngineComponent {
 
     /// - Returns: The messages that the broker did not accept.
     private func put(_ all: [Message], _ store: any HoldStore) async throws -> [Message] {
+        var all = all
         var holdingQueues: [Group: Int] = [:]
         for one in all {
             let group = Group(lane: one.delivery.lane.index, line: one.line)
@@ -101,10 +106,15 @@ final class Parking: EngineComponent {
         func holdingQueue(_ one: Message) -> Int {
             holdingQueues[Group(lane: one.delivery.lane.index, line: one.line)] ?? 0
         }
-        let copies = try all.map { one in
-            var copy = BrokerMessage(try one.delivery.copy(at: context, adding: one.headers, mayExpire: false))
+        var copies: [(BrokerMessage, QueueSettings)] = []
+        for (index, token) in await resources.tokens.tokens(ofMoved: all.map(\.run)).enumerated() {
+            let one = all[index]
+            var copy =
+                try one.copy?.repeated
+                ?? one.delivery.copy(at: context, adding: one.headers, token: token, mayExpire: false)
             copy.routingKey = ParkedMessage.holdingQueue(holdingQueue(one), of: one.delivery.lane.queue.name)
-            return (copy, one.delivery.lane.queue)
+            all[index].copy = copy
+            copies.append((copy, one.delivery.lane.queue))
         }
         let failures = try await flow.holdingQueues.put(copies)
         let refused = Set(failures.map(\.index))
@@ -113,7 +123,7 @@ final class Parking: EngineComponent {
         var limits: OrderedDictionary<Group, Message> = [:]
         for one in there { limits[Group(lane: one.delivery.lane.index, line: one.line)] = one }
         for one in limits.values { await record(one, in: holdingQueue(one), store) }
-        for one in there { outbox.append(one.delivery, .acknowledge) }
+        for one in there { outbox.append(Outbox.Item(one.run, .acknowledge)) }
         outbox.flush()
         // A slot may have become free meanwhile.
         for one in limits.values where one.limit > 0 {
@@ -123,17 +133,17 @@ final class Parking: EngineComponent {
         return refused.map { all[$0] }
     }
 
-    /// Repeats only this step, because publishing the copies again would run their tasks twice.
+    /// It does not give up with the delivery, which a broker with atomic moves has removed already.
     private func record(_ one: Message, in holdingQueue: Int, _ store: any HoldStore) async {
         var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
-        repeat {
+        while true {
             do {
                 return try await store.parked(in: holdingQueue, one.line, of: one.delivery.lane.queue.name)
             } catch {
                 troubles.note("recording parked tasks", error)
             }
             await delays.sleep(clock)
-        } while one.delivery.isCurrent
+        }
     }
 
     /// Also consumes the lane's turn queue.

@@ -9,6 +9,7 @@ struct RedeliveryGate: EngineComponent, Gate {
     let runs: Runs
     let revocations: Revocations
     let workflow: Workflow
+    let lastAttempt: LastAttemptGate
     var resources: EngineResources { runs.resources }
     private var starts: StartCounter { StartCounter(context: context) }
 
@@ -34,7 +35,10 @@ struct RedeliveryGate: EngineComponent, Gate {
             if let revocation = revocations.revocation(of: run.message) {
                 return .refuse(.revoked(run.message, by: revocation, ignoresResult: run.ignoresResult))
             }
-            return run.state.withLock(\.isSettled) ? .abandon : .pass
+            guard !run.state.withLock(\.isSettled) else { return .abandon }
+            let verdict = lastAttempt.check(run, start: count)
+            if case .wait = verdict { await starts.uncount(run) }
+            return verdict
         default: return .refuse(.tooManyDeliveries(run.message, starts: count))
         }
     }
@@ -63,8 +67,10 @@ struct RedeliveryGate: EngineComponent, Gate {
     private func countStart(_ run: TaskRun, in results: any ResultStore, isOrphan: Bool) async throws -> Int {
         let (identity, start) = (run.identity, run.state.withLock(\.startToken) ?? TaskID.make())
         run.state.withLock { $0.startToken = start }
-        let count = try await results.countStart(start, of: identity, unlessFinished: TaskID.isUnique(identity.taskID))
-        guard count <= 0, !run.message.isResent else { return count }
+        // Messages with a chosen ID are often identical, so only a tag tells their receipts apart.
+        let isUnique = TaskID.isUnique(identity.taskID)
+        let count = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)
+        guard count <= 0, !(run.message.isResent && isUnique) else { return count }
         if try await takeReceipt(of: identity, in: results, isOrphan: isOrphan) {
             run.state.withLock { $0.hasTakenReceipt = true }
             return count

@@ -16,7 +16,8 @@ package final class Postponement: EngineComponent {
     init(_ resources: EngineResources) { self.resources = resources }
 
     /// Delays a message until its ETA.
-    func postpone(_ delivery: Delivery, _ message: TaskMessage, until eta: Timestamp) async {
+    func postpone(_ run: TaskRun, until eta: Timestamp) async {
+        let (delivery, message) = (run.delivery, run.message)
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let number = held.hold(message, eta: eta)
         let isSoon = wait <= Celery.holdLimit
@@ -30,7 +31,7 @@ package final class Postponement: EngineComponent {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
         }
-        let isMoved = await delayInBroker(delivery, message, adding: headers, for: wait, isFine: isSoon)
+        let isMoved = await delayInBroker(run, adding: headers, for: wait, isFine: isSoon)
         held.remove(number)
         if isMoved {
             let hop = isSoon ? wait : celery.hop(of: wait)
@@ -52,18 +53,22 @@ package final class Postponement: EngineComponent {
     /// - Returns: False if it went back to its queue meanwhile.
     @discardableResult
     func delayInBroker(
-        _ delivery: Delivery,
-        _ message: TaskMessage,
+        _ run: TaskRun,
         adding headers: CeleryMap = [:],
         for wait: Duration,
         isFine: Bool = false
     ) async -> Bool {
+        let (delivery, message) = (run.delivery, run.message)
         await celery.note(message, in: .delayQueue, for: wait)
         let isRefused = Atomic<Bool>(false)
+        let sent = Mutex<BrokerMessage?>(nil)
+        let token = await resources.tokens.tokens(ofMoved: [run])[0]
         let isMoved = await retrier.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
             // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
             guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
-            let copy = try delivery.copy(at: self.context, adding: headers)
+            let copy =
+                try sent.withLock(\.self)?.repeated ?? delivery.copy(at: self.context, adding: headers, token: token)
+            sent.withLock { $0 = copy }
             let isThere = try await self.mayWaitThere {
                 try await self.celery.publish(copy, delay: wait, isFine: isFine)
             }
@@ -73,7 +78,8 @@ package final class Postponement: EngineComponent {
         if isRefused.load(ordering: .relaxed) {
             keep(delivery, for: wait)
         } else {
-            outbox.answer(delivery, .acknowledge)
+            outbox.append(Outbox.Item(run, .acknowledge))
+            outbox.flush()
         }
         return true
     }
@@ -134,12 +140,15 @@ package final class Postponement: EngineComponent {
     /// Publishes the next attempt. Returns false if the message went back to the broker meanwhile.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
         await celery.note(run.message, in: .delayQueue, for: delay)
+        var tokens = await resources.tokens.tokens(causedBy: run)
+        let token = tokens.next(id: run.message.id, task: run.message.task, retries: run.message.retries + 1)
         return await retrier.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
-            try await self.publishRetry(of: run, after: delay)
+            isRepeat in
+            try await self.publishRetry(of: run, after: delay, token: isRepeat ? token.repeated : token)
         }
     }
 
-    private func publishRetry(of run: TaskRun, after delay: Duration) async throws {
+    private func publishRetry(of run: TaskRun, after delay: Duration, token: MessageToken) async throws {
         let now = Timestamp(microsecondsSince1970: clock.wallTime)
         let arguments = run.state.withLock { $0.retryArguments }
         var retry = try run.message.retryDraft(
@@ -152,13 +161,14 @@ package final class Postponement: EngineComponent {
             if let value = run.message.header(name) { retry.headers[name] = value }
         }
         retry.headers.merge(run.state.withLock { $0.retryHeaders }) { $1 }
+        retry.headers[TaskMessage.tokenHeader] = token.request
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)
-            let message = try celery.publication(of: retry, routingKey: queue, now: now)
+            let message = BrokerMessage(try celery.publication(of: retry, routingKey: queue, now: now), cause: .task)
             // Without the delay queues, it is delivered at once and waits in a worker's memory.
             if try await !mayWaitThere({ try await celery.publish(message, delay: delay) }) {
-                try await celery.publish(message)
+                try await celery.publish([message])
             }
         }
     }

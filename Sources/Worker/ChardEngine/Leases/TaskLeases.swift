@@ -241,7 +241,8 @@ package final class TaskLeases: EngineComponent {
         let header = LeaseHeader(fence: fence, starts: starts)
         var copy = BrokerMessage(try message.publication(queue: lease.queue, header))
         try celery.envelopes?.signing?.renewHeaders(of: &copy)
-        try await celery.publish(TaskPublication(copy))
+        copy.cause = .task
+        try await celery.publish(copy, delay: .zero)
         try await leases.markQueued(lease, fence: fence)
     }
 }

@@ -32,6 +32,6 @@ struct DeadLetters: EngineComponent {
                 "x-chard-time": .string(now.iso),
             ]
         )
-        try await celery.publish(letter)
+        try await celery.publish([BrokerMessage(letter, cause: .task)])
     }
 }

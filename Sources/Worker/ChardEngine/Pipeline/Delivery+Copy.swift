@@ -2,21 +2,23 @@ import CeleryProtocol
 import OrderedCollections
 
 extension Delivery {
-    /// A copy of the message for its own queue, with more headers.
+    /// The copy that replaces the message in its own queue, with more headers.
     ///
-    /// - Parameter mayExpire: Whether the broker may drop it when it expires. Otherwise a worker does, and notifies the sender.
+    /// - Parameters:
+    ///   - token: From ``MessageTokens``, for a message that has none in its headers.
+    ///   - mayExpire: Whether the broker may drop it when it expires. Otherwise a worker does, and notifies the sender.
     package func copy(
         at context: WorkerContext,
         adding headers: CeleryMap = [:],
+        token: MessageToken? = nil,
         mayExpire: Bool = true
-    ) throws -> TaskPublication {
+    ) throws -> BrokerMessage {
         var properties = try BasicProperties(decoding: batch.bytes, range: frame.properties).forTheSameQueue
         var headers = headers
-        if frame.redelivered {
-            var own = properties.headers ?? [:]
-            TaskMessage.markAsRedelivered(&own)
-            properties.headers = own
-        }
+        var own = properties.headers ?? [:]
+        if frame.redelivered { TaskMessage.markAsRedelivered(&own) }
+        MessageToken.renew(in: &own, orUse: token)
+        if !own.isEmpty { properties.headers = own }
         // A Python task sees its exchange and routing key, and its retries use them.
         if lane.hasPythonTasks, let route = PythonMessage.originalRoute(of: self) {
             headers[PythonMessage.routeHeader] = [.string(route.exchange), .string(route.routingKey)]
@@ -30,6 +32,7 @@ extension Delivery {
             body: Array(batch.bytes[frame.body])
         )
         try context.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey))
-        return TaskPublication(copy)
+        copy.cause = frame.moveCause
+        return copy
     }
 }

@@ -47,16 +47,9 @@ package struct Delivery: Sendable {
 
     /// The same delivery once more, marked as the broker would mark it, to run before all that wait.
     var redelivery: PriorityDispatch.Entry {
-        let batch = DeliveryBatch.single(
-            bytes: batch.bytes,
-            redelivered: true,
-            exchange: frame.exchange,
-            routingKey: frame.routingKey,
-            properties: frame.properties,
-            body: frame.body,
-            channel: frame.channel,
-            tag: frame.deliveryTag
-        )
+        var frame = frame
+        frame.redelivered = true
+        let batch = DeliveryBatch(bytes: batch.bytes, deliveries: [frame])
         var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: receivedAt)
         entry.goesFirst = true
         return entry

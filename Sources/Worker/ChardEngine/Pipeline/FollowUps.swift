@@ -24,7 +24,7 @@ final class FollowUps: EngineComponent {
             if report.outcome.retryDelay != nil {
                 await pool.runners.uncancelled { await StartCounter(context: self.context).markRetried(run) }
             }
-            return (report, SettlementPlan(report, of: run, isRedis: configuration.broker.isRedis))
+            return (report, SettlementPlan(report, of: run, broker: celery.broker.capabilities))
         }
         let (outcome, causes) = services.workflow.withLinks(report.outcome, run)
         report.outcome = outcome
@@ -61,12 +61,13 @@ final class FollowUps: EngineComponent {
 }
 
 extension SettlementPlan {
-    init(_ report: RunReport, of run: TaskRun, isRedis: Bool = false, causes: [CanvasPlan] = []) {
+    init(_ report: RunReport, of run: TaskRun, broker: BrokerCapabilities = [], causes: [CanvasPlan] = []) {
         let (delivery, keepsRejected) = (run.known.rules.delivery, run.delivery.lane.queue.deadLetter)
         if let record = report.record {
             self.init(report.outcome, record, delivery: delivery, keepsRejected: keepsRejected)
-            // Redis has no dead-letter exchanges, and would drop the message.
-            if record.deadLetter != nil, !isRedis { useDeadLetterExchange(of: run.delivery) }
+            if record.deadLetter != nil, broker.contains(.deadLetterExchanges) {
+                useDeadLetterExchange(of: run.delivery)
+            }
         } else {
             self.init(
                 report.outcome,

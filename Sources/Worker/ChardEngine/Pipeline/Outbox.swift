@@ -15,6 +15,8 @@ package final class Outbox: Sendable {
         /// The digest of the ``Receipt`` that is written with the result.
         package var receipt: UInt64?
         package var cleanup: Cleanup?
+        /// Set if the task starts only when the broker has confirmed this acknowledgement. Called once, with whether it has.
+        var start: (@Sendable (_ isConfirmed: Bool) -> Void)?
     }
 
     package struct Batch: Sendable {

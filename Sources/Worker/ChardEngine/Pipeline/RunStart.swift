@@ -1,3 +1,5 @@
+import Synchronization
+
 /// What happens at the moment when a task's code starts.
 struct RunStart: WorkerComponent {
     let context: WorkerContext
@@ -6,26 +8,65 @@ struct RunStart: WorkerComponent {
     let outbox: Outbox
     let log: RunLog
     let services: TaskServices
+    private let awaitsAcknowledgements: Bool
 
     init(_ services: TaskServices) {
         (self.services, context, runs) = (services, services.context, services.runs)
         (events, outbox, log) = (services.events, services.outbox, services.log)
+        awaitsAcknowledgements = services.celery.broker.capabilities.contains(.leases)
     }
 
-    /// Notifies monitors, and sends Celery's early acknowledgement.
+    /// Sends Celery's early acknowledgement, notifies monitors, and starts the run's clock.
+    ///
+    /// - Parameter start: Called once, on any thread. With `false`, the task's code must not run.
+    func announce(_ run: TaskRun, then start: @escaping @Sendable (_ mayStart: Bool) -> Void) {
+        guard awaitsAcknowledgement(run) else {
+            run.begin()
+            announceAtOnce(run)
+            return start(true)
+        }
+        run.pause()
+        var item = Outbox.Item(run, .acknowledge)
+        item.start = { isConfirmed in
+            // It may have been terminated meanwhile.
+            guard isConfirmed, !run.state.withLock(\.isSettled) else { return start(false) }
+            run.begin()
+            notifyMonitors(run)
+            start(true)
+        }
+        outbox.append(item)
+        outbox.flush()
+    }
+
+    /// The same for a runner that leaves the log and the state STARTED to the worker. Returns whether the code may run.
     @inline(__always)
-    func announce(_ run: TaskRun) {
-        events.started(run, traceID: runs.isTraced ? run.span?.traceID : nil)
+    func announceAndRecord(_ run: TaskRun) async -> Bool {
+        if !awaitsAcknowledgement(run) {
+            announceAtOnce(run)
+        } else if await !withCheckedContinuation({ waiter in announce(run) { waiter.resume(returning: $0) } }) {
+            return false
+        }
+        log.received(run)
+        if context.configuration.worker.trackStarted { await services.storeStarted(run) }
+        return true
+    }
+
+    /// Where deliveries outlive the connection, a worker that is cut off would run its whole prefetch, and then lose it.
+    @inline(__always)
+    private func awaitsAcknowledgement(_ run: TaskRun) -> Bool {
+        awaitsAcknowledgements && run.known.rules.delivery == .atMostOnce
+    }
+
+    @inline(__always)
+    private func announceAtOnce(_ run: TaskRun) {
+        notifyMonitors(run)
         guard run.known.rules.delivery == .atMostOnce else { return }
         outbox.append(Outbox.Item(run, .acknowledge))
         outbox.flush()
     }
 
-    /// The same for a runner that leaves the log and the state STARTED to the worker.
     @inline(__always)
-    func announceAndRecord(_ run: TaskRun) async {
-        announce(run)
-        log.received(run)
-        if context.configuration.worker.trackStarted { await services.storeStarted(run) }
+    private func notifyMonitors(_ run: TaskRun) {
+        events.started(run, traceID: runs.isTraced ? run.span?.traceID : nil)
     }
 }

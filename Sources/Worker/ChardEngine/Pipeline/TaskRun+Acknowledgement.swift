@@ -6,7 +6,17 @@ package typealias Cleanup = @Sendable (_ isConfirmed: Bool) async -> Void
 
 extension TaskRun {
     /// Computed each time, because most runs need it at most once.
-    var identity: MessageIdentity { MessageIdentity(message, queue: delivery.lane.queue.name) }
+    var identity: MessageIdentity {
+        var identity = MessageIdentity(message, queue: delivery.lane.queue.name)
+        identity.tag = message.hasToken ? ownToken?.tag ?? 0 : delivery.frame.senderTag
+        return identity
+    }
+
+    /// The token that the message came with.
+    var ownToken: MessageToken? {
+        if message.hasToken { return MessageToken(text: message.tokenText) }
+        return delivery.frame.senderTag == 0 ? nil : MessageToken(senderTag: delivery.frame.senderTag)
+    }
 
     /// Whether what the run sends may have been sent by an earlier delivery of its message.
     var mayRepeat: Bool { isRepeat && !state.withLock { $0.isIDReused } }
@@ -36,7 +46,7 @@ extension Outbox.Item {
         self.init(run.delivery, answer)
         guard self.answer == .acknowledge || self.answer == .reject else { return }
         cleanup = run.takeCleanup()
-        if hasReceipt, run.delivery.lane.queue.broadcast == nil { receipt = run.identity.digest }
+        if hasReceipt, run.delivery.lane.queue.broadcast == nil { receipt = run.identity.receipt }
     }
 
     /// For a message whose channel has closed. It only lets the cleanup run.

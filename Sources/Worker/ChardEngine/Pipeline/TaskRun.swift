@@ -34,6 +34,10 @@ package final class TaskRun: Sendable {
         /// Whether an earlier message has finished under its task ID.
         var isIDReused = false
         var hasTakenReceipt = false
+        /// For a message that came without a token: the name that it had before, or has been given here.
+        var assignedName: String?
+        /// Whether that name is recorded for a redelivery.
+        var isNameRecorded = false
         /// Whether its message will not run again. Set at the end of its settlement.
         var isFinal = false
         var cleanups: [Cleanup] = []

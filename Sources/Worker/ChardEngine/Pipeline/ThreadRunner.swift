@@ -6,7 +6,7 @@ final class ThreadRunner: TaskRunner {
 
     @inline(__always)
     func execute(_ run: TaskRun) async -> RunReport {
-        await start.announceAndRecord(run)
+        guard await start.announceAndRecord(run) else { return RunReport(.notStarted) }
         return RunReport(await Execution.execute(run, TaskContext(run: run, services: start.services)))
     }
 }

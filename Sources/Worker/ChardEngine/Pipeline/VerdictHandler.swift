@@ -37,8 +37,8 @@ struct VerdictHandler: EngineComponent {
             postponement.hold(run.delivery, for: time, reservation: reservation, keepsPlace: keepsPlace, ended: ended)
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
-            await postponement.delayInBroker(run.delivery, run.message, adding: headers, for: time, isFine: true)
-        case .until(let eta): await postponement.postpone(run.delivery, run.message, until: eta)
+            await postponement.delayInBroker(run, adding: headers, for: time, isFine: true)
+        case .until(let eta): await postponement.postpone(run, until: eta)
         case .parked: break
         }
     }

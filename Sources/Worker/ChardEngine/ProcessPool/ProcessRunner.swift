@@ -4,7 +4,7 @@ struct ProcessRunner: TaskRunner {
     let pool: ProcessPool
 
     func execute(_ run: TaskRun) async -> RunReport {
-        await start.announceAndRecord(run)
+        guard await start.announceAndRecord(run) else { return RunReport(.notStarted) }
         return RunReport(await pool.execute(run))
     }
 }

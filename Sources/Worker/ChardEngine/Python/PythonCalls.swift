@@ -4,7 +4,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Serves what one running Python task asks of Chard: checkpoints, `once`, sessions, and log lines for the monitor.
+/// Serves what one running Python task asks of Chard: messages to publish, checkpoints, `once`, sessions, and log lines for the monitor.
 ///
 /// A call is `{"name", "id", …}`. Its reply is `{"id"}` with `value`, or with `error` and `text`.
 final class PythonCalls: Sendable {
@@ -15,6 +15,8 @@ final class PythonCalls: Sendable {
         var takeover: SharedStateError?
         /// How long the task had run when its backend became unavailable.
         var elapsed: Int64?
+        /// Nil until the task sends its retry or a next step.
+        var tokens: SendTokens?
     }
 
     private struct BackendUnavailable: Error, CustomStringConvertible {
@@ -23,23 +25,28 @@ final class PythonCalls: Sendable {
 
     private let context: TaskContext
     private let steps: PythonStepCalls
+    private let publisher: PythonPublisher
     private let state = Mutex(State())
 
-    init(_ context: TaskContext) { (self.context, steps) = (context, PythonStepCalls(context)) }
+    init(_ context: TaskContext, _ publisher: PythonPublisher) {
+        (self.context, steps, self.publisher) = (context, PythonStepCalls(context), publisher)
+    }
 
     /// Why the task was stopped, if another worker has taken over its session.
     var takeover: SharedStateError? { state.withLock { $0.takeover } }
 
-    func handle(_ call: CeleryValue, reply: @escaping Reply) {
+    func handle(_ call: CeleryValue, _ attachments: [[UInt8]], reply: @escaping Reply) {
         let id = call["id"]?.intValue ?? 0
         switch call["name"]?.stringValue {
         case "log":
             let level = call["level"]?.stringValue.flatMap(Logger.Level.init(rawValue:)) ?? .info
             context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
         case "alive": break
+        case "children":
+            let children = try? JSONParser.parse(Array((call["json"]?.stringValue ?? "").utf8)).arrayValue
+            context.run.state.withLock { $0.children = children ?? [] }
         case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
-        case "broker_unavailable": pauseTimeLimits()
-        case "backend_available", "broker_available": resumeAfterBackend()
+        case "backend_available": resumeTimeLimits()
         case let name:
             let step = name == "once" ? Result { try steps.start(CallFields(call)) } : nil
             state.withLock { state in
@@ -48,6 +55,8 @@ final class PythonCalls: Sendable {
                     do {
                         if let step {
                             fields["value"] = try await step.get().value
+                        } else if name == "publish" {
+                            fields["value"] = try await publish(PythonPublisher.Message(CallFields(call), attachments))
                         } else {
                             fields["value"] = try await perform(name, CallFields(call))
                         }
@@ -86,8 +95,24 @@ final class PythonCalls: Sendable {
         run.pause()
     }
 
-    private func resumeAfterBackend() {
+    private func resumeTimeLimits() {
         if let elapsed = state.withLock({ $0.elapsed.take() }) { context.run.resume(elapsed: elapsed) }
+    }
+
+    /// An outage does not count against time limits if the message continues the task.
+    private func publish(_ message: PythonPublisher.Message) async throws -> CeleryValue {
+        let run = context.run
+        guard message.continuesTask else { return try await publisher.publish(message, of: run, token: MessageToken()) }
+        pauseTimeLimits()
+        defer { resumeTimeLimits() }
+        var known = state.withLock { $0.tokens }
+        if known == nil { known = await publisher.resources.tokens.tokens(causedBy: run) }
+        let token = state.withLock { [known] state in
+            var tokens = state.tokens ?? known ?? SendTokens()
+            defer { state.tokens = tokens }
+            return tokens.next(id: message.id, task: message.task, retries: message.retries)
+        }
+        return try await publisher.publish(message, of: run, token: token)
     }
 
     /// Values travel as JSON text, so that Python's encoding is stored unchanged.
@@ -115,6 +140,7 @@ final class PythonCalls: Sendable {
         switch error {
         case is CallFields.Invalid: "invalid"
         case CheckpointError.superseded: "superseded"
+        case let error as BrokerError where error.kind == .rejected: "nacked"
         default: "failed"
         }
     }

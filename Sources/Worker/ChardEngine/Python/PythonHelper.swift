@@ -54,7 +54,7 @@ package struct PythonHelper: Sendable {
             throw Failure(description: text, isTransient: false)
         case .lost(let status):
             throw Failure(description: "the app's main process exited with \(status)", isTransient: true)
-        case .withdrawn: throw Failure(description: "the worker is shutting down", isTransient: false)
+        case .withdrawn, .notAcknowledged: throw Failure(description: "the worker is shutting down", isTransient: false)
         }
     }
 
@@ -123,7 +123,8 @@ package struct PythonHelper: Sendable {
 
         init(_ name: String) { self.name = name }
 
-        func willBegin(_ job: PythonJob) {
+        func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void) {
+            defer { begin(true) }
             timer.withLock {
                 $0 = Task {
                     guard (try? await Task.sleep(for: PythonPool.handlerLimit)) != nil else { return }
@@ -132,7 +133,7 @@ package struct PythonHelper: Sendable {
             }
         }
 
-        func job(_ job: PythonJob, didCall json: [UInt8]) {}
+        func job(_ job: PythonJob, didCall json: [UInt8], attachments: [[UInt8]]) {}
 
         func cancel() { timer.withLock { $0?.cancel() } }
     }

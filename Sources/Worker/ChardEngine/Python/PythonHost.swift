@@ -25,12 +25,8 @@ extension PythonHelper: PythonHost {}
 protocol PythonExecutor: Sendable {
     /// Returns when the task's code has stopped. Cancellation interrupts it.
     ///
-    /// - Parameter start: Called when a child takes the task.
-    func run(
-        _ run: TaskRun,
-        flags: PythonFrame.Flags,
-        start: @escaping @Sendable (TaskRun) -> Void
-    ) async -> PythonTaskExit
+    /// - Parameter start: Announces the run when a child is ready for it.
+    func run(_ run: TaskRun, flags: PythonFrame.Flags, start: RunStart) async -> PythonTaskExit
 }
 
 /// How a task's code has stopped in Python.

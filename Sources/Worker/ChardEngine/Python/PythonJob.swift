@@ -23,14 +23,16 @@ final class PythonJob: Sendable {
         case lost(String)
         /// No child has had it.
         case withdrawn
+        /// A child was ready for it, but its observer has not let it begin.
+        case notAcknowledged
     }
 
     /// Receives the progress of a job. Calls must not block.
     protocol Observer: Sendable {
-        /// A child is about to get the job.
-        func willBegin(_ job: PythonJob)
+        /// A child is ready for the job, and gets it when `begin` is called with true.
+        func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void)
         /// The running job has sent a `call` frame.
-        func job(_ job: PythonJob, didCall json: [UInt8])
+        func job(_ job: PythonJob, didCall json: [UInt8], attachments: [[UInt8]])
     }
 
     struct State {

@@ -100,7 +100,22 @@ package final class PythonPool: Sendable {
     }
 
     private func begin(_ job: PythonJob, on fork: Fork) {
-        job.observer?.willBegin(job)
+        guard let observer = job.observer else { return hand(job, to: fork) }
+        observer.willBegin(job) { [self] mayBegin in if mayBegin { hand(job, to: fork) } else { takeBack(job) } }
+    }
+
+    private func takeBack(_ job: PythonJob) {
+        state.withLock { state in
+            if let position = state[job.role].position(of: job) {
+                _ = state[job.role].removeJob(job.number, at: position)
+            }
+        }
+        job.finish(.notAcknowledged)
+        maintain()
+        dispatch(job.role)
+    }
+
+    private func hand(_ job: PythonJob, to fork: Fork) {
         fork.send(job.frame)
         job.state.withLock { $0.fork = fork }
         // A stop that came earlier could not reach the child.
@@ -238,7 +253,10 @@ package final class PythonPool: Sendable {
                 state[role].position(of: id).flatMap { state[role].children[$0].jobs[number] }
             }
             job?.state.withLock { $0.hasCalled = true }
-            if let job, let json = frame.content() { job.observer?.job(job, didCall: json) }
+            guard let job, let json = frame.content() else { return }
+            var attachments: [[UInt8]] = []
+            while let attachment = frame.content() { attachments.append(attachment) }
+            job.observer?.job(job, didCall: json, attachments: attachments)
         }
     }
 

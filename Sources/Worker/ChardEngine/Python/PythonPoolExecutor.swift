@@ -7,32 +7,32 @@ import Synchronization
 final class PythonPoolExecutor: PythonExecutor {
     private struct Progress: PythonJob.Observer {
         let executor: PythonPoolExecutor
-        let start: @Sendable (TaskRun) -> Void
+        let start: RunStart
 
-        func willBegin(_ job: PythonJob) {
-            guard let run = job.run else { return }
-            start(run)
+        func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void) {
+            guard let run = job.run else { return begin(true) }
             executor.began(job, run)
+            start.announce(run, then: begin)
         }
 
-        func job(_ job: PythonJob, didCall json: [UInt8]) { executor.job(job, didCall: json) }
+        func job(_ job: PythonJob, didCall json: [UInt8], attachments: [[UInt8]]) {
+            executor.job(job, didCall: json, attachments)
+        }
     }
 
     private let helper: PythonHelper
     private let pool: WorkerPool
     private let services: TaskServices
+    private let publisher: PythonPublisher
     private let reportsReceived: Bool
 
     init(_ helper: PythonHelper, _ services: TaskServices) {
         (self.helper, self.services, pool) = (helper, services, services.pool)
+        publisher = PythonPublisher(services.resources)
         reportsReceived = helper.signals.contains("task_received")
     }
 
-    func run(
-        _ run: TaskRun,
-        flags: PythonFrame.Flags,
-        start: @escaping @Sendable (TaskRun) -> Void
-    ) async -> PythonTaskExit {
+    func run(_ run: TaskRun, flags: PythonFrame.Flags, start: RunStart) async -> PythonTaskExit {
         let message = PythonMessage(run.delivery, run.message)
         let role: PythonRole = run.known.task.python?.asyncConcurrency == nil ? .tasks : .asyncTasks
         let progress = Progress(executor: self, start: start)
@@ -57,7 +57,7 @@ final class PythonPoolExecutor: PythonExecutor {
         let status: String
         var memory = ""
         switch completion {
-        case .withdrawn: return .notStarted
+        case .withdrawn, .notAcknowledged: return .notStarted
         case .reported(let end) where end.kind != .exited: return .reported(end)
         case .reported(let end): status = end.text
         case .lost(let text): (status, memory) = (text, job.fork?.death.sentence ?? "")
@@ -91,14 +91,14 @@ final class PythonPoolExecutor: PythonExecutor {
         }
     }
 
-    private func job(_ job: PythonJob, didCall json: [UInt8]) {
+    private func job(_ job: PythonJob, didCall json: [UInt8], _ attachments: [[UInt8]]) {
         guard let run = job.run, let call = try? JSONParser.parse(json) else { return }
         let calls = job.state.withLock { state in
-            let calls = state.calls ?? PythonCalls(TaskContext(run: run, services: services))
+            let calls = state.calls ?? PythonCalls(TaskContext(run: run, services: services), publisher)
             state.calls = calls
             return calls
         }
-        calls.handle(call) { [helper] reply in helper.pool.reply(reply, to: job) }
+        calls.handle(call, attachments) { [helper] reply in helper.pool.reply(reply, to: job) }
     }
 }
 

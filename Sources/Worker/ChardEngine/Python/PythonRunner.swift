@@ -8,25 +8,19 @@ final class PythonRunner: TaskRunner {
     private let failures: PythonFailureHandler
     private let start: RunStart
     private let sharesBackend: Bool
-    /// Made once, because every task needs it.
-    private let begin: @Sendable (TaskRun) -> Void
 
     init(_ executor: any PythonExecutor, _ failures: PythonFailureHandler, _ start: RunStart) {
         self.executor = executor
         self.failures = failures
         self.start = start
         sharesBackend = failures.host.sharesBackend
-        begin = { run in
-            run.begin()
-            start.announce(run)
-        }
     }
 
     /// The task counts as started, and its time limits begin, only when a child has it.
     func execute(_ run: TaskRun) async -> RunReport {
         run.pause()
         let isLate = run.known.rules.delivery == .atLeastOnce
-        switch await executor.run(run, flags: flags(of: run), start: begin) {
+        switch await executor.run(run, flags: flags(of: run), start: start) {
         case .reported(let end) where end.kind == .unstored:
             return RunReport(isLate ? .crashed(end.text) : .failed(.runtimeError(end.text), traceback: end.traceback))
         case .reported(let end):
@@ -48,6 +42,7 @@ final class PythonRunner: TaskRunner {
         if run.known.rules.delivery == .atLeastOnce { flags.insert(.isAcknowledgedLate) }
         if start.events.isEnabled, run.known.rules.sendsEvents { flags.insert(.hasEvents) }
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }
+        if sharesBackend, start.celery.results?.fullServer != nil { flags.insert(.backendIsBroker) }
         return flags
     }
 

@@ -29,6 +29,9 @@ extension Workflow {
             switch try await results.count(part, token: token) {
             case .incomplete, .done: return
             case .ours:
+                var cause = cause
+                // Another worker may have published the body.
+                if hasWaited { cause.tokens = nil }
                 return try await keepingLease(of: membership.group, token, results) {
                     try await complete(membership, token, results, cause, mayRepeat: hasWaited || !isFirst)
                 }
@@ -59,7 +62,9 @@ extension Workflow {
             while (try? await clock.sleep(for: ChordCommands.renewal)) != nil {
                 // One that fails is made up for by the next; the lease may lapse meanwhile, which does no harm.
                 do { _ = try await results.extendChordLease(group, token: token) } catch {
-                    if !Task.isCancelled { celery.troubles.note("renewing the lease of a chord", error, isBypassed: true) }
+                    if !Task.isCancelled {
+                        celery.troubles.note("renewing the lease of a chord", error, isBypassed: true)
+                    }
                 }
             }
         }
@@ -87,7 +92,7 @@ extension Workflow {
             do {
                 let plan = try canvas.apply(membership.body, args: [.array(values)])
                 // A frozen signature that is applied again has the same ids: only a copy may be taken for one that has run.
-                try await carryOut(plan, mayRepeat: mayRepeat, for: cause.delivery, isStep: true)
+                try await carryOut(plan, mayRepeat: mayRepeat, tokens: cause.tokens, for: cause.delivery, isStep: true)
             } catch let error where error is CanvasError || error is UnsendableSignature {
                 throw ChordFailure(text: "Callback error: \(error)", cause: nil)
             }

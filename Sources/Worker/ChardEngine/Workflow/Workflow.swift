@@ -61,16 +61,18 @@ struct Workflow: WorkerComponent {
         let unsendable = Mutex<ExceptionRecord?>(nil)
         // The last plan is the rest of the chain or a replacement, unless there are only callbacks.
         let continuesWorkflow = (try? run.message.body.embed).map { !$0.chain.isEmpty || $0.callbacks.isEmpty } ?? true
+        let tokens = await services.resources.tokens.tokens(causedBy: run)
         let isDone = await retrier.untilDone(
             run.delivery,
             run.known.rules.delivery == .atMostOnce,
             "publishing the follow-up tasks of \(run.message.label)"
         ) { isRepeat in
-            let mayRepeat = run.mayRepeat || isRepeat
+            let (mayRepeat, tokens) = (run.mayRepeat || isRepeat, isRepeat ? tokens.repeated : tokens)
             do {
                 for (index, plan) in plans.enumerated() {
                     let isStep = continuesWorkflow && index == plans.count - 1
-                    try await carryOut(plan, mayRepeat: mayRepeat, for: run.delivery, isStep: isStep)
+                    let own = tokens.part("\(index)")
+                    try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: run.delivery, isStep: isStep)
                 }
             } catch let error as UnsendableSignature {
                 unsendable.withLock { $0 = error.exception }
@@ -94,7 +96,7 @@ struct Workflow: WorkerComponent {
         return await retrier.untilDone(cause.delivery, isOnlyCopy, "updating the workflow of \(message.label)") {
             isRepeat in
             var cause = cause
-            cause.isRepeat = cause.isRepeat || isRepeat
+            if isRepeat { (cause.isRepeat, cause.tokens) = (true, cause.tokens?.repeated) }
             if let document { try await services.backend?.store(document, for: message) }
             if let membership = ChordMembership(message, embed) { try await join(membership, report, cause) }
             guard let exception = report.exception else { return }
@@ -141,8 +143,14 @@ struct Workflow: WorkerComponent {
     /// - Throws: `UnsendableSignature` for what cannot be sent: at once where that is final, such as an exchange that does not
     ///   exist, and when the broker has refused it for some seconds. What may be over in a moment is thrown at once, to be tried
     ///   again.
-    func carryOut(_ plan: CanvasPlan, mayRepeat: Bool = true, for delivery: Delivery, isStep: Bool = false) async throws {
-        var mayRepeat = mayRepeat
+    func carryOut(
+        _ plan: CanvasPlan,
+        mayRepeat: Bool = true,
+        tokens: SendTokens?,
+        for delivery: Delivery,
+        isStep: Bool = false
+    ) async throws {
+        var (mayRepeat, tokens) = (mayRepeat, tokens)
         var delay = Duration.milliseconds(200)
         while true {
             do throws(any Error) {
@@ -151,14 +159,16 @@ struct Workflow: WorkerComponent {
                     mayRepeat: mayRepeat,
                     builtinsQueue: delivery.lane.queue.name,
                     parentPriority: context.inheritedPriority(of: delivery),
-                    headers: isStep ? [FlowArguments.stepHeader: true] : [:]
+                    headers: isStep ? [FlowArguments.stepHeader: true] : [:],
+                    tokens: tokens
                 )
-            } catch let error as BrokerError where error.isRefusal && !services.broker.isDraining.load(ordering: .relaxed)
+            } catch let error as BrokerError
+                where error.isRefusal && !services.broker.isDraining.load(ordering: .relaxed)
             {
                 guard delay < .seconds(5), ErrorKind(error) != .final else { throw UnsendableSignature(error) }
                 logger.warning("\(error); trying again in \(delay.secondsText) s")
             }
-            mayRepeat = true
+            (mayRepeat, tokens) = (true, tokens?.repeated)
             try await clock.sleep(for: delay)
             delay *= 2
         }

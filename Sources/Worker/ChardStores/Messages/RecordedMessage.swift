@@ -28,7 +28,7 @@ package struct RecordedMessage: Sendable {
             body: body
         )
         message = try celery.envelopes?.seal(plain) ?? plain
-        topology = .app(exchanges: fields["exchanges"]?.arrayValue ?? [], queues: fields["queues"]?.arrayValue ?? [])
+        topology = MessageTopology(declarations: fields)
     }
 
     private static func bytes(_ base64: CeleryValue?) -> [UInt8]? {

@@ -135,6 +135,15 @@ def export(self, session_id, fail_at=None, padding=0):
 
 
 @task
+def save_progress(self, name):
+    last_checkpoint()
+    note(self.request.id, "effect", "began")
+    wait_for(name)
+    checkpoint("half")
+    return last_checkpoint()
+
+
+@task
 def pay_into_session(self, name, session_id):
     def add(entry):
         return current_session().update(lambda entries: [*entries, entry], default=[]).value

@@ -5,7 +5,7 @@ import DequeModule
 /// Tags count from 1 on each channel (AMQP 0-9-1 §1.8.3.9). What is done up to the first unfinished one is acknowledged
 /// by one `multiple` ack; what is done beyond it, one by one. A `multiple` ack must name a tag that is still
 /// unanswered, or RabbitMQ closes the channel.
-struct DeliveryTracker {
+package struct DeliveryTracker {
     private enum Mark: UInt8 {
         case open
         case done
@@ -16,11 +16,13 @@ struct DeliveryTracker {
     private var marks: Deque<Mark> = []
     private var fresh: [UInt64] = []
     /// Deliveries that the broker has not had an answer to.
-    private(set) var unanswered = 0
+    package private(set) var unanswered = 0
     /// Whether anything has come since the channel was opened.
-    var hasReceived: Bool { first > 1 || !marks.isEmpty }
+    package var hasReceived: Bool { first > 1 || !marks.isEmpty }
 
-    mutating func received(_ tag: UInt64) {
+    package init() {}
+
+    package mutating func received(_ tag: UInt64) {
         // A gap cannot be: the broker numbers without one. Were there one, the missing tags are not ours to answer.
         while first + UInt64(marks.count) < tag { marks.append(.answered) }
         guard first + UInt64(marks.count) == tag else { return }
@@ -36,7 +38,7 @@ struct DeliveryTracker {
     }
 
     /// The delivery was answered otherwise: rejected or returned.
-    mutating func answered(_ tag: UInt64) {
+    package mutating func answered(_ tag: UInt64) {
         guard let index = index(of: tag), marks[index] == .open else { return }
         marks[index] = .answered
         unanswered -= 1

@@ -1,6 +1,6 @@
 import ChardIO
 
-/// The acknowledgements of one channel that the broker is not yet known to have handled. Decides only; `ConsumerLoop` acts.
+/// The acknowledgements of one channel that the broker is not yet known to have handled. Decides only; ``Acknowledgements`` acts.
 struct Confirmations {
     struct Pending {
         var receipts: [UInt64] = []

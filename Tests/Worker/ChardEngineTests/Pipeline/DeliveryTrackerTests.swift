@@ -1,6 +1,6 @@
 import Testing
 
-@testable import CeleryWorker
+@testable import ChardEngine
 
 /// Which acknowledgements go out, and how many messages stay unanswered.
 struct DeliveryTrackerTests {

@@ -1,0 +1,137 @@
+import CeleryProtocol
+import ChardIO
+import OrderedCollections
+
+/// Marks the copies of one message, so that repeating a send or a move runs its task once.
+///
+/// Two copies with the same name are duplicates if either is a repeat. Otherwise both run, because a name that is
+/// derived from contents can also be that of an earlier message. A broker with `deduplication` drops a duplicate when it
+/// is sent. On other brokers, a worker claims the token before it starts the task.
+///
+/// The header is `NAME/COPY/FLAGS`.
+package struct MessageToken: Sendable, Hashable {
+    package let name: String
+    /// Distinguishes the copies. A copy of one that may have started extends its value, and so may take over its claim.
+    package private(set) var copy: String
+    package var isRepeat = false
+    /// Whether a sender has asked for this token, and the message has not reached a broker's client yet.
+    private var isNew = false
+
+    /// Begins the name that a worker gives to a message whose sender has given it none.
+    private static let assignedMark = "~"
+    /// Begins the part of `copy` that distinguishes the attempts to send it.
+    private static let attemptMark: Character = "+"
+    private static let longestCopy = 200
+
+    /// - Parameter name: Nil for a random one.
+    package init(name: String? = nil, isRepeat: Bool = false) {
+        let (high, low) = RandomWords.pair()
+        (self.name, copy) = (name ?? String(high, radix: 36), String(low >> 24, radix: 36))
+        self.isRepeat = isRepeat
+    }
+
+    package init?(text: String?) {
+        let parts = text?.split(separator: "/", omittingEmptySubsequences: false) ?? []
+        guard parts.count == 3, (1...64).contains(parts[0].utf8.count), (1...400).contains(parts[1].utf8.count) else {
+            return nil
+        }
+        (name, copy) = (String(parts[0]), String(parts[1]))
+        (isRepeat, isNew) = (parts[2].contains("r"), parts[2].contains("n"))
+    }
+
+    package var text: String { "\(name)/\(copy)/\(isRepeat ? "r" : "")\(isNew ? "n" : "")" }
+
+    // MARK: Names
+
+    /// The same name for the same parts.
+    package static func name(from parts: String...) -> String {
+        String(Digest.hex(Digest.sha1(Array(parts.joined(separator: "\0").utf8))).prefix(16))
+    }
+
+    /// For a message that has no token, but a `BrokerDelivery.senderTag`.
+    package init(senderTag: UInt64) { (name, copy) = ("#" + String(senderTag, radix: 36), "0") }
+
+    /// For a message that has neither.
+    ///
+    /// - Parameter name: Nil for a new one.
+    package init(assigning name: String?) { (self.name, copy) = (name ?? Self.assignedMark + Self().name, "0") }
+
+    /// See `MessageIdentity.tag`. An assigned name has none, because the message's first delivery did not know it.
+    package var tag: UInt64 {
+        guard !name.hasPrefix(Self.assignedMark) else { return 0 }
+        if name.hasPrefix("#"), let tag = UInt64(name.dropFirst(), radix: 36) { return tag }
+        var hash = FNV1a()
+        hash.add(name.utf8.span)
+        return hash.value
+    }
+
+    // MARK: Sending
+
+    /// The header's value with which a sender asks for this token. Without it, a message gets a random one.
+    package var request: CeleryValue {
+        var token = self
+        token.isNew = true
+        return .string(token.text)
+    }
+
+    /// The same token under another name.
+    package func named(_ name: String) -> MessageToken {
+        var token = MessageToken(name: name, isRepeat: isRepeat)
+        token.copy = copy
+        return token
+    }
+
+    /// For another attempt to send the same copy.
+    package var repeated: MessageToken {
+        var token = self
+        (token.copy, token.isRepeat) = ("\(firstAttempt)\(Self.attemptMark)\(Self().copy)", true)
+        return token
+    }
+
+    /// The same for all attempts to send one copy.
+    package var sendID: String { "\(name)/\(firstAttempt)" }
+
+    private var firstAttempt: Substring {
+        let start = copy.lastIndex(of: ".") ?? copy.startIndex
+        return copy[..<(copy[start...].firstIndex(of: Self.attemptMark) ?? copy.endIndex)]
+    }
+
+    /// Takes the token that the message's sender has asked for. Nil if it has asked for none, as for a copy.
+    package static func takeRequested(from message: inout BrokerMessage) -> MessageToken? {
+        let headers = RawHeaders(ofProperties: message.properties)
+        guard var token = MessageToken(text: headers.text(TaskMessage.tokenHeader)), token.isNew else { return nil }
+        token.isNew = false
+        message.properties = headers.setting(TaskMessage.tokenHeader, to: token.text) ?? message.properties
+        return token
+    }
+
+    // MARK: Moving
+
+    /// Gives the copy that replaces a delivery its token.
+    ///
+    /// - Parameters:
+    ///   - headers: The delivery's, already marked if it was redelivered.
+    ///   - token: The delivery's, if its headers have none.
+    package static func renew(in headers: inout CeleryMap, orUse token: MessageToken? = nil) {
+        guard let old = MessageToken(text: headers[TaskMessage.tokenHeader]?.stringValue) ?? token else { return }
+        // A dead-letter exchange may have sent it round after it had started.
+        let wasRejected = headers["x-death"]?.arrayValue?.contains { $0["reason"] == "rejected" } == true
+        let isRepeat = old.isRepeat || headers[TaskMessage.againHeader] == true || wasRejected
+        var new = MessageToken(name: old.name, isRepeat: isRepeat)
+        if isRepeat { new.copy = "\(old.copy).\(new.copy)" }
+        if new.copy.utf8.count > longestCopy { new = MessageToken() }
+        headers[TaskMessage.tokenHeader] = .string(new.text)
+    }
+
+    // MARK: Claiming
+
+    /// The new holder of a claim, or nil if this copy is a duplicate. `RedisResults.claim` has the same rule in Lua.
+    package func claiming(from holder: MessageToken?) -> MessageToken? {
+        guard let holder else { return self }
+        let isHeir = copy == holder.copy || copy.hasPrefix(holder.copy + ".")
+        guard isHeir || !isRepeat && !holder.isRepeat else { return nil }
+        var token = self
+        token.isRepeat = isRepeat || holder.isRepeat
+        return token
+    }
+}

@@ -1,0 +1,61 @@
+import ChardIO
+import ChardRedis
+import Logging
+import Synchronization
+
+/// Renews a lease on a connection and a thread of its own, whenever the session's renewal is overdue.
+///
+/// The session's renewals wait behind its fetches, and a large message on a slow link can outlast the lease.
+final class RedisLeaseKeeper {
+    private final class LastRenewal: Sendable {
+        let nanoseconds = Atomic<Int64>(MonotonicTime.now.nanoseconds)
+    }
+
+    private final class Loop: ReactorSource {
+        private var connector: RedisConnector
+        private let lease: String
+        private let last: LastRenewal
+        private var link: RedisBrokerLink?
+
+        init(_ connector: RedisConnector, lease: String, last: LastRenewal) {
+            (self.connector, self.lease, self.last) = (connector, lease, last)
+        }
+
+        var interest: ReactorInterest? { nil }
+
+        func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
+            let broker = connector.broker
+            let renewed = MonotonicTime(nanoseconds: last.nanoseconds.load(ordering: .relaxed))
+            let due = renewed.advanced(by: broker.keys.settings.lease * 0.4)
+            guard now >= due else {
+                link = nil
+                return due
+            }
+            do throws(BrokerError) {
+                if link == nil { link = try connector.connect() }
+                _ = try link?.call(ScriptCall(broker.scripts.lease, "renew", lease, 0), "renewing the lease")
+            } catch {
+                link = nil
+                connector.failed(error)
+            }
+            return .now.advanced(by: broker.renewal)
+        }
+
+        func shutDown() { link = nil }
+    }
+
+    private let last = LastRenewal()
+    private let reactor: Reactor
+
+    init(_ broker: RedisBroker, name: String, lease: String) {
+        reactor = Reactor(name: "redis-lease") { [last] _ in
+            // The session reports an outage.
+            let logger = Logger(label: name) { _ in SwiftLogNoOpLogHandler() }
+            return [Loop(RedisConnector(broker, name: name + " lease", logger: logger), lease: lease, last: last)]
+        }
+    }
+
+    deinit { reactor.stop() }
+
+    func noteRenewal() { last.nanoseconds.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }
+}

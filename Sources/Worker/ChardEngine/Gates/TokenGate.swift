@@ -1,0 +1,20 @@
+import CeleryProtocol
+import Logging
+
+/// Starts only one of the copies that a repeated send or move has made. See `MessageToken`.
+struct TokenGate: Gate {
+    let tokens: MessageTokens
+    let logger: Logger
+
+    /// A broadcast runs on every worker.
+    @inline(__always)
+    func applies(to run: TaskRun) -> Bool {
+        tokens.needsClaims && (run.message.hasToken || run.isRepeat) && run.delivery.lane.queue.broadcast == nil
+    }
+
+    func check(_ run: TaskRun) async -> Verdict {
+        if await tokens.claim(run) { return .pass }
+        logger.info("Task \(run.message.label) was published twice; skipping the second message")
+        return .discard
+    }
+}

@@ -1,0 +1,139 @@
+import ChardIO
+import Synchronization
+
+/// Sends the outbox's answers to the broker, and follows each until the broker has handled it.
+///
+/// Only the thread that owns the connection uses it: `ConsumerLoop`, or a worker of the simulation.
+package final class Acknowledgements {
+    private struct Start: Hashable {
+        let lane: Int
+        let tag: UInt64
+    }
+
+    /// By lane.
+    package var trackers: [DeliveryTracker]
+    /// The receipts whose acknowledgements are confirmed. The caller removes them.
+    package var confirmedReceipts: [UInt64] = []
+    private let lanes: LaneTable
+    private let broker: ConsumerHandle
+    private let clock: any EngineClock
+    private let keepsReceipts: Bool
+    private var confirmations: [Int: Confirmations] = [:]
+    /// The tasks that wait for the confirmation of their early acknowledgement.
+    private var starts: [Start: Outbox.Item] = [:]
+
+    package init(_ pool: WorkerPool, _ broker: ConsumerHandle) {
+        (lanes, self.broker, clock) = (pool.lanes, broker, pool.clock)
+        keepsReceipts = pool.celery.resultStore != nil
+        trackers = pool.lanes.all.map { _ in DeliveryTracker() }
+    }
+
+    package var unanswered: Int { trackers.reduce(0) { $0 + $1.unanswered } }
+    package var isConfirming: Bool { !confirmedReceipts.isEmpty || confirmations.values.contains { !$0.isEmpty } }
+
+    package func isConfirming(lane: Int) -> Bool {
+        confirmations[lane]?.isEmpty == false || starts.keys.contains { $0.lane == lane }
+    }
+
+    /// Takes the answers of messages whose results are stored. They take effect with `flush`.
+    ///
+    /// - Returns: An error that has ended the connection.
+    package func add(_ items: [Outbox.Item], on connection: (any ConsumerConnection)?) -> BrokerError? {
+        let lanes = lanes.all
+        var failure: BrokerError?
+        for item in items {
+            let lane = lanes[item.lane]
+            let isCurrent = failure == nil && lane.epoch.load(ordering: .relaxed) == item.epoch
+            if item.receipt != nil || item.cleanup != nil { awaitConfirmation(of: item, isCurrent: isCurrent) }
+            if let start = item.start {
+                guard isCurrent, let connection = connection as? any ConfirmingConnection else {
+                    start(false)
+                    continue
+                }
+                connection.acknowledgeBeforeStart(item.tag, channel: lane.channel)
+                trackers[item.lane].answered(item.tag)
+                starts.updateValue(item, forKey: Start(lane: item.lane, tag: item.tag))?.start?(false)
+            } else if isCurrent, item.answer == .acknowledge {
+                trackers[item.lane].done(item.tag)
+            } else if isCurrent, item.answer != .none {
+                do throws(BrokerError) {
+                    try connection?.reject(item.tag, requeue: item.answer == .requeue, channel: lane.channel)
+                    trackers[item.lane].answered(item.tag)
+                } catch {
+                    failure = error
+                }
+            }
+        }
+        return failure
+    }
+
+    /// Sends the acknowledgements that are due, all in one go.
+    package func flush(on connection: any ConsumerConnection) throws(BrokerError) {
+        for lane in trackers.indices where trackers[lane].hasAcknowledgements {
+            let channel = lanes[lane].channel
+            trackers[lane].takeAcknowledgements { tag, multiple in
+                connection.acknowledge(tag, multiple: multiple, channel: channel)
+            }
+        }
+        try connection.flushAcknowledgements()
+    }
+
+    /// Asks the broker to confirm what was flushed, and gives up on the answers of closed channels.
+    ///
+    /// - Returns: When it wants to be called again.
+    package func confirm(
+        on connection: (any ConsumerConnection)?,
+        now: MonotonicTime,
+        isOpen: (_ lane: Int) -> Bool
+    ) throws(BrokerError) -> MonotonicTime {
+        for (key, item) in starts where lanes[item.lane].epoch.load(ordering: .relaxed) != item.epoch {
+            starts.removeValue(forKey: key)?.start?(false)
+        }
+        var deadline = MonotonicTime.distantFuture
+        for index in confirmations.keys.sorted() {
+            let lane = lanes[index]
+            guard confirmations[index]?.epoch == lane.epoch.load(ordering: .relaxed), let connection, isOpen(index)
+            else {
+                abandonConfirmations(of: index)
+                continue
+            }
+            guard let due = confirmations[index]?.due else { continue }
+            guard due <= now else {
+                deadline = min(deadline, due)
+                continue
+            }
+            confirmations[index]?.pinged(at: now)
+            try connection.ping(channel: lane.channel)
+        }
+        return deadline
+    }
+
+    package func received(_ event: BrokerEvent) {
+        switch event {
+        case .pong(let channel):
+            guard let index = Lane.index(ofChannel: channel), let pending = confirmations[index]?.takeConfirmed()
+            else { return }
+            confirmedReceipts += pending.receipts
+            run(pending.cleanups, isConfirmed: true)
+        case .mayStart(let channel, let tag):
+            guard let index = Lane.index(ofChannel: channel) else { return }
+            starts.removeValue(forKey: Start(lane: index, tag: tag))?.start?(true)
+        default: break
+        }
+    }
+
+    private func awaitConfirmation(of item: Outbox.Item, isCurrent: Bool) {
+        guard isCurrent else { return run(item.cleanup.map { [$0] } ?? [], isConfirmed: false) }
+        if let old = confirmations[item.lane], old.epoch != item.epoch { abandonConfirmations(of: item.lane) }
+        confirmations[item.lane, default: Confirmations(epoch: item.epoch)]
+            .add(receipt: keepsReceipts ? item.receipt : nil, cleanup: item.cleanup)
+    }
+
+    private func abandonConfirmations(of lane: Int) {
+        run(confirmations.removeValue(forKey: lane)?.cleanups ?? [], isConfirmed: false)
+    }
+
+    private func run(_ cleanups: [Cleanup], isConfirmed: Bool) {
+        for cleanup in cleanups { broker.inBackground(clock) { await cleanup(isConfirmed) } }
+    }
+}

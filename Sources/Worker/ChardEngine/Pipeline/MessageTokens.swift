@@ -1,0 +1,125 @@
+import CeleryProtocol
+import ChardIO
+import ChardStores
+import Synchronization
+
+/// Gives tokens to what a worker moves and sends, and claims them where the broker does not drop duplicates.
+///
+/// A message from a Celery producer on RabbitMQ has nothing unique. It gets a name before a copy or a next step is
+/// published, and a redelivery finds that name in the store.
+final class MessageTokens: WorkerComponent {
+    /// After a failure, the shared store is left alone for this long, so that its outage delays no tasks.
+    private static let pause = Duration.seconds(5)
+
+    let context: WorkerContext
+    let needsClaims: Bool
+    private let shared: (any TokenStore)?
+    /// In place of the shared store. It finds the duplicates that come to this worker.
+    private let local = Mutex(TokenTable())
+    private let sharedAgainAt = Atomic<Int64>(.min)
+
+    init(_ context: WorkerContext) {
+        self.context = context
+        needsClaims = !context.celery.broker.capabilities.contains(.deduplication)
+        shared = context.celery.workerStore
+    }
+
+    /// Whether the run may start. False if its message is a duplicate.
+    func claim(_ run: TaskRun) async -> Bool {
+        if run.ownToken == nil { await findFormerName(of: run) }
+        guard var token = token(of: run) else { return true }
+        if run.isRepeat { token.isRepeat = true }
+        // An exchange may route one message to several queues, and a Celery worker's retry keeps the header.
+        let (message, claimant) = (run.message, token)
+        let attempt = "\(message.retries) \(message.replacedTaskNesting)"
+        let key = MessageToken.name(from: token.name, run.delivery.lane.queue.name, message.id, attempt)
+        return await withStore {
+            try await $0.claim(claimant, of: key)
+        } or: {
+            $0.claim(claimant, of: key)
+        }
+    }
+
+    /// The tokens for copies of the runs' messages. Call it before they are published.
+    func tokens(ofMoved runs: [TaskRun]) async -> [MessageToken?] {
+        await assignNames(to: runs)
+        // Workers recognise what a sender without tokens has repeated only while it has none.
+        return runs.map { $0.message.isResent ? nil : token(of: $0) }
+    }
+
+    /// The tokens for a run's retry and next steps.
+    func tokens(causedBy run: TaskRun) async -> SendTokens {
+        guard run.known.rules.delivery != .atMostOnce else { return SendTokens() }
+        await assignNames(to: [run])
+        let seed = token(of: run).map { $0.name + run.identity.digestText }
+        return SendTokens(seed: seed, isRepeat: run.isRepeat)
+    }
+
+    private func token(of run: TaskRun) -> MessageToken? {
+        run.ownToken ?? run.state.withLock(\.assignedName).map { MessageToken(assigning: $0) }
+    }
+
+    // MARK: Assigned names
+
+    /// Messages with different ETAs have the same identity.
+    private func key(of run: TaskRun) -> String {
+        MessageToken.name(from: run.identity.digestText, String(run.message.eta?.microsecondsSince1970 ?? 0))
+    }
+
+    private func assignNames(to runs: [TaskRun]) async {
+        var names: [(key: String, name: String)] = []
+        for run in runs where needsClaims && run.ownToken == nil && run.delivery.lane.queue.broadcast == nil {
+            guard !run.state.withLock({ exchange(&$0.isNameRecorded, with: true) }) else { continue }
+            await findFormerName(of: run)
+            let (key, name) = (key(of: run), run.state.withLock(\.assignedName) ?? MessageToken(assigning: nil).name)
+            run.state.withLock { $0.assignedName = name }
+            names.append((key, name))
+            run.afterAcknowledgement { [self] isConfirmed in
+                guard isConfirmed else { return }
+                local.withLock { $0.forget(name, of: key) }
+                try? await shared?.forget(name, of: key)
+            }
+        }
+        guard !names.isEmpty else { return }
+        await withStore {
+            try await $0.assign(names)
+        } or: {
+            $0.assign(names, now: now)
+        }
+    }
+
+    /// A recent name may be that of an identical message, whose worker is about to forget it.
+    private func findFormerName(of run: TaskRun) async {
+        guard run.isRepeat, run.state.withLock(\.assignedName) == nil else { return }
+        let (key, end) = (key(of: run), clock.now.advanced(by: Receipt.confirmationTime))
+        while true {
+            let age = clock.now < end ? Receipt.confirmationTime : .zero
+            let found = await withStore {
+                try await $0.takeName(of: key, olderThan: age)
+            } or: {
+                $0.takeName(of: key, olderThan: age, now: now)
+            }
+            if case .taken(let name) = found { run.state.withLock { $0.assignedName = name } }
+            guard found == .recent, (try? await clock.sleep(for: .milliseconds(50))) != nil else { return }
+        }
+    }
+
+    // MARK: The store
+
+    private var now: Int { Int(clock.wallTime / 1000) }
+
+    private func withStore<Value: Sendable>(
+        _ request: (any TokenStore) async throws -> Value,
+        or fallback: (inout TokenTable) -> Value
+    ) async -> Value {
+        if let shared, clock.now.nanoseconds >= sharedAgainAt.load(ordering: .relaxed) {
+            do {
+                return try await request(shared)
+            } catch {
+                celery.troubles.note("checking for duplicate messages", error, isBypassed: true)
+                sharedAgainAt.store(clock.now.advanced(by: Self.pause).nanoseconds, ordering: .relaxed)
+            }
+        }
+        return local.withLock { fallback(&$0) }
+    }
+}

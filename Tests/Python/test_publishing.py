@@ -1,0 +1,137 @@
+"""Which of a task's messages the worker publishes, and what it gets. No broker is reachable here."""
+
+import contextvars
+import json
+import threading
+from types import SimpleNamespace
+
+import pytest
+from amqp import Message
+from amqp.exceptions import MessageNacked
+from celery import Celery, signals
+from chard_worker import publishing
+from chard_worker.job import Job, current_job
+from kombu import Exchange, Producer, Queue
+from kombu.exceptions import OperationalError
+
+#: How Celery addresses the retry of a task that came through an exchange.
+TO_TOPIC = {"exchange": "events", "routing_key": "order.paid"}
+
+
+class Worker:
+    """A running task, the worker's side of its calls, and what kombu sends by itself."""
+
+    def __init__(self, broker, has_next_step=False, replies=(), **settings):
+        self.calls, self.direct, self.replies = [], [], list(replies)
+        self.app = Celery(broker=broker)
+        self.app.conf.update(settings)
+        plain = Producer.publish
+
+        def publish(producer, body, **options):
+            if type(producer) is not Producer:
+                return plain(producer, body, **options)
+            self.direct.append(producer.connection.transport_options.get("confirm_publish", False))
+
+        Producer.publish = publish
+        publishing.install(self.app)
+        self.job = Job(None, self)
+        self.job.task, self.job.request = SimpleNamespace(app=self.app), {"id": "own"}
+        self.job.has_next_step, self.job.thread = has_next_step, threading.get_ident()
+        current_job.set(self.job)
+
+    def call(self, _job, fields):
+        self.calls.append(fields)
+        return self.replies.pop(0) if self.replies else {"value": True}
+
+    def send(self, **options):
+        self.app.send_task("job", [1], **options)
+
+    def declared_queues(self):
+        return [[queue["name"] for queue in json.loads(call["declarations"])["queues"]] for call in self.calls]
+
+
+@pytest.mark.parametrize("scheme", ["amqp", "redis"])
+def test_the_worker_gets_the_message_after_routers_and_signals(scheme):
+    worker = Worker(f"{scheme}://broker.invalid", task_routes={"job": {"queue": "orders"}})
+    signals.before_task_publish.connect(lambda headers, **_: headers.update(trace="t"), weak=False)
+    worker.send(task_id="own", retries=2, priority=6)
+    (call,) = worker.calls
+    properties, body = call["attachments"]
+    assert (call["exchange"], call["routing_key"], call["retries"], call["continues"]) == ("", "orders", 2, True)
+    assert worker.declared_queues() == [["orders"]] and json.loads(body)[0] == [1]
+    if scheme == "redis":
+        fields = json.loads(properties)
+        headers, priority = fields["headers"], fields["properties"]["priority"]
+    else:
+        message = Message()
+        message._load_properties(Message.CLASS_ID, properties, 0)
+        headers, priority = message.headers, message.priority
+    assert (headers["trace"], priority) == ("t", 6)
+
+
+@pytest.mark.parametrize(("scheme", "through_worker"), [("amqp", 0), ("redis", 1)])
+def test_another_task_goes_through_the_worker_only_on_redis(scheme, through_worker):
+    worker = Worker(f"{scheme}://broker.invalid")
+    worker.send()
+    assert (len(worker.calls), len(worker.direct)) == (through_worker, 1 - through_worker)
+    assert not any(call["continues"] for call in worker.calls)
+
+
+def test_a_message_for_another_broker_is_confirmed_by_that_broker():
+    worker = Worker("amqp://broker.invalid", broker_write_url="amqp://other.invalid")
+    worker.send(task_id="own")
+    worker.send()
+    assert (worker.calls, worker.direct) == ([], [True, False])
+
+
+def test_an_app_with_another_key_prefix_sends_by_itself():
+    worker = Worker("redis://broker.invalid")
+    Celery(broker="redis://broker.invalid", broker_transport_options={"global_keyprefix": "other:"}).send_task("job")
+    assert (worker.calls, len(worker.direct)) == ([], 1)
+
+
+def test_what_may_outlive_the_task_or_interrupt_a_call_sends_by_itself():
+    worker = Worker("redis://broker.invalid")
+    thread = threading.Thread(target=contextvars.copy_context().run, args=[worker.send])
+    thread.start()
+    thread.join()
+    worker.caller = threading.get_ident()
+    worker.send(task_id="own")
+    worker.caller, worker.job.has_ended = None, True
+    worker.send(task_id="own")
+    assert (worker.calls, len(worker.direct)) == ([], 3)
+
+
+@pytest.mark.parametrize(("kind", "error"), [("failed", OperationalError), ("nacked", MessageNacked)])
+def test_the_workers_error_is_raised_in_the_task(kind, error):
+    worker = Worker("amqp://broker.invalid", replies=[{"error": kind, "text": "no room"}])
+    with pytest.raises(Exception, match="cannot send job: no room") as caught:
+        worker.send(task_id="own")
+    assert isinstance(caught.value.__cause__ or caught.value, error)
+
+
+def test_a_retry_without_a_route_declares_the_queues_of_its_exchange():
+    queues = [Queue("celery"), Queue("orders", Exchange("events", "topic"), "order.*")]
+    worker = Worker("redis://broker.invalid", replies=[{"value": False}], task_queues=queues)
+    worker.send(task_id="own", **TO_TOPIC)
+    assert "orders" in worker.declared_queues()[1]
+
+
+@pytest.mark.parametrize(
+    ("task_id", "kind", "fails"), [("own", "topic", 1), ("next", "direct", 1), ("next", "topic", 0)]
+)
+def test_only_a_step_for_a_topic_may_have_no_route(task_id, kind, fails, caplog):
+    worker = Worker("redis://broker.invalid", has_next_step=True, replies=[{"value": False}] * 2)
+    route = {"task_id": task_id, "exchange": Exchange("events", kind), "routing_key": "order.paid"}
+    if fails:
+        with pytest.raises(OperationalError, match="no queue is bound to the exchange 'events'"):
+            worker.send(**route)
+    else:
+        worker.send(**route)
+        assert "job[next] was dropped" in caplog.text
+
+
+def test_a_plugins_exchange_is_not_asked_for_a_route():
+    worker = Worker("amqp://broker.invalid")
+    worker.send(task_id="own", exchange=Exchange("later", "x-delayed-message"), routing_key="orders")
+    assert not worker.calls[0]["mandatory"]
