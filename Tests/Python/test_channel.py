@@ -2,6 +2,7 @@
 
 import random
 import re
+import signal
 import socket
 import threading
 from datetime import UTC, datetime
@@ -55,6 +56,32 @@ def test_a_frame_larger_than_the_socket_buffer_and_the_one_behind_it(peer):
     threading.Thread(target=peer.socket.sendall, args=[frame(RUN, 1, body=body) + frame(INTERRUPT, 2)]).start()
     assert channel.receive().body == body
     assert channel.receive().job == 2
+
+
+def test_a_tasks_own_timeout_does_not_cut_a_frame_off(peer):
+    channel, text, reports = peer.open_channel(), "x" * (5 << 20), []
+    has_timed_out = threading.Event()
+
+    def time_out(*_):
+        has_timed_out.set()
+        raise TimeoutError
+
+    def interrupt_and_read():
+        peer.socket.recv(1, socket.MSG_PEEK)
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+        has_timed_out.wait(30)
+        reports.extend([peer.report().value, peer.report().value])
+
+    reader, former = threading.Thread(target=interrupt_and_read), signal.signal(signal.SIGUSR1, time_out)
+    reader.start()
+    try:
+        with pytest.raises(TimeoutError):
+            channel.send_call(1, {"text": text})
+    finally:
+        signal.signal(signal.SIGUSR1, former)
+    channel.send_call(1, {"text": "next"})
+    reader.join(30)
+    assert reports == [{"text": text}, {"text": "next"}]
 
 
 @pytest.mark.parametrize("size", [0, 3, 14, 50])

@@ -55,9 +55,11 @@ def test_not_after_the_app_has_connected_a_receiver(app, signal):
     assert not is_handed_over(app, deliver(job.s()), child=child)
 
 
-def test_not_for_a_task_that_has_sent_another(app):
+def test_a_task_that_its_code_has_sent_is_among_the_children(app):
     other = define(app, "other")(lambda: 1)
-    assert not is_handed_over(app, deliver(define(app)(lambda: other.delay().id).s()))
+    job, child = define(app)(lambda: other.apply_async(task_id="sent").id), Child(app)
+    assert is_handed_over(app, deliver(job.s()), child=child)
+    assert [json.loads(call["json"]) for call in child.pool.calls] == [[[["sent", None], None]]]
 
 
 def test_not_for_a_part_of_a_chord(app):

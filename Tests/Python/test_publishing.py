@@ -9,6 +9,7 @@ import pytest
 from amqp import Message
 from amqp.exceptions import MessageNacked
 from celery import Celery, signals
+from celery.app.trace import build_tracer
 from chard_worker import publishing
 from chard_worker.job import Job, current_job
 from kombu import Exchange, Producer, Queue
@@ -16,6 +17,7 @@ from kombu.exceptions import OperationalError
 
 #: How Celery addresses the retry of a task that came through an exchange.
 TO_TOPIC = {"exchange": "events", "routing_key": "order.paid"}
+URLS = "redis://a.invalid;redis://b.invalid"
 
 
 class Worker:
@@ -37,6 +39,7 @@ class Worker:
         self.job = Job(None, self)
         self.job.task, self.job.request = SimpleNamespace(app=self.app), {"id": "own"}
         self.job.has_next_step, self.job.thread = has_next_step, threading.get_ident()
+        self.job.is_traced = True
         current_job.set(self.job)
 
     def call(self, _job, fields):
@@ -45,6 +48,12 @@ class Worker:
 
     def send(self, **options):
         self.app.send_task("job", [1], **options)
+
+    def trace(self, body, **links):
+        """Runs a task in Celery's tracer."""
+        task = self.app.task(name="traced", bind=True, shared=False)(body)
+        self.job.request = {"id": "own", "delivery_info": {}, **links}
+        return build_tracer(task.name, task, app=self.app)("own", [], {}, dict(self.job.request))
 
     def declared_queues(self):
         return [[queue["name"] for queue in json.loads(call["declarations"])["queues"]] for call in self.calls]
@@ -69,12 +78,32 @@ def test_the_worker_gets_the_message_after_routers_and_signals(scheme):
     assert (headers["trace"], priority) == ("t", 6)
 
 
-@pytest.mark.parametrize(("scheme", "through_worker"), [("amqp", 0), ("redis", 1)])
-def test_another_task_goes_through_the_worker_only_on_redis(scheme, through_worker):
-    worker = Worker(f"{scheme}://broker.invalid")
-    worker.send()
+@pytest.mark.parametrize(
+    ("broker", "retry", "through_worker"),
+    [("amqp://a.invalid;amqp://b.invalid", True, 0), ("redis://a.invalid", True, 0), (URLS, True, 1), (URLS, False, 0)],
+)
+def test_another_task_goes_through_the_worker_only_for_a_failover_of_redis(broker, retry, through_worker):
+    worker = Worker(broker)
+    worker.send(retry=retry)
     assert (len(worker.calls), len(worker.direct)) == (through_worker, 1 - through_worker)
     assert not any(call["continues"] for call in worker.calls)
+
+
+@pytest.mark.parametrize("ending", ["returns", "raises", "replaces"])
+def test_in_a_workflow_the_tasks_own_sends_are_left_to_kombu(ending):
+    worker = Worker("amqp://broker.invalid")
+    callback, errback, step, other = map(worker.app.signature, ("callback", "errback", "step", "other"))
+
+    def body(task):
+        worker.app.signature("own code").delay()
+        if ending == "raises":
+            raise ValueError
+        if ending == "replaces":
+            task.replace(other | other.clone())
+
+    worker.trace(body, callbacks=[callback], errbacks=[errback], chain=[step.set(task_id="step")])
+    expected = {"returns": ["callback", "step"], "raises": ["errback"], "replaces": ["other"]}[ending]
+    assert ([call["task"] for call in worker.calls], len(worker.direct)) == (expected, 1)
 
 
 def test_a_message_for_another_broker_is_confirmed_by_that_broker():
@@ -85,19 +114,20 @@ def test_a_message_for_another_broker_is_confirmed_by_that_broker():
 
 
 def test_an_app_with_another_key_prefix_sends_by_itself():
-    worker = Worker("redis://broker.invalid")
-    Celery(broker="redis://broker.invalid", broker_transport_options={"global_keyprefix": "other:"}).send_task("job")
+    worker = Worker(URLS)
+    Celery(broker=URLS, broker_transport_options={"global_keyprefix": "other:"}).send_task("job")
     assert (worker.calls, len(worker.direct)) == ([], 1)
 
 
 def test_what_may_outlive_the_task_or_interrupt_a_call_sends_by_itself():
-    worker = Worker("redis://broker.invalid")
+    worker = Worker(URLS)
     thread = threading.Thread(target=contextvars.copy_context().run, args=[worker.send])
     thread.start()
     thread.join()
     worker.caller = threading.get_ident()
     worker.send(task_id="own")
-    worker.caller, worker.job.has_ended = None, True
+    # As in a hook of a custom Request.
+    worker.caller, worker.job.is_traced = None, False
     worker.send(task_id="own")
     assert (worker.calls, len(worker.direct)) == ([], 3)
 
@@ -120,7 +150,8 @@ def test_a_retry_without_a_route_declares_the_queues_of_its_exchange():
 @pytest.mark.parametrize(
     ("task_id", "kind", "fails"), [("own", "topic", 1), ("next", "direct", 1), ("next", "topic", 0)]
 )
-def test_only_a_step_for_a_topic_may_have_no_route(task_id, kind, fails, caplog):
+def test_only_a_step_for_a_topic_may_have_no_route(task_id, kind, fails, caplog, monkeypatch):
+    monkeypatch.setattr(publishing, "_is_sent_by_celery", lambda: True)
     worker = Worker("redis://broker.invalid", has_next_step=True, replies=[{"value": False}] * 2)
     route = {"task_id": task_id, "exchange": Exchange("events", kind), "routing_key": "order.paid"}
     if fails:

@@ -143,5 +143,17 @@ class Channel:
         self._send(b"".join([_REPORT.pack(sum(map(len, parts)) + 5, _CALL, job), *parts]))
 
     def _send(self, frame: bytes) -> None:
+        """Completes the frame before it raises a task's timeout. The worker would take the next frames for its rest."""
+        counts: list[int] = []
+        interruption = None
         with self.sending:
-            self.socket.sendall(frame)
+            while (sent := sum(counts)) < len(frame):
+                try:
+                    # In one step, because a signal handler could raise before an assignment.
+                    counts.extend(map(self.socket.send, [memoryview(frame)[sent:] if sent else frame]))
+                except BaseException as error:
+                    if not counts or isinstance(error, OSError) and error.errno:
+                        raise
+                    interruption = error
+        if interruption:
+            raise interruption

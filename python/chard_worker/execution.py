@@ -121,11 +121,13 @@ class Executor:
             _notify(recorded.request.on_accepted, os.getpid(), time.monotonic())
         try:
             try:
+                job.is_traced = True
                 job.pool.enter(job)
                 value, info, runtime, text = task.__trace__(request["id"], request["args"], request["kwargs"], request)
                 if job.step_calls:
                     _wait_for_steps(job)
             finally:
+                job.is_traced = False
                 job.pool.leave(job)
         except Reject as error:
             value, info, runtime = ExceptionInfo(), trace.TraceInfo(states.REJECTED, error), None

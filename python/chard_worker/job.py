@@ -48,6 +48,8 @@ class Job:
     #: Gives a checkpoint the type that `last_checkpoint` was last asked for.
     restore_checkpoint: Any = None
     has_ended = False
+    #: Whether the tracer is running. The hooks of a custom `Request` run before and after it.
+    is_traced = False
     #: The thread or greenlet that runs the tracer.
     thread = 0
     #: Celery's request, for a job that has no order because no Chard worker runs it.

@@ -3,8 +3,9 @@
 The worker waits for the broker's confirm, outlasts an outage, and gives each message a token, so that sending it again
 runs its task once. `PythonPublisher.swift` is the other side.
 
-On RabbitMQ this applies only to what continues the task: its retry, its replacement and its workflow. Other messages
-keep the app's `confirm_publish` setting, because a confirm for each would make a large fan-out much slower.
+This applies to what continues the task: its retry, its replacement and its workflow. What the task's own code sends is
+left to kombu and the app's settings, because a confirm for each message would make a large fan-out much slower. The
+exception is a list of Redis URLs, where kombu would stay with a frozen server or a replica.
 """
 
 import contextlib
@@ -13,6 +14,7 @@ import json
 import os
 import sys
 import threading
+from types import FrameType
 from typing import Any
 
 import amqp
@@ -31,6 +33,7 @@ logger = get_logger("chard.broker")
 _ROUTING_TYPES = ("direct", "topic", "fanout", "headers")
 #: The transport options that decide where a message goes.
 _PLACES = ("global_keyprefix", "virtual_host", "master_name", "sep", "priority_steps")
+_CONTINUING = {("celery.app.task", "replace"), ("celery.app.trace", "_dispatch_callbacks_and_chain")}
 
 
 def install(app: Any) -> None:
@@ -47,7 +50,8 @@ def install(app: Any) -> None:
         connection, continues = producer.connection, _continues_task(job, headers)
         driver = connection.transport.driver_type if connection else None
         is_redis = driver == "redis"
-        if not (is_redis or continues and driver == "amqp"):
+        may_fail_over = is_redis and len(connection.alt) > 1 and options.get("retry")
+        if not (may_fail_over or continues and driver in ("redis", "amqp")):
             return original(producer, *args, **options)
         if _place(connection) == own_broker() and _may_call(job, headers):
             recorder = _Recorder(producer, is_redis)
@@ -82,7 +86,8 @@ class _Recorder(Producer):  # type: ignore[misc]
     def prepare_message(
         self, body: Any, priority: Any, content_type: str, encoding: str, headers: Any, properties: dict[str, Any]
     ) -> None:
-        self.body = body.encode(encoding or "utf-8") if isinstance(body, str) else bytes(body)
+        codec = "utf-8" if self.is_redis or not encoding else encoding
+        self.body = body.encode(codec) if isinstance(body, str) else bytes(body)
         self.headers, self._fields = (headers, (priority, content_type, encoding, properties))
 
     def basic_publish(self, _message: None, exchange: str, routing_key: str, **_options: Any) -> None:
@@ -100,7 +105,21 @@ class _Recorder(Producer):  # type: ignore[misc]
 def _continues_task(job: Job, headers: dict[str, Any]) -> bool:
     request = job.request
     in_workflow = job.has_next_step or any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
-    return in_workflow or headers.get("id") == request["id"]
+    return headers.get("id") == request["id"] or in_workflow and _is_sent_by_celery()
+
+
+def _is_sent_by_celery() -> bool:
+    """Whether the tracer, the backend or `replace` is sending, and not the task's own code."""
+    frame: FrameType | None = sys._getframe()
+    callee = ""
+    while frame:
+        module, function = frame.f_globals.get("__name__", ""), frame.f_code.co_name
+        if module.startswith("celery.backends.") or (module, function) in _CONTINUING:
+            return True
+        if module == "celery.app.trace" and (callee == "celery.canvas" or function == "trace_task"):
+            return callee == "celery.canvas"
+        callee, frame = module, frame.f_back
+    return False
 
 
 def _place(connection: Any) -> tuple[object, ...]:
@@ -111,9 +130,9 @@ def _place(connection: Any) -> tuple[object, ...]:
 
 
 def _may_call(job: Job, headers: dict[str, Any]) -> bool:
-    """False in a thread that may outlive the task, and in a signal handler that has interrupted another call."""
+    """False outside the tracer, in a thread that may outlive it, and in a signal handler during another call."""
     thread = threading.get_ident()
-    if getattr(job.pool, "caller", None) == thread:
+    if not job.is_traced or getattr(job.pool, "caller", None) == thread:
         return False
     if thread == job.thread or headers.get("id") == job.request["id"]:
         return True

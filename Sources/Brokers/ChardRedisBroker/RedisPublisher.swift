@@ -79,13 +79,15 @@ final class RedisPublisher {
                 failures[index] = error
             }
         }
+        let awaitsReplica =
+            awaitsReplica && !items.allSatisfy { [.pythonSender, .pythonTask].contains($0.message.cause) }
         if awaitsReplica { try checkReplicas() }
         for (index, item) in items.enumerated() {
             switch routes[index] {
             case .broadcast(let channel)?:
                 send(RedisCommand("PUBLISH", channel, encode(item.message)), for: index)
             case .queues(let queues)?:
-                let isForced = isForced || item.message.cause != .sender
+                let isForced = isForced || !item.message.cause.isSender
                 for queue in queues { add(item, index: index, to: queue, isForced: isForced) }
             case .missingExchange?, nil: break
             }

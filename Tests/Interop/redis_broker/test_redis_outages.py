@@ -119,20 +119,21 @@ def test_a_server_that_loses_its_data_ends_no_worker(pair):
 
 
 def test_workers_drain_a_full_server(pair):
-    """Tasks without results finish while it is full. The others wait until their results can be stored."""
+    """It is also the result backend, and tasks finish only when their results are stored."""
     backlog, client = [f"backlog {number}" for number in range(30)], pair.server.client
     with survives(pair, "full"):
         for worker in WORKERS:
             pair.send(f"blocks {worker}", worker, is_held=True, ignore_result=True)
             pair.wait_for_start(f"blocks {worker}")
         for label in backlog:
-            pair.send(label, ignore_result=True)
+            pair.send(label)
         assert pair.bare.ready("celery") > 0
         client.config_set("maxmemory", 1)
         try:
             for worker in WORKERS:
                 pair.proj.open(f"blocks {worker}")
             pair.wait(lambda: set(backlog) <= set(pair.ended()) and len(pair.receipts()) == 2, "the backlog")
+            pair.wait_for_results(*backlog)
             renewed_after = (time.time() + 10) * 1000
             pair.wait(lambda: client.zcount("chard:broker:leases", renewed_after, "+inf") >= 2, "renewals")
         finally:
@@ -141,12 +142,8 @@ def test_workers_drain_a_full_server(pair):
 
 
 def test_failovers_under_a_sentinel_run_no_task_twice(new_redis, tmp_path, request):
-    """First on request, which leaves the old master running. Then because the master is killed.
-
-    The result backend is another server, because it would lose results to the old master
-    (docs/operate/redis-results.md).
-    """
-    first, backend = new_redis(), new_redis()
+    """First on request, which leaves the old master accepting results. Then because the master is killed."""
+    first = new_redis()
     second = new_redis(f"replicaof 127.0.0.1 {first.port}")
     sentinel = new_redis(f"sentinel monitor main 127.0.0.1 {first.port} 1", "sentinel failover-timeout main 10000",
                          is_sentinel=True)
@@ -164,13 +161,19 @@ def test_failovers_under_a_sentinel_run_no_task_twice(new_redis, tmp_path, reque
         request.addfinalizer(site.bare.close)
 
     url = f"sentinel://127.0.0.1:{sentinel.port}/0"
-    with two_workers(tmp_path, first, url, backend.url, broker_transport_options={"master_name": "main"}) as site:
+    options = {f"{part}_transport_options": {"master_name": "main"} for part in ("broker", "result_backend")}
+    with two_workers(tmp_path, first, url, url, **options) as site:
         request.node.workers = site.proj.workers
         wait_for_master(first)
         with survives(site, "requested"):
+            site.hold("ends between two masters")
             site.wait(lambda: is_ready(first, second), "a replica")
             sentinel.client.execute_command("SENTINEL", "FAILOVER", "main")
+            site.wait(lambda: second.client.info("replication")["role"] == "master", "the promotion")
+            site.proj.open("ends between two masters")
             wait_for_master(second)
+            site.wait_for_results("ends between two masters")
+        assert len(site.runners("ends between two masters")) == 1
         with survives(site, "killed"):
             site.wait(lambda: is_ready(second, first), "the old master as a replica")
             second.kill()

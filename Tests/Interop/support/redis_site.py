@@ -41,7 +41,10 @@ class RedisSite:
     def __init__(self, proj: PythonApp, server: PrivateRedis) -> None:
         self.proj, self.server, self.bare = proj, server, proj.bare
         self.workers: dict[str, WorkerProcess] = {}
-        self._backend = Redis.from_url(proj.backend, socket_timeout=30, retry=Retry(NoBackoff(), 1))
+        # Under a sentinel, the results are on the current `server`.
+        self._backend = None
+        if not proj.backend.startswith("sentinel"):
+            self._backend = Redis.from_url(proj.backend, socket_timeout=30, retry=Retry(NoBackoff(), 1))
         self.configure()
 
     def configure(self, **conf: object) -> None:
@@ -55,7 +58,8 @@ class RedisSite:
             if name.startswith("celery"):
                 worker.kill()
         self._sender.close()
-        self._backend.close()
+        if self._backend:
+            self._backend.close()
 
     # Workers
 
@@ -130,7 +134,7 @@ class RedisSite:
 
     def wait_for_results(self, *labels: str) -> None:
         def states() -> list[str | None]:
-            stored = self._backend.mget(f"celery-task-meta-{label}" for label in labels)
+            stored = (self._backend or self.server.client).mget(f"celery-task-meta-{label}" for label in labels)
             return [one and json.loads(one)["status"] for one in stored]
 
         self.wait(lambda: set(states()) == {"SUCCESS"}, f"the results of {labels}")

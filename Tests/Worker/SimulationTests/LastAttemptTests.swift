@@ -21,14 +21,15 @@ struct LastAttemptTests {
     }
 
     @Test func itWaitsForOthersAndHoldsThemBack() async throws {
-        #expect(try await starts([(5, false), (10, true), (1, false)]) == [0, 5, 15])
+        #expect(try await starts([(2, false), (2, true), (1, false)]) == [0, 2, 4])
     }
 
-    @Test func twoOfThemNeverOverlap() async throws {
-        #expect(try await starts([(100, true), (1, true)]) == [0, 100])
+    @Test func twoOfThemDoNotOverlapForAMinute() async throws {
+        #expect(try await starts([(40, true), (1, true)]) == [0, 40])
+        #expect(try await starts([(1000, true), (1, true)]) == [0, 62])
     }
 
     @Test func tasksThatWaitForEachOtherAreNotBlockedForLong() async throws {
-        #expect(try await starts([(200, false), (200, true), (1, false)]) == [0, 31, 61])
+        #expect(try await starts([(200, false), (200, true), (1, false)]) == [0, 3, 6])
     }
 }

@@ -100,9 +100,7 @@ final class SimulatedPython: PythonHost, PythonExecutor {
             "mandatory": true,
         ]
         let message = try PythonPublisher.Message(CallFields(call), [publication.properties, publication.body])
-        var tokens = await resources.tokens.tokens(causedBy: run)
-        let token = tokens.next(id: draft.id, task: draft.task, retries: draft.retries)
-        _ = try await PythonPublisher(resources).publish(message, of: run, token: token)
+        _ = try await PythonPublisher(resources).publish(message, of: run)
     }
 
     /// Waits for the backend, as `outages.py` does.

@@ -4,8 +4,8 @@ import Synchronization
 
 /// Keeps other tasks away from a task's last attempt, so that one task's crashes do not dead-letter another (G5).
 ///
-/// Tasks that have been through a crash never run beside it. If it shares its process, it also waits briefly for all
-/// other tasks, and none starts in its first minute. Both are bounded, because tasks may wait for each other.
+/// It waits for the tasks that have been through a crash, and holds back their starts. If it shares its process, it does
+/// that for all other tasks too, but only briefly. Both are bounded, because tasks may be long or wait for each other.
 final class LastAttemptGate: Gate {
     private struct Attempt {
         let identity: MessageIdentity
@@ -17,8 +17,9 @@ final class LastAttemptGate: Gate {
     }
 
     private static let poll = Duration.milliseconds(200)
-    private static let longestWait = Duration.seconds(30)
-    private static let longestHold = Duration.seconds(60)
+    /// Counted from the attempt's arrival.
+    private static let forCrashed = (wait: Duration.seconds(30), hold: Duration.seconds(60))
+    private static let forAll = (wait: Duration.seconds(2), hold: Duration.seconds(5))
 
     private let runs: Runs
     private let attempt = Mutex<Attempt?>(nil)
@@ -36,7 +37,7 @@ final class LastAttemptGate: Gate {
             dropIfOver(&attempt, now)
             guard let current = attempt else { return .pass }
             guard current.run == nil, current.identity == run.identity else {
-                let holdsBack = current.isAlone && now < current.since.advanced(by: Self.longestHold)
+                let holdsBack = current.isAlone && now < current.since.advanced(by: Self.forAll.hold)
                 return holdsBack ? .wait(.here(Self.poll)) : .pass
             }
             attempt?.askedAt = now
@@ -66,14 +67,16 @@ final class LastAttemptGate: Gate {
     private func dropIfOver(_ attempt: inout Attempt?, _ now: MonotonicTime) {
         guard let current = attempt else { return }
         // A message that has stopped asking was requeued or revoked.
-        guard current.run.map({ !runs.running.contains($0) }) ?? (now > current.askedAt.advanced(by: .seconds(5)))
-        else { return }
+        let hasEnded =
+            current.run.map { !runs.running.contains($0) } ?? (now > current.askedAt.advanced(by: .seconds(5)))
+        guard hasEnded || now >= current.since.advanced(by: Self.forCrashed.hold) else { return }
         attempt = nil
         isActive.store(false, ordering: .relaxed)
     }
 
     private func isDisturbed(_ attempt: Attempt, besides run: TaskRun, _ now: MonotonicTime) -> Bool {
-        let waitsForAll = attempt.isAlone && now < attempt.since.advanced(by: Self.longestWait)
+        guard now < attempt.since.advanced(by: Self.forCrashed.wait) else { return false }
+        let waitsForAll = attempt.isAlone && now < attempt.since.advanced(by: Self.forAll.wait)
         return runs.running.all.contains { $0 !== run && (waitsForAll || Self.hasCrashed($0)) }
     }
 

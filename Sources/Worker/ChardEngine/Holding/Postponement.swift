@@ -140,8 +140,8 @@ package final class Postponement: EngineComponent {
     /// Publishes the next attempt. Returns false if the message went back to the broker meanwhile.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
         await celery.note(run.message, in: .delayQueue, for: delay)
-        var tokens = await resources.tokens.tokens(causedBy: run)
-        let token = tokens.next(id: run.message.id, task: run.message.task, retries: run.message.retries + 1)
+        // Not the token of an earlier run's retry: that may have ended, and this run has replaced its state with RETRY.
+        let token = MessageToken()
         return await retrier.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
             isRepeat in
             try await self.publishRetry(of: run, after: delay, token: isRepeat ? token.repeated : token)

@@ -47,7 +47,7 @@ final class MessageTokens: WorkerComponent {
         return runs.map { $0.message.isResent ? nil : token(of: $0) }
     }
 
-    /// The tokens for a run's retry and next steps.
+    /// The tokens for a run's next steps.
     func tokens(causedBy run: TaskRun) async -> SendTokens {
         guard run.known.rules.delivery != .atMostOnce else { return SendTokens() }
         await assignNames(to: [run])

@@ -102,9 +102,11 @@ final class PythonCalls: Sendable {
     /// An outage does not count against time limits if the message continues the task.
     private func publish(_ message: PythonPublisher.Message) async throws -> CeleryValue {
         let run = context.run
-        guard message.continuesTask else { return try await publisher.publish(message, of: run, token: MessageToken()) }
+        guard message.continuesTask else { return try await publisher.publish(message, of: run) }
         pauseTimeLimits()
         defer { resumeTimeLimits() }
+        // What an earlier run has sent under this ID may have ended, and this run has replaced its state.
+        guard message.id != run.message.id else { return try await publisher.publish(message, of: run) }
         var known = state.withLock { $0.tokens }
         if known == nil { known = await publisher.resources.tokens.tokens(causedBy: run) }
         let token = state.withLock { [known] state in

@@ -35,23 +35,25 @@ final class PythonPublisher: EngineComponent {
                 properties: properties,
                 body: attachments[1]
             )
-            if continuesTask { message.cause = .task }
+            message.cause = continuesTask ? .pythonTask : .pythonSender
             self.message = message
         }
     }
 
     /// A full queue may be one that only this worker can empty, so a task waits for it only briefly.
     private static let attemptsAfterNack = 4
+    /// For a message that does not continue its task. It is enough to leave a frozen server for the next URL.
+    private static let senderTimeout = Duration.seconds(15)
 
     let resources: EngineResources
     private let declared = Mutex<Set<String>>([])
 
     init(_ resources: EngineResources) { self.resources = resources }
 
-    /// Waits for the end of an outage, and throws an error that a repeat would not fix.
+    /// A message that continues its task waits for the end of an outage, and fails only if a repeat would not help.
     ///
     /// - Returns: Whether a queue has received the message.
-    func publish(_ sent: Message, of run: TaskRun, token: MessageToken) async throws -> CeleryValue {
+    func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
         var (message, nacks) = (sent.message, 0)
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
         var (isDeclared, hasWaited) = (false, false)
@@ -59,7 +61,7 @@ final class PythonPublisher: EngineComponent {
         while true {
             do throws(BrokerError) {
                 try await declare(sent.declarations, again: isDeclared)
-                try await celery.publish([message])
+                try await celery.publish([message], timeout: sent.continuesTask ? nil : Self.senderTimeout)
                 return true
             } catch {
                 if error.kind == .unroutable || error.isMissingExchange {
@@ -68,8 +70,7 @@ final class PythonPublisher: EngineComponent {
                     continue
                 }
                 if error.kind == .rejected { nacks += 1 }
-                let isFull = error.kind == .blocked && !sent.continuesTask
-                guard !error.isRefusal, !isFull, nacks < Self.attemptsAfterNack else { throw error }
+                guard sent.continuesTask, !error.isRefusal, nacks < Self.attemptsAfterNack else { throw error }
                 troubles.note("sending a task's message", error)
                 if !exchange(&hasWaited, with: true) {
                     logger.warning("Task \(run.message.label) waits for the broker to accept its message: \(error)")
