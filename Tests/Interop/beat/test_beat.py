@@ -293,6 +293,7 @@ def test_the_message_is_that_of_celerys_beat(beats, bare, make_app):
     Scheduler(app, lazy=True).apply_async(theirs, advance=False)
     wanted, wanted_body = bare.take(beats.queue)
     assert json.loads(body) == json.loads(wanted_body)
+    ours.headers.pop("x-chard-token", None)
     ignored = {"id", "root_id", "origin", "expires", "argsrepr"}     # Celery's beat prints a list, its clients a tuple
     assert {k: v for k, v in ours.headers.items() if k not in ignored} == {
         k: v for k, v in wanted.headers.items() if k not in ignored}

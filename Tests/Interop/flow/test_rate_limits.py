@@ -126,9 +126,9 @@ def test_killers_are_given_up_although_their_rate_is_limited(worker, queue, bare
         tasks={"examples.sleep": {"rate_limit": "2/s"}})
     bare.declare(queue)
     ids = [bare.send_task(queue, "examples.sleep", (60,)) for _ in range(3)]
-    for _ in range(2):
+    for started in 3, 1, 1, 1:  # Last attempts run one at a time.
         process = worker(config=path)
-        process.wait_for_log("received", count=3)
+        process.wait_for_log("received", count=started)
         process.kill()
     worker(config=path)
     eventually(lambda: bare.ready(f"{queue}.dead") == 3, WAIT, what="all among the dead letters")

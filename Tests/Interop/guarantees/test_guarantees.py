@@ -207,12 +207,13 @@ def test_the_next_task_of_a_chain_runs_once_although_it_is_sent_twice(
     first, second = worker(queue, backend=front.url), worker(target)
     step = signature("examples.append", [str(file), "ran"], target)
     front.hold_what_the_client_sends()
-    bare.send_task(queue, "examples.add", (1, 2), embed={"chain": [step]})
+    task_id = bare.send_task(queue, "examples.add", (1, 2), embed={"chain": [step]})
     make_app(target).AsyncResult(step["options"]["task_id"]).get(timeout=WAIT)
     kill_and_expect_back(first, bare, queue, 1)
     front.refuse()
-    worker(queue)
-    second.wait_for_log("was redelivered after it had finished")
+    worker(queue).wait_for_log(loglines.succeeded(task_id))
+    # It is queued behind the copy, if the broker has kept that.
+    make_app(target).send_task("examples.add", (1, 1)).get(timeout=WAIT)
     second.stop()
     assert lines(file) == ["ran"]
 

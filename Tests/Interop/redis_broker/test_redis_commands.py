@@ -108,6 +108,13 @@ def test_every_command_works_with_the_smallest_rule(redis_worker: Workers, redis
     worker.wait_for_log(" ready.", count=2)
 
 
+def test_the_scripts_run_only_the_commands_of_the_smallest_rule() -> None:
+    """Also on paths that no other test takes with this rule. Users have copied it, so it must not grow."""
+    scripts = "".join(path.read_text() for path in (ROOT / "Sources/Brokers/ChardRedisBroker/Scripts").iterdir())
+    commands = {f"+{name.lower()}" for name in re.findall(r"call\('([A-Z]+)'", scripts)}
+    assert len(commands) > 20 and commands - set(ONLY_COMMANDS.split()) == set()
+
+
 def test_init_writes_a_file_without_warnings(redis_chard: Command, redis_broker: PrivateRedis, tmp_path: Path) -> None:
     (tmp_path / "shop.py").write_text(
         "from celery import Celery\n"

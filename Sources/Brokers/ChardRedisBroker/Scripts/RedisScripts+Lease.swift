@@ -41,7 +41,7 @@ extension RedisScripts {
           unacked, index = keysOf(store)
           if isRecorded and call('EXISTS', returned) == 1 then
             for i = 1, #receipts, 1000 do call('SADD', returned, unpack(receipts, i, math.min(i + 999, #receipts))) end
-            call('EXPIRE', returned, '604800')
+            call('PEXPIRE', returned, '604800000')
           else
             call('UNLINK', returned)
           end
@@ -59,9 +59,8 @@ extension RedisScripts {
         -- Arguments: the receipt, the list and the message of each task that was acknowledged and has not started.
         if action == 'release' then
           for i = 3, #ARGV, 3 do
-            if call('HEXISTS', held, ARGV[i]) == 0 and call('SISMEMBER', returned, ARGV[i]) == 0 then
+            if call('HEXISTS', held, ARGV[i]) == 0 and call('SADD', returned, ARGV[i]) == 1 then
               call('RPUSH', ARGV[i + 1], marked(ARGV[i + 2]))
-              call('SADD', returned, ARGV[i])
             end
           end
           return release(me, #ARGV > 2)

@@ -2,10 +2,10 @@ extension RedisScripts {
     /// Makes it safe to repeat a send or a move. Each message comes with a condition:
     ///
     /// * `fNAME` and `rNAME` are the first and a repeated attempt under a `MessageToken`. The names are kept in two
-    ///   hashes, of which the newer replaces the older after an hour or 50,000 names.
+    ///   hashes. After an hour or 50,000 names, the older is emptied and becomes the newer, which expires last.
     /// * `mLEASE:SERIAL` replaces a held message, and needs that to be there still.
     static let screening = """
-        local sent, sentBefore = own .. 'sent', own .. 'sent:before'
+        local sentA, sentB = own .. 'sent:a', own .. 'sent:b'
         local function heldAs(condition)
           return own .. 'held:' .. string.match(condition, '^m(%w+)'), 'chard:' .. string.sub(condition, 2)
         end
@@ -22,9 +22,9 @@ extension RedisScripts {
             end
           end
           if #names == 0 then return isNew end
-          local recent, older, seen = call('HMGET', sent, unpack(names)), call('HMGET', sentBefore, unpack(names)), {}
+          local a, b, seen = call('HMGET', sentA, unpack(names)), call('HMGET', sentB, unpack(names)), {}
           for k, i in ipairs(places) do
-            local kind, earlier = string.sub(conditions[i], 1, 1), seen[names[k]] or recent[k] or older[k]
+            local kind, earlier = string.sub(conditions[i], 1, 1), seen[names[k]] or b[k] == 'r' and 'r' or a[k] or b[k]
             isNew[i] = not earlier or (earlier == 'f' and kind == 'f')
             seen[names[k]] = isNew[i] and kind or 'r'
           end
@@ -44,14 +44,14 @@ extension RedisScripts {
           end
           if #fields == 0 then return end
           allowFullServer()
-          local left = call('TTL', sent)
-          if left >= 0 and (left < 3600 or call('HLEN', sent) >= 50000) then
-            call('UNLINK', sentBefore)
-            call('RENAME', sent, sentBefore)
-            left = -1
+          local newer, older, left, leftOfB = sentA, sentB, call('PTTL', sentA), call('PTTL', sentB)
+          if leftOfB > left then newer, older, left = sentB, sentA, leftOfB end
+          if left >= 0 and (left < 3600000 or call('HLEN', newer) >= 50000) then
+            call('UNLINK', older)
+            newer, left = older, -1
           end
-          call('HSET', sent, unpack(fields))
-          if left < 0 then call('EXPIRE', sent, '7200') end
+          call('HSET', newer, unpack(fields))
+          if left < 0 then call('PEXPIRE', newer, '7200000') end
         end
         """
 }

@@ -56,8 +56,13 @@ final class PythonPublisher: EngineComponent {
     func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
         var (message, nacks) = (sent.message, 0)
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
-        var (isDeclared, hasWaited) = (false, false)
+        var isDeclared = false
         message.request(token)
+        let warning = clock.spawn { [self] in
+            guard (try? await clock.sleep(for: .seconds(2))) != nil else { return }
+            logger.warning("Task \(run.message.label) waits for the broker to accept its message \(sent.task)")
+        }
+        defer { warning.cancel() }
         while true {
             do throws(BrokerError) {
                 try await declare(sent.declarations, again: isDeclared)
@@ -72,9 +77,6 @@ final class PythonPublisher: EngineComponent {
                 if error.kind == .rejected { nacks += 1 }
                 guard sent.continuesTask, !error.isRefusal, nacks < Self.attemptsAfterNack else { throw error }
                 troubles.note("sending a task's message", error)
-                if !exchange(&hasWaited, with: true) {
-                    logger.warning("Task \(run.message.label) waits for the broker to accept its message: \(error)")
-                }
             }
             message = message.repeated
             await delays.sleep(clock)
