@@ -30,7 +30,7 @@ def python_problem(file, function):
     if path is None:
         return "is not in Tests/Interop"
     if str(path.parent) not in sys.path:  # pytest adds only the folders that it collects
-        sys.path.append(str(path.parent))
+        sys.path.insert(0, str(path.parent))
     module = importlib.import_module(path.stem)
     if not function.startswith("test_") or not hasattr(module, function):
         return "does not exist"

@@ -48,8 +48,15 @@ final class MessageTokens: WorkerComponent {
     }
 
     /// The tokens for a run's next steps.
-    func tokens(causedBy run: TaskRun) async -> SendTokens {
+    ///
+    /// - Returns: Nil for a redelivery that finds no name. The store may have been unavailable to the earlier delivery,
+    ///   so the steps need `TaskMessage.againHeader` instead.
+    func tokens(causedBy run: TaskRun) async -> SendTokens? {
         guard run.known.rules.delivery != .atMostOnce else { return SendTokens() }
+        if needsClaims, run.ownToken == nil, run.mayRepeat {
+            await findFormerName(of: run)
+            guard token(of: run) != nil else { return nil }
+        }
         await assignNames(to: [run])
         let seed = token(of: run).map { $0.name + run.identity.digestText }
         return SendTokens(seed: seed, isRepeat: run.isRepeat)

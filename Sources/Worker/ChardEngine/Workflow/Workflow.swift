@@ -67,11 +67,11 @@ struct Workflow: WorkerComponent {
             run.known.rules.delivery == .atMostOnce,
             "publishing the follow-up tasks of \(run.message.label)"
         ) { isRepeat in
-            let (mayRepeat, tokens) = (run.mayRepeat || isRepeat, isRepeat ? tokens.repeated : tokens)
+            let (mayRepeat, tokens) = (run.mayRepeat || isRepeat, isRepeat ? tokens?.repeated : tokens)
             do {
                 for (index, plan) in plans.enumerated() {
                     let isStep = continuesWorkflow && index == plans.count - 1
-                    let own = tokens.part("\(index)")
+                    let own = tokens?.part("\(index)")
                     try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: run.delivery, isStep: isStep)
                 }
             } catch let error as UnsendableSignature {
