@@ -37,7 +37,8 @@ def python_problem(file, function):
     for owner in (module, getattr(module, function)):
         marks = getattr(owner, "pytestmark", [])
         for mark in marks if isinstance(marks, list) else [marks]:
-            if mark.name in ("versions", "combinations", "fleet", "skip", "xfail") or mark.name == "skipif" and mark.args[0]:
+            is_skipped = mark.name in ("skip", "xfail") or mark.name == "skipif" and mark.args[0]
+            if is_skipped or mark.name in ("versions", "combinations", "fleet"):
                 return f"is marked {mark.name}"
     return None
 
