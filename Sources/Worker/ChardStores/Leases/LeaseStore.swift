@@ -67,7 +67,11 @@ struct LeaseStore: LeaseLedger {
     }
 
     func confirm(_ lease: Lease, of message: MessageIdentity) async throws {
-        _ = try await client.evaluate(LeaseScripts.confirm, keys: [try await locate(lease)], arguments: [message.digestText])
+        _ = try await client.evaluate(
+            LeaseScripts.confirm,
+            keys: [try await locate(lease)],
+            arguments: [message.digestText]
+        )
     }
 
     func renew(_ lease: Lease) async throws -> Lease.Renewal {
@@ -148,7 +152,11 @@ struct LeaseStore: LeaseLedger {
     }
 
     func markQueued(_ lease: Lease, fence: Int) async throws {
-        _ = try await client.evaluate(LeaseScripts.queued, keys: [try await locate(lease)], arguments: [fence, Self.remembered])
+        _ = try await client.evaluate(
+            LeaseScripts.queued,
+            keys: [try await locate(lease)],
+            arguments: [fence, Self.remembered]
+        )
         try await unlist(lease)
     }
 
