@@ -13,6 +13,7 @@ from celery.app import trace
 from chard_worker import ChardError, checkpoint, last_checkpoint, once
 from chard_worker.direct import attempt, notes, store
 from chard_worker.state import connection
+from redis.exceptions import ConnectionError
 from support import ROOT
 from support.tasks import define
 
@@ -57,8 +58,20 @@ def test_a_step_that_has_taken_effect_outlasts_an_outage(run, redis_server):
 
     attempt.time = SimpleNamespace(sleep=lambda _: setattr(redis_server, "connected", True))
     assert run(lambda: once("a", work)).retval == 7
-    redis_server.connected = False
+    redis_server.connected, attempt.time = False, SimpleNamespace(sleep=lambda _: None)
     assert isinstance(run(lambda: once("b", pytest.fail)).info.retval, ChardError)
+
+
+def test_a_step_runs_if_the_reply_to_its_start_is_lost(run, redis, clock):
+    attempt.time, evaluate = clock, redis.eval
+
+    def lose_the_reply(*arguments):
+        redis.eval = evaluate
+        evaluate(*arguments)
+        raise ConnectionError
+
+    redis.eval = lose_the_reply
+    assert run(lambda: once("a", lambda: 7)).retval == 7 and len(clock.sleeps) == 1
 
 
 def test_an_app_without_redis_is_told_the_setting(app):

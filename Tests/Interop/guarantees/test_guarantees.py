@@ -247,6 +247,25 @@ def test_no_once_step_starts_while_redis_is_unavailable(worker, queue, bare, pro
     assert lines(file) == ["order-1", task_id]
 
 
+def test_a_once_step_runs_if_redis_restarts_while_it_starts(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
+    front, file = proxy(backend_url), tmp_path / "charged"
+    process = worker(queue, backend=front.url)
+    app = make_app(queue)
+    redis = app.backend.client
+    # Redis holds the start back, so that its connection can be cut before the reply.
+    redis.client_pause(60_000, all=False)
+    try:
+        task_id = bare.send_task(queue, "examples.charge", (str(file), "order-1", 0))
+        eventually(lambda: any("b" in one["flags"] and one["cmd"].startswith("eval") for one in redis.client_list()),
+                   WAIT, what="the step's start")
+        front.cut()
+    finally:
+        redis.client_unpause()
+    assert app.AsyncResult(task_id).get(timeout=WAIT) == task_id
+    process.stop()
+    assert lines(file) == ["order-1", task_id]
+
+
 # --- connections ------------------------------------------------------------------------------------------------------
 
 def test_consumers_and_their_prefetch_limits_return_after_a_cut(worker, new_queue, bare, proxy, broker_url):

@@ -62,6 +62,15 @@ struct OnceStoreTests {
         }
     }
 
+    @Test func aRunMayRepeatItsStartUntilItIsInDoubt() async throws {
+        try await withStore { store in
+            for _ in 0..<2 { #expect(try await store.begin(step("a"), takingOver: nil) == .mayRun) }
+            #expect(try await store.begin(step("b"), takingOver: nil) == .isRunning)
+            try await store.doubt(step("a"), reason: "a test")
+            #expect(try await store.begin(step("a"), takingOver: nil) == .inDoubt(token: "a"))
+        }
+    }
+
     @Test func whatDidNotTakePlaceRunsAgain() async throws {
         try await withStore { store in
             #expect(try await store.begin(step("a"), takingOver: nil) == .mayRun)

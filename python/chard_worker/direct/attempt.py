@@ -20,6 +20,7 @@ from .store import CLIENT, TENANT, Store, owner_text
 _LEASE_MILLISECONDS = 15_000
 _RENEWAL_SECONDS = 3.0
 _MONTH_MILLISECONDS = 30 * 86_400_000
+_BEGIN_PAUSES = (0.1, 0.5, 1, 2)
 _FINISH_PAUSES = (0.1, 0.5, 1, 2, 4, 8)
 _HEADERS = {"client": (TENANT, CLIENT), "tenant": (TENANT,), "global": ()}
 
@@ -43,6 +44,14 @@ class Attempt:
         self._has_ended = threading.Event()
 
     def begin(self, had_no_effect: bool) -> dict[str, str]:
+        """Outlasts a restart of Redis, as under a Chard worker."""
+        for pause in _BEGIN_PAUSES:
+            with contextlib.suppress(Unavailable):
+                return self._begin(had_no_effect)
+            time.sleep(pause)
+        return self._begin(had_no_effect)
+
+    def _begin(self, had_no_effect: bool) -> dict[str, str]:
         self._remember_owner()
         tenant, client = (owner_text(self._owner.get(name)) or "" for name in (TENANT, CLIENT))
         state, *rest = self._evaluate(

@@ -22,8 +22,9 @@ end
 
 BEGIN = f"""{_CLOCK}{_PLACE}
 if step[2] then return {{'done', step[2]}} end
-if step[3] and tonumber(step[3]) > now then return {{'wait'}} end
-if step[3] and step[1] ~= ARGV[4] then
+local isOthers = step[3] and (step[4] or not isOpen)
+if isOthers and tonumber(step[3]) > now then return {{'wait'}} end
+if isOthers and step[1] ~= ARGV[4] then
   if not step[5] then redis.call('HSET', key, 'name', ARGV[5], 'lifetime', ARGV[3]) end
   return {{'doubt', key, step[1]}}
 end

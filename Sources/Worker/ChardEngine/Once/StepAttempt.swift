@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardRedis
 import ChardStores
 import OrderedCollections
 import Synchronization
@@ -37,15 +38,12 @@ final class StepAttempt: Sendable {
     func begin(hadNoEffect: Bool = false) async throws -> OnceState {
         let (doubted, hasBegun) = state.withLock { ($0.doubted, exchange(&$0.hasBegun, with: true)) }
         if !hasBegun, !taskOwner.headers.isEmpty {
-            try await ledger.remember(
-                taskOwner,
-                ofTask: step.task.id,
-                for: max(step.lifetime, OnceStep.defaultLifetime)
-            )
+            let lifetime = max(step.lifetime, OnceStep.defaultLifetime)
+            try await repeatingIfLost { try await ledger.remember(taskOwner, ofTask: step.task.id, for: lifetime) }
         }
         let found: OnceState
         do {
-            found = try await ledger.begin(step, takingOver: hadNoEffect ? doubted : nil)
+            found = try await repeatingIfLost { try await ledger.begin(step, takingOver: hadNoEffect ? doubted : nil) }
         } catch {
             // Redis may have recorded the start.
             await leave()
@@ -90,6 +88,14 @@ final class StepAttempt: Sendable {
         stopRenewing()
         let reason = cause.map { "it ended with \($0)" } ?? "its task was stopped"
         await Task { [ledger, step] in try? await ledger.doubt(step, reason: reason) }.value
+    }
+
+    /// A request that meets a restart of Redis waits for the new connection, like one that is sent a moment later.
+    private func repeatingIfLost<Value>(_ request: () async throws -> Value) async throws -> Value {
+        for _ in 0..<3 {
+            do { return try await request() } catch RedisError.lost {}
+        }
+        return try await request()
     }
 
     private func stopRenewing() { state.withLock { $0.renewal.take() }?.cancel() }

@@ -21,12 +21,13 @@ package enum OnceScripts {
 
     /// Arguments: token, milliseconds that the run counts as alive, the lifetime, the token that it may take over from, the
     /// step's name, then more fields and their values. Returns `done` and the answer, `wait`, or `run` or `doubt` with the
-    /// key and the token.
+    /// key and the token. A run may repeat it.
     package static let begin = RedisScript(
         clock + place + """
             if step[2] then return {'done', step[2]} end
-            if step[3] and tonumber(step[3]) > now then return {'wait'} end
-            if step[3] and step[1] ~= ARGV[4] then
+            local isOthers = step[3] and (step[4] or not isOpen)
+            if isOthers and tonumber(step[3]) > now then return {'wait'} end
+            if isOthers and step[1] ~= ARGV[4] then
               if not step[5] then redis.call('HSET', key, 'name', ARGV[5], 'lifetime', ARGV[3]) end
               return {'doubt', key, step[1]}
             end
