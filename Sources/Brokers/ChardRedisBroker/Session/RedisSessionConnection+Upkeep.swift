@@ -30,13 +30,16 @@ extension RedisSessionConnection {
         /// which comes two seconds later.
         var mayEndLeases: Bool { renewed - steadySince >= 7500 }
 
+        /// By Redis's clock, in milliseconds.
+        func serverTime(at now: MonotonicTime) -> Int { Int(now.nanoseconds / 1_000_000) + clockOffset }
+
         mutating func requestFullRenewal() { (next, nextFullRenewal) = (.now, .now) }
 
         /// Celery's workers return messages under `WATCH unacked`, and start again after each write to that hash. While
         /// one does so, all of Chard's workers leave it alone for the same 25 of every 100 ms. Returns the end of that time.
         func quietTime(at now: MonotonicTime) -> MonotonicTime? {
             guard givesWay else { return nil }
-            let phase = (Int(now.nanoseconds / 1_000_000) + clockOffset) % 100
+            let phase = serverTime(at: now) % 100
             return phase < 25 ? now.advanced(by: .milliseconds(25 - phase)) : nil
         }
 
@@ -51,10 +54,10 @@ extension RedisSessionConnection {
     func appendUpkeep(_ now: MonotonicTime, to link: RedisBrokerLink) {
         upkeep.next = now.advanced(by: broker.renewal)
         upkeep.count += 1
-        let isIdle = copies.isEmpty && now < upkeep.nextFullRenewal && consumers.allSatisfy { $0.finishedCount == 0 }
+        let isBusy = consumers.reduce(0) { $0 + $1.finishedCount } >= 20
+        let isIdle = !isBusy && copies.isEmpty && now < upkeep.nextFullRenewal
         if !isIdle || upkeep.count.isMultiple(of: 3) { listener?.ping() }
         guard hasLease else { return append(RedisCommand("PING"), .ignored, to: link) }
-        let isBusy = consumers.reduce(0) { $0 + $1.finishedCount } >= 20
         if isIdle { appendIdleRenewal(now, to: link) } else { append(renewal(), .renewal, to: link) }
         guard keepsDeliveries else { return }
         if isBusy {
@@ -67,9 +70,13 @@ extension RedisSessionConnection {
 
     /// Some hosts bill each command, including those in scripts.
     private func appendIdleRenewal(_ now: MonotonicTime, to link: RedisBrokerLink) {
-        let time = Int(now.nanoseconds / 1_000_000) + upkeep.clockOffset
+        let time = upkeep.serverTime(at: now)
         let end = time + Int(broker.keys.settings.lease / .milliseconds(1))
         append(RedisCommand("ZADD", broker.keys.leases, "XX", "CH", end, lease.id), .extended(from: time), to: link)
+        for consumer in consumers where consumer.finishedCount > 0 {
+            let count = exchange(&consumer.finishedCount, with: 0)
+            append(RedisCommand("HINCRBY", broker.keys.finished, consumer.queue, count), .ignored, to: link)
+        }
         let isEven = upkeep.count.isMultiple(of: 2)
         if !isEven, upkeep.mayEndLeases {
             append(RedisCommand("ZCOUNT", broker.keys.leases, "-inf", time), .expiredLeases, to: link)
@@ -129,6 +136,10 @@ extension RedisSessionConnection {
         guard keepsDeliveries else { return }
         let (link, attempt) = (try settledPublisher().link, "restoring the messages of Celery's workers")
         let timeout = Int(broker.keys.settings.visibilityTimeout.components.seconds)
+        // One command shows whether the script is needed, once Redis's clock is known.
+        let oldest = upkeep.serverTime(at: now) / 1000 - timeout
+        let overdue = RedisCommand("ZCOUNT", broker.keys.unackedIndex, "-inf", oldest)
+        if upkeep.renewed > 0, try link.call(overdue, attempt).integer == 0 { return }
         let call = ScriptCall(broker.scripts.queue, "overdue", "", timeout, upkeep.restoreRank)
         let reply = try link.call(call, attempt).array ?? []
         var (router, count) = (RedisRouter(link), 0)

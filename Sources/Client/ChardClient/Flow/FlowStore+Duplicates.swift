@@ -8,6 +8,7 @@ extension FlowStore {
     private var claimIndex: String { "\(prefix)claims" }
     private func followers(_ id: String) -> String { "\(prefix)same:\(id)" }
     private func ended(_ id: String) -> String { "\(prefix)ended:\(id)" }
+    private func followed(_ queue: String) -> String { "\(prefix)followed:\(queue)" }
     private func watched(_ queue: String) -> String { "\(prefix)watched:\(queue)" }
 
     func claim(_ key: String) async throws -> Claim? {
@@ -99,7 +100,7 @@ extension FlowStore {
     }
 
     private func originalKeys(_ queue: String) -> [any RedisArgument] {
-        ["\(prefix)followed:\(queue)", "\(prefix)followed-until:\(queue)"]
+        [followed(queue), "\(prefix)followed-until:\(queue)"]
     }
 
     func watchOriginal(_ original: FollowedTask, in queue: String, after delay: Duration, isSilent: Bool) async throws {
@@ -111,6 +112,7 @@ extension FlowStore {
     }
 
     func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)] {
+        guard try await exists(followed(queue)) else { return [] }
         let reply = try await client.evaluate(DuplicateScripts.dueOriginals, keys: originalKeys(queue))
         return (reply.array ?? []).compactMap(\.text).map { text in
             let task = text.dropFirst().prefix { $0 != "\t" }
@@ -136,6 +138,13 @@ extension FlowStore {
     }
 
     func lapsedRuns(in queue: String) async throws -> [String] {
-        (try await client.evaluate(DuplicateScripts.lapsed, keys: [watched(queue)]).array ?? []).compactMap(\.text)
+        guard try await exists(watched(queue)) else { return [] }
+        let reply = try await client.evaluate(DuplicateScripts.lapsed, keys: [watched(queue)])
+        return (reply.array ?? []).compactMap(\.text)
+    }
+
+    /// Saves an idle worker a script, because some hosts bill each command in it.
+    private func exists(_ key: String) async throws -> Bool {
+        try await client.send(RedisCommand("EXISTS", key: key)).integer != 0
     }
 }

@@ -185,8 +185,10 @@ package final class FlowSupervisor: EngineComponent {
     private func checkLines(_ store: any HoldStore) async throws {
         let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
         let known = state.known
-        // Some hosts bill each command, so a worker without rules looks less often while nothing has been parked.
-        guard lanes.contains(where: isControlled) || clock.now >= nextCheck.withLock(\.self) else { return }
+        // Some hosts bill each command, so a worker that parks nothing looks less often while nothing has been parked.
+        let isBusy = runs.running.count > 0
+        let mayPark = lanes.contains { $0.hasFlowRules && isBusy || $0.takesTurns.load(ordering: .relaxed) }
+        guard mayPark || !state.overrides.isEmpty || clock.now >= nextCheck.withLock(\.self) else { return }
         let counts = try await store.holdingQueueCounts(of: lanes.map(\.queue.name))
         nextCheck.withLock { $0 = clock.now.advanced(by: .seconds(counts.allSatisfy { $0 == 0 } ? 5 : 0)) }
         for (lane, made) in zip(lanes, counts) {
