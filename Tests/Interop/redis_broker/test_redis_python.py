@@ -128,6 +128,32 @@ def test_a_retry_and_a_chain_outlast_an_outage_and_a_full_server(redis_proj, red
     assert len(proj.notes("first")) == 6
 
 
+def test_a_task_that_runs_again_after_its_retry_has_ended_does_not_stay_in_retry(redis_proj):
+    source = """
+    @app.task(name="flaky", bind=True, max_retries=1, acks_late=True, reject_on_worker_lost=True)
+    def flaky(self):
+        note("attempt", self.request.retries)
+        if self.request.delivery_info["redelivered"] and not self.request.retries:
+            gate()
+        elif not self.request.retries:
+            self.retry(countdown=0, throw=False)
+            os._exit(1)
+        raise self.retry(exc=ValueError("down"), countdown=0)
+    """
+    proj = redis_proj.write(source)
+    worker = proj.start("-c", "2")
+    task_id = proj.send("flaky").id
+
+    def has_failed():
+        return proj.client.backend.get_task_meta(task_id, cache=False)["status"] == "FAILURE"
+
+    eventually(has_failed, what="the end of the first retry")
+    proj.open()
+    eventually(lambda: proj.notes("attempt").count([1]) == 2 and has_failed(), what="the end of the second retry")
+    worker.stop()
+    assert has_failed()
+
+
 SENDERS = """
 @app.task(name="first", bind=True)
 def first(self, name):
