@@ -6,7 +6,7 @@ import time
 
 import pytest
 from celery import chord
-from chard_worker import channel, encryption, outages
+from chard_worker import channel, chords, encryption, outages
 from chard_worker.endings import Endings
 from redis.exceptions import ConnectionError
 from support import CELERY
@@ -125,16 +125,50 @@ def test_a_finished_chord_leaves_no_parts_and_sends_no_second_callback(redis_app
     assert scene.run(last.again()) == []
 
 
-@ORDERS
-def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_app, redis, is_ordered):
-    scene = Scene(redis_app, is_ordered)
-    frozen = chord([scene.part.s(1), scene.part.s(2)], scene.total.s())
+def frozen_chord(scene, clock, **options):
+    """A function that applies the same frozen chord, and returns its parts."""
+    chords.time, clock.time = clock, lambda: 0
+    frozen = chord([scene.part.s(number).set(**options) for number in (1, 2)], scene.total.s())
     frozen.freeze()
+    return lambda: frozen.apply_async() and drain(scene.app)
 
-    def apply():
-        frozen.apply_async()
-        return drain(redis_app)
 
+@ORDERS
+def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_size(redis_app, clock, is_ordered):
+    scene, backend = Scene(redis_app, is_ordered), redis_app.backend
+    apply, set_size, sizes = frozen_chord(scene, clock), backend.set_chord_size, []
+    assert scene.run(*apply()) == [[5, 10]] and not clock.sleeps
+    backend.set_chord_size = lambda *arguments: sizes.append(arguments)
+    early, last = apply()
+
+    def continue_sending():
+        while sizes:
+            set_size(*sizes.pop())
+
+    clock.on_sleep = lambda: clock.now > 0.4 and continue_sending()
+    assert scene.run(early) == []
+    continue_sending()
+    assert scene.run(last) == [[5, 10]]
+
+
+@pytest.mark.parametrize(
+    ("options", "age", "is_repeat", "longest"),
+    [({}, 0, False, 0.53), ({"soft_time_limit": 0.2}, 0, False, 0.13), ({}, 5, False, 0), ({}, 0, True, 0)],
+    ids=["quick", "time-limit", "slow", "redelivered"],
+)
+def test_only_a_quick_first_delivery_waits_for_the_sender(redis_app, clock, options, age, is_repeat, longest):
+    scene = Scene(redis_app)
+    apply = frozen_chord(scene, clock, **options)
+    parts, (late, _) = apply(), apply()
+    assert scene.run(*parts) == [[5, 10]]
+    clock.time = lambda: time.time() + age if age else 0
+    assert scene.run(late.again() if is_repeat else late) == [] and clock.now <= longest
+
+
+@ORDERS
+def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_app, redis, clock, is_ordered):
+    scene = Scene(redis_app, is_ordered)
+    apply = frozen_chord(scene, clock)
     parts, overlapping = apply(), apply()
     assert scene.run(*parts) == [[5, 10]]
     assert scene.run(*overlapping) == []

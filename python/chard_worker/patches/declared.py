@@ -272,6 +272,12 @@ REDIS = (
     ),
     Entry(
         "celery.backends.redis:RedisBackend.on_chord_part_return",
+        "count the early parts of a frozen chord that is applied again",
+        uses="_chord_part_return_script",
+        since=(5, 7),
+    ),
+    Entry(
+        "celery.backends.redis:RedisBackend.on_chord_part_return",
         "count a part of a chord once",
         "self request state result",
         uses="client pipeline zadd rpush delete .j _chord_zset",
