@@ -3,7 +3,6 @@
 import subprocess
 import sys
 import textwrap
-from types import SimpleNamespace
 from unittest.mock import Mock
 from uuid import uuid4
 
@@ -51,14 +50,14 @@ def test_a_start_is_never_fenced_off_by_an_earlier_one(run, redis, stored, is_re
     assert run(lambda: last_checkpoint() or int(redis.hget(CHECKPOINT, "fence")), **request).retval == fence
 
 
-def test_a_step_that_has_taken_effect_outlasts_an_outage(run, redis_server):
+def test_a_step_that_has_taken_effect_outlasts_an_outage(run, redis_server, clock):
     def work():
         redis_server.connected = False
         return 7
 
-    attempt.time = SimpleNamespace(sleep=lambda _: setattr(redis_server, "connected", True))
+    attempt.time, clock.on_sleep = clock, lambda: setattr(redis_server, "connected", True)
     assert run(lambda: once("a", work)).retval == 7
-    redis_server.connected, attempt.time = False, SimpleNamespace(sleep=lambda _: None)
+    redis_server.connected, clock.on_sleep = False, lambda: None
     assert isinstance(run(lambda: once("b", pytest.fail)).info.retval, ChardError)
 
 

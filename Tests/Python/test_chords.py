@@ -1,4 +1,4 @@
-"""A chord's callback gets each part once, after the last one: `chords.py`, `chord_parts.py` and `outages.py`."""
+"""A chord's callback gets each part once, after the last one: also if parts run again or Redis fails."""
 
 import random
 import sys
@@ -6,7 +6,7 @@ import time
 
 import pytest
 from celery import chord
-from chard_worker import channel, chords, encryption, outages
+from chard_worker import channel, encryption, frozen_chords, outages
 from chard_worker.endings import Endings
 from redis.exceptions import ConnectionError
 from support import CELERY
@@ -127,9 +127,10 @@ def test_a_finished_chord_leaves_no_parts_and_sends_no_second_callback(redis_app
 
 def frozen_chord(scene, clock, **options):
     """A function that applies the same frozen chord, and returns its parts."""
-    chords.time, clock.time = clock, lambda: 0
+    frozen_chords.time, clock.time = clock, lambda: 0
     frozen = chord([scene.part.s(number).set(**options) for number in (1, 2)], scene.total.s())
     frozen.freeze()
+    scene.finish_callback = lambda: scene.app.backend.mark_as_done(frozen.body.id, None)
     return lambda: frozen.apply_async() and drain(scene.app)
 
 
@@ -138,6 +139,7 @@ def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_
     scene, backend = Scene(redis_app, is_ordered), redis_app.backend
     apply, set_size, sizes = frozen_chord(scene, clock), backend.set_chord_size, []
     assert scene.run(*apply()) == [[5, 10]] and not clock.sleeps
+    scene.finish_callback()
     backend.set_chord_size = lambda *arguments: sizes.append(arguments)
     early, last = apply()
 
@@ -156,13 +158,14 @@ def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_
     [({}, 0, False, 0.53), ({"soft_time_limit": 0.2}, 0, False, 0.13), ({}, 5, False, 0), ({}, 0, True, 0)],
     ids=["quick", "time-limit", "slow", "redelivered"],
 )
-def test_only_a_quick_first_delivery_waits_for_the_sender(redis_app, clock, options, age, is_repeat, longest):
+def test_only_one_quick_first_delivery_waits_for_the_sender(redis_app, clock, options, age, is_repeat, longest):
     scene = Scene(redis_app)
     apply = frozen_chord(scene, clock, **options)
-    parts, (late, _) = apply(), apply()
+    parts, late, later = apply(), apply(), apply()
     assert scene.run(*parts) == [[5, 10]]
+    scene.finish_callback()
     clock.time = lambda: time.time() + age if age else 0
-    assert scene.run(late.again() if is_repeat else late) == [] and clock.now <= longest
+    assert scene.run(*(one.again() if is_repeat else one for one in late + later)) == [] and clock.now <= longest
 
 
 @ORDERS
@@ -171,7 +174,7 @@ def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_ap
     apply = frozen_chord(scene, clock)
     parts, overlapping = apply(), apply()
     assert scene.run(*parts) == [[5, 10]]
-    assert scene.run(*overlapping) == []
+    assert scene.run(*overlapping) == [] and not clock.sleeps
     if CELERY < (5, 7):
         # Without the mark, Celery itself keeps them.
         redis.delete(*redis.keys("*.[jd]"))

@@ -3,50 +3,14 @@
 The last part may die between storing its result and sending the callback. Celery 5.7's Redis backend lets that part
 claim the callback. A second run finds the claim and sends nothing, so the chord would never end. If the claim's holder
 is alive after all, the callback runs twice, as late acks allow.
-
-A frozen chord that is applied again has the same IDs. Its sender removes the earlier run's mark "done" only before it
-sends the last part, and Celery 5.7 drops a part that ends before that. The faster a worker is, the more it would drop.
 """
 
-import functools
-import time
-from collections.abc import Callable
 from typing import Any
 
 from celery import states
 from celery.exceptions import TaskRevokedError
 
-from .job import Job, current_job
-
 _RELEASE = "if redis.call('GET', KEYS[1]) ~= 'done' then redis.call('DEL', KEYS[1]) end"
-#: The first value of the reply to a part whose chord is done.
-_DONE = -1
-#: Seconds after its start at which such a part is dropped. They are few, because it may belong to an earlier run.
-_PATIENCE = 0.5
-
-
-def wait_for_sender(backend: Any) -> None:
-    """Counts a quick part of a finished chord as a slower worker would, in case its sender is starting it again."""
-    if _has_claims(backend) and not isinstance(script := backend._chord_part_return_script, functools.partial):
-        backend._chord_part_return_script = functools.partial(_count_when_open, script)
-
-
-def _count_when_open(script: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-    reply = script(*args, **kwargs)
-    if reply[0] == _DONE:
-        deadline = time.monotonic() + _patience(current_job.get())
-        while reply[0] == _DONE and time.monotonic() < deadline:
-            time.sleep(0.02)
-            reply = script(*args, **kwargs)
-    return reply
-
-
-def _patience(job: Job | None) -> float:
-    """A second delivery belongs to the run that has finished. The wait must not reach a time limit."""
-    if not (job and job.is_traced) or job.request["delivery_info"].get("redelivered"):
-        return 0
-    limits = (*(job.request.get("timelimit") or ()), job.task.time_limit, job.task.soft_time_limit)
-    return min([_PATIENCE, *(float(limit) / 2 for limit in limits if limit)]) - max(0, time.time() - job.began)
 
 
 def release_claim(backend: Any, group: str | None) -> None:

@@ -15,7 +15,7 @@ from typing import Any
 from celery import states
 from kombu.utils.encoding import safe_repr
 
-from . import chord_parts, chords, django_connections
+from . import chord_parts, chords, django_connections, frozen_chords
 from .job import current_job
 
 #: The states that Celery stores itself. A task that stores its own gets the error, as under Celery.
@@ -92,7 +92,7 @@ def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
         count = functools.partial(original, backend, request, *args, **kwargs)
 
         def count_first() -> Any:
-            chords.wait_for_sender(backend)
+            frozen_chords.wait_for_sender(backend)
             return count()
 
         def count_late() -> Any:

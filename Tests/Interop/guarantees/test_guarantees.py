@@ -247,7 +247,7 @@ def test_no_once_step_starts_while_redis_is_unavailable(worker, queue, bare, pro
     assert lines(file) == ["order-1", task_id]
 
 
-def test_a_once_step_runs_if_redis_restarts_while_it_starts(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
+def test_a_once_step_runs_if_its_start_is_cut_off(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
     front, file = proxy(backend_url), tmp_path / "charged"
     process = worker(queue, backend=front.url)
     app = make_app(queue)

@@ -20,7 +20,7 @@ from .store import CLIENT, TENANT, Store, owner_text
 _LEASE_MILLISECONDS = 15_000
 _RENEWAL_SECONDS = 3.0
 _MONTH_MILLISECONDS = 30 * 86_400_000
-_BEGIN_PAUSES = (0.1, 0.5, 1, 2)
+_BEGIN_SECONDS = 4
 _FINISH_PAUSES = (0.1, 0.5, 1, 2, 4, 8)
 _HEADERS = {"client": (TENANT, CLIENT), "tenant": (TENANT,), "global": ()}
 
@@ -45,11 +45,14 @@ class Attempt:
 
     def begin(self, had_no_effect: bool) -> dict[str, str]:
         """Outlasts a restart of Redis, as under a Chard worker."""
-        for pause in _BEGIN_PAUSES:
-            with contextlib.suppress(Unavailable):
+        deadline = time.monotonic() + _BEGIN_SECONDS
+        while True:
+            try:
                 return self._begin(had_no_effect)
-            time.sleep(pause)
-        return self._begin(had_no_effect)
+            except Unavailable:
+                if time.monotonic() >= deadline:
+                    raise
+            time.sleep(0.25)
 
     def _begin(self, had_no_effect: bool) -> dict[str, str]:
         self._remember_owner()

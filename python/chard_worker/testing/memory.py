@@ -108,9 +108,10 @@ class Memory:
         step = self.values.get(keys[0], {})
         if "answer" in step:
             return [b"done", step["answer"]]
-        if step and step["until"] > _now():
+        is_others = step and (step.get("reason") or step["token"] != token)
+        if is_others and step["until"] > _now():
             return [b"wait"]
-        if step and step["token"] != doubted:
+        if is_others and step["token"] != doubted:
             return [b"doubt", keys[0].encode(), step["token"].encode()]
         step = {"name": name, "token": token, "until": _now() + lease}
         self.set(keys[0], step | dict(zip(fields[::2], fields[1::2], strict=True)), lease + kept)
