@@ -109,9 +109,10 @@ extension MemoryHolds {
         }
     }
 
-    package func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)] {
+    package func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]? {
         try await perform { state, now in
-            let due = state.followed[queue, default: [:]].filter { $0.value.due <= now }
+            guard let followed = state.followed[queue], !followed.isEmpty else { return nil }
+            let due = followed.filter { $0.value.due <= now }
             return due.elements.prefix(FollowedTask.page).map { original, times in
                 let listed = FollowedTask.patience - .milliseconds(times.deadline - now)
                 let interval = min(

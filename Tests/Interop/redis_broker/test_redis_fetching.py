@@ -49,7 +49,7 @@ def test_tasks_spread_over_idle_workers_that_do_not_poll(site):
     # A worker that stalls may miss a turn.
     assert min(Counter(site.runners(str(number))[0] for number in range(9))[name] for name in names) >= 2
 
-    # In 2 s, a worker renews its lease and fetches once. Polling would fetch 20 times.
+    # Polling would fetch 20 times in 2 s.
     before, began = site.server.calls("evalsha"), time.monotonic()
     stays(lambda: site.server.running, 4, 0.5)
     assert site.server.calls("evalsha") - before <= len(names) * (2 * (time.monotonic() - began) + 4)

@@ -78,7 +78,8 @@ extension RedisSessionConnection {
             append(RedisCommand("HINCRBY", broker.keys.finished, consumer.queue, count), .ignored, to: link)
         }
         let isEven = upkeep.count.isMultiple(of: 2)
-        if !isEven, upkeep.mayEndLeases {
+        // Other sessions leave most of this to those that consume tasks.
+        if keepsDeliveries ? !isEven : upkeep.count.isMultiple(of: 5), upkeep.mayEndLeases {
             append(RedisCommand("ZCOUNT", broker.keys.leases, "-inf", time), .expiredLeases, to: link)
         }
         // The first idle consumer of a queue may have died or stalled without passing its turn on.

@@ -111,8 +111,8 @@ extension FlowStore {
         )
     }
 
-    func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)] {
-        guard try await exists(followed(queue)) else { return [] }
+    func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]? {
+        guard try await exists(followed(queue)) else { return nil }
         let reply = try await client.evaluate(DuplicateScripts.dueOriginals, keys: originalKeys(queue))
         return (reply.array ?? []).compactMap(\.text).map { text in
             let task = text.dropFirst().prefix { $0 != "\t" }

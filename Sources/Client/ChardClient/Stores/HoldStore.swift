@@ -96,7 +96,8 @@ package protocol HoldStore: Sendable {
     /// - Parameter isSilent: Whether the task will store no result, so that it is overdue as soon as it is due.
     func watchOriginal(_ original: FollowedTask, in queue: String, after delay: Duration, isSilent: Bool) async throws
     /// One page of the listed tasks that are due. Each is due again after a tenth of the time that it has been listed.
-    func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]
+    /// Nil if none is listed.
+    func dueOriginals(in queue: String) async throws -> [(original: FollowedTask, isOverdue: Bool)]?
     /// Removes a task from the list unless it has followers. Returns whether it was removed.
     func unwatchOriginal(_ original: FollowedTask, in queue: String) async throws -> Bool
 

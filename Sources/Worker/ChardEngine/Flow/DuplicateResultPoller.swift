@@ -5,16 +5,20 @@ struct DuplicateResultPoller {
     let store: any HoldStore
     let followers: DuplicateResults
 
-    /// Returns whether more tasks may be due.
-    func run(_ lane: Lane) async throws -> Bool {
-        let due = try await store.dueOriginals(in: lane.queue.name)
+    static let interval = Duration.seconds(3)
+    /// A task is not due until it has been listed for a lease.
+    static let idleInterval = HoldLimits.lease
+
+    /// Returns the time until more tasks may be due.
+    func run(_ lane: Lane) async throws -> Duration {
+        guard let due = try await store.dueOriginals(in: lane.queue.name) else { return Self.idleInterval }
         var failure: (any Error)?
         for (original, isOverdue) in due {
             // One result that cannot be read must not hold up the others.
             do { try await check(original, isOverdue: isOverdue, lane) } catch { failure = error }
         }
         if let failure { throw failure }
-        return due.count == FollowedTask.page
+        return due.count == FollowedTask.page ? .zero : Self.interval
     }
 
     private func check(_ original: FollowedTask, isOverdue: Bool, _ lane: Lane) async throws {

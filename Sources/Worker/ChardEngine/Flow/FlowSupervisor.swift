@@ -59,15 +59,15 @@ package final class FlowSupervisor: EngineComponent {
         let check = DuplicateResultPoller(store: store, followers: parts.followers)
         let duplicates = BackgroundLoop(
             "checking the results that duplicates wait for",
-            every: .seconds(3),
+            every: DuplicateResultPoller.interval,
             for: celery
         ) {
             [self] _ in
-            var hasMore = false
+            var pause: Duration?
             for lane in pool.consumed where isControlled(lane) && !broker.isDraining.load(ordering: .relaxed) {
-                hasMore = try await check.run(lane) || hasMore
+                pause = min(try await check.run(lane), pause ?? DuplicateResultPoller.idleInterval)
             }
-            return hasMore ? .zero : nil
+            return pause
         }
         await BackgroundLoop.run([lines, holds, duplicates])
     }

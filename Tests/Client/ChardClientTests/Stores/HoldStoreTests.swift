@@ -150,11 +150,13 @@ struct HoldStoreTests {
         try await kind.use { (store, _, name) async throws in
             let tasks = ["alone", "loud", "silent", "later"].map { FollowedTask(task: "t", id: name + $0) }
             for task in tasks.dropFirst() { _ = try await store.follow(task.id, Follower(id: name), for: Self.hour) }
+            #expect(try await store.dueOriginals(in: name) == nil)
             try await store.watchOriginal(tasks[3], in: name, after: Self.hour, isSilent: false)
+            #expect(try await store.dueOriginals(in: name)?.isEmpty == true)
             for task in tasks {
                 try await store.watchOriginal(task, in: name, after: .zero, isSilent: task == tasks[2])
             }
-            let due = try await store.dueOriginals(in: name)
+            let due = try #require(try await store.dueOriginals(in: name))
             #expect(due.map(\.original) == [tasks[1], tasks[2]] && due.map(\.isOverdue) == [false, true])
             #expect(try await !store.unwatchOriginal(tasks[1], in: name))
             #expect(try await !store.answered([name], of: tasks[1].id))
