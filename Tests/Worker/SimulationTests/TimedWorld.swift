@@ -33,6 +33,9 @@ final class TimedWorld {
 
     let clock = VirtualClock()
     let log = Tally<String>()
+    /// While it is set, the workers' connections do nothing, and a test can take their output itself.
+    var isBrokerStalled = false
+    private let hasLeases: Bool
     private let latency: Dice?
     private let servers: MemoryServers
     private let configuration: WorkerConfiguration
@@ -48,9 +51,15 @@ final class TimedWorld {
     /// The states that workers have stored.
     private(set) var states: [TaskState] = []
 
-    /// - Parameter latency: If given, it chooses 1 or 30 ms for each request of a worker, and for each reply.
-    init(latency: Dice? = nil, _ change: (inout TaskSettings, inout WorkerConfiguration) -> Void = { _, _ in }) throws {
-        self.latency = latency
+    /// - Parameters:
+    ///   - latency: If given, it chooses 1 or 30 ms for each request of a worker, and for each reply.
+    ///   - hasLeases: Whether early acknowledgements must be confirmed, which the test then does.
+    init(
+        latency: Dice? = nil,
+        hasLeases: Bool = false,
+        _ change: (inout TaskSettings, inout WorkerConfiguration) -> Void = { _, _ in }
+    ) throws {
+        (self.latency, self.hasLeases) = (latency, hasLeases)
         var (task, queue, configuration) = (
             TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
         )
@@ -70,6 +79,7 @@ final class TimedWorld {
 
     func addWorker() throws {
         var faults = MemoryLink.Faults()
+        faults.hasLeases = hasLeases
         if let latency {
             faults.latency = { [clock] in try? await clock.sleep(for: .milliseconds(latency.pick(1, 30))) }
         }
@@ -134,6 +144,7 @@ final class TimedWorld {
 
     /// One turn of a worker's connection. Returns whether anything moved.
     private func exchange(_ engine: Engine) -> Bool {
+        guard !isBrokerStalled else { return false }
         let output = engine.takeOutput()
         for document in output.documents { servers.results { $0.store(document) } }
         states += output.documents.map(\.status)
@@ -143,6 +154,8 @@ final class TimedWorld {
                 guard let entry = servers.broker({ $0.take(from: queue) }) else { continue }
                 tag += 1
                 engine.deliver(entry.message, redelivered: false, tag: tag, lane: consumer.lane)
+                // The test confirms the acknowledgement.
+                isBrokerStalled = hasLeases
                 return true
             }
         }

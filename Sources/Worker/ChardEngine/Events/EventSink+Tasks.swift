@@ -114,6 +114,7 @@ extension EventSink {
                 failed(run, .reject(reason: rejected.reason, requeue: false), traceback: "")
             }
             self.rejected(run, requeue: rejected.requeue)
+        case .revoked(reason: "expired"): end(run, .revoked(terminated: false, signum: .null, expired: true))
         case .revoked:
             let stop = run.state.withLock { $0.stop }
             let signal: CeleryValue = if case .terminated(let number) = stop { .int(Int(number)) } else { .null }

@@ -10,7 +10,7 @@ package enum Outcome: Sendable {
     case ignored
     /// Another task takes its place, with its id.
     case replaced(Signature)
-    /// It was ended from outside; the reason is `terminated`.
+    /// It was ended from outside; the reason is `terminated`. It is `expired` if it expired just before its start.
     case revoked(reason: String)
     /// It was stopped because the connection that brought its message is gone: the broker delivers it again.
     case cancelled
@@ -18,7 +18,7 @@ package enum Outcome: Sendable {
     case interrupted
     /// Its process died, and its message goes back to the queue. Of all ways back, only this counts against `max_deliveries`.
     case crashed(String)
-    /// The worker stopped before a child had the task, or the broker has not confirmed its early acknowledgement.
+    /// The worker stopped or lost the message before the task's start, or its early acknowledgement was not confirmed.
     case notStarted
 }
 

@@ -20,6 +20,11 @@ struct RunStart: WorkerComponent {
     ///
     /// - Parameter start: Called once, on any thread. With `false`, the task's code must not run.
     func announce(_ run: TaskRun, then start: @escaping @Sendable (_ mayStart: Bool) -> Void) {
+        guard !hasReturned(run) else {
+            // The caller may start the next task at once, and thousands can be waiting.
+            clock.spawn { start(false) }
+            return
+        }
         guard awaitsAcknowledgement(run) else {
             run.begin()
             announceAtOnce(run)
@@ -30,6 +35,10 @@ struct RunStart: WorkerComponent {
         item.start = { isConfirmed in
             // It may have been terminated meanwhile.
             guard isConfirmed, !run.state.withLock(\.isSettled) else { return start(false) }
+            if let expires = run.message.expires, expires.microsecondsSince1970 < clock.wallTime {
+                run.state.withLock { $0.hasExpired = true }
+                return start(false)
+            }
             run.begin()
             notifyMonitors(run)
             start(true)
@@ -41,6 +50,7 @@ struct RunStart: WorkerComponent {
     /// The same for a runner that leaves the log and the state STARTED to the worker. Returns whether the code may run.
     @inline(__always)
     func announceAndRecord(_ run: TaskRun) async -> Bool {
+        if hasReturned(run) { return false }
         if !awaitsAcknowledgement(run) {
             announceAtOnce(run)
         } else if await !withCheckedContinuation({ waiter in announce(run) { waiter.resume(returning: $0) } }) {
@@ -49,6 +59,17 @@ struct RunStart: WorkerComponent {
         log.received(run)
         if context.configuration.worker.trackStarted { await services.storeStarted(run) }
         return true
+    }
+
+    /// How a run ends that was not allowed to start.
+    func report(ofUnstarted run: TaskRun) -> RunReport {
+        RunReport(run.state.withLock(\.hasExpired) ? .revoked(reason: "expired") : .notStarted)
+    }
+
+    /// Whether the connection was lost while the run waited for a gate or a child, so that the broker delivers it again.
+    @inline(__always)
+    private func hasReturned(_ run: TaskRun) -> Bool {
+        run.delivery.hold == nil && !run.delivery.isCurrent && run.delivery.lane.queue.broadcast == nil
     }
 
     /// Where deliveries outlive the connection, a worker that is cut off would run its whole prefetch, and then lose it.

@@ -34,6 +34,8 @@ package final class TaskRun: Sendable {
         /// Whether an earlier message has finished under its task ID.
         var isIDReused = false
         var hasTakenReceipt = false
+        /// Whether it has expired while it waited for the confirmation of its early acknowledgement.
+        var hasExpired = false
         /// For a message that came without a token: the name that it had before, or has been given here.
         var assignedName: String?
         /// Whether that name is recorded for a redelivery.

@@ -6,7 +6,7 @@ final class ThreadRunner: TaskRunner {
 
     @inline(__always)
     func execute(_ run: TaskRun) async -> RunReport {
-        guard await start.announceAndRecord(run) else { return RunReport(.notStarted) }
+        guard await start.announceAndRecord(run) else { return start.report(ofUnstarted: run) }
         return RunReport(await Execution.execute(run, TaskContext(run: run, services: start.services)))
     }
 }

@@ -4,7 +4,7 @@ struct ProcessRunner: TaskRunner {
     let pool: ProcessPool
 
     func execute(_ run: TaskRun) async -> RunReport {
-        guard await start.announceAndRecord(run) else { return RunReport(.notStarted) }
+        guard await start.announceAndRecord(run) else { return start.report(ofUnstarted: run) }
         return RunReport(await pool.execute(run))
     }
 }

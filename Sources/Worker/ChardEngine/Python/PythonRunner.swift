@@ -26,7 +26,7 @@ final class PythonRunner: TaskRunner {
         case .reported(let end):
             if !end.result.isEmpty { storeIfTerminationWasHandled(end.result, run) }
             return end.report
-        case .notStarted: return RunReport(.notStarted)
+        case .notStarted: return start.report(ofUnstarted: run)
         case .takenOver(let reason): return RunReport(.rejected(TaskRejected(reason, requeue: true)))
         case .lost where run.state.withLock({ $0.stop == .shutdown }): return RunReport(.interrupted)
         case .lost(let text): return RunReport(.failed(.workerLost(text), traceback: ""))

@@ -1,0 +1,37 @@
+import ChardTestClock
+import OrderedCollections
+import Testing
+
+@testable import ChardEngine
+
+/// What happens between a task's admission and the start of its code still counts.
+struct DelayedStartTests {
+    @Test(arguments: [false, true]) func aMessageThatHasReturnedToTheBrokerDoesNotStart(isLost: Bool) async throws {
+        let starts = try await VirtualClock.onThread {
+            let world = try TimedWorld(latency: Dice(seed: 1))
+            var options = SendOptions()
+            options.headers[TaskMessage.againHeader] = true
+            // The worker now waits for the count of its starts.
+            world.send(TimedTask(), options)
+            if isLost { world.engine.connectionLost() }
+            world.run(until: 5000)
+            return world.starts.count
+        }
+        #expect(starts == (isLost ? 0 : 1))
+    }
+
+    @Test(arguments: [9, 11]) func aTaskExpiresWhileItsAcknowledgementIsUnconfirmed(stall: Int) async throws {
+        let (starts, states) = try await VirtualClock.onThread {
+            let world = try TimedWorld(hasLeases: true) { task, _ in task.delivery = .atMostOnce }
+            var options = SendOptions()
+            options.expires = .seconds(10)
+            world.send(TimedTask(), options)
+            world.run(until: stall * 1000)
+            for item in world.engine.takeItems().items { item.start?(true) }
+            world.isBrokerStalled = false
+            world.run(until: 20_000)
+            return (world.starts.count, world.states)
+        }
+        #expect(starts == (stall < 10 ? 1 : 0) && states == [stall < 10 ? .success : .revoked])
+    }
+}
