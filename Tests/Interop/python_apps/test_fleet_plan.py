@@ -204,6 +204,13 @@ def test_a_rate_limit_allows_another_order(rate, rule):
     assert broken(history, control, chard) == {rule} - {None}
 
 
+@pytest.mark.parametrize(("worker", "rule"), [("chard0", "late"), ("celery1", None)])
+def test_countdowns_may_fill_only_the_prefetch_window_of_celery(worker, rule):
+    history = history_of(Batch(0, "countdown", 1, countdown=20), Batch(1, "short", 1))
+    control, chard = ([run("0.0", 20, worker=worker), run("1.0", at, worker=worker)] for at in (1, 21))
+    assert broken(history, control, chard, workers=[worker]) == {rule} - {None}
+
+
 def test_a_task_that_expires_beside_a_free_worker_is_late():
     assert broken(history_of(replace(ONE, expires=16)), [run("0.0", 1)], []) == {"late"}
     assert not broken(history_of(replace(ONE, expires=2)), [run("0.0", 1)], [])

@@ -30,9 +30,10 @@ def is_slow_backlog(task):
     return task.batch.kind == "backlog" and task.batch.length
 
 
-def follows_discarded_backlog(history, task):
+def follows_limited_backlog(history, task, *actions):
+    """Whether one of the actions lies between a rate-limited backlog and the task."""
     backlogs = {one.step for one in history.tasks.values() if one.batch.kind == "backlog" and one.batch.limited}
-    return any(step.action in ("flush", "purge") for first in backlogs for step in history.steps[first : task.step])
+    return any(step.action in actions for first in backlogs for step in history.steps[first : task.step])
 
 
 def has_busy_worker(history):
@@ -57,7 +58,12 @@ FAULTS = (
     Fault(
         "a rate limit stays booked for a backlog that was flushed or purged",
         ("late", "lost"),
-        lambda history, task: task.batch.limited and follows_discarded_backlog(history, task),
+        lambda history, task: task.batch.limited and follows_limited_backlog(history, task, "flush", "purge"),
+    ),
+    Fault(
+        "a rate-limited backlog falls behind later tasks, and then fills Celery's prefetch window after a rollback",
+        ("late",),
+        lambda history, task: follows_limited_backlog(history, task, "roll_back"),
     ),
     Fault(
         "a delayed task that is due waits behind the tasks that were sent after it",

@@ -45,7 +45,8 @@ class Lateness:
         for worker, options in self.chard.workers.items():
             running, is_ready = self.chard.running(worker, moment), self.chard.is_ready(worker, moment)
             ahead = [run for run in running if not self.has_overtaken(run, task)]
-            if is_ready and len(ahead) < options.slots and not self.is_throttled(worker, task, moment):
+            is_held_up = self.is_throttled(worker, task, moment) or self.is_full_of_countdowns(worker, moment)
+            if is_ready and len(ahead) < options.slots and not is_held_up:
                 has_free_worker = True
             elif is_ready or running:
                 may_be_prefetched += max(0, options.window - len(running) * options.acks_late)
@@ -56,6 +57,14 @@ class Lateness:
         other = self.history.tasks[run.tag]
         is_behind = other.step > task.step and self.control.start(other.tag) > self.control.start(task.tag)
         return is_behind and not other.is_held and (other.queue, other.priority) == (task.queue, task.priority)
+
+    def is_full_of_countdowns(self, worker, moment):
+        """After a rollback. Celery's own worker may fetch nothing more until one of them is due."""
+        if not worker.startswith("celery"):
+            return False
+        chard, tasks = self.chard, self.history.tasks.values()
+        delayed = [task for task in tasks if task.countdown and chard.sent(task) <= moment < chard.due(task)]
+        return len(delayed) >= chard.workers[worker].window
 
     def is_throttled(self, worker, task, moment):
         rate = self.chard.workers[worker].rate_limit
