@@ -6,21 +6,28 @@ import Testing
 
 /// What happens between a task's admission and the start of its code still counts.
 struct DelayedStartTests {
-    @Test(arguments: [false, true]) func aMessageThatHasReturnedToTheBrokerDoesNotStart(isLost: Bool) async throws {
-        let starts = try await VirtualClock.onThread {
+    /// A repeated message waits for the count of its starts.
+    private func startsOfRepeat(losingConnectionAt time: Int?) async throws -> [Double] {
+        try await VirtualClock.onThread {
             let world = try TimedWorld(latency: Dice(seed: 1))
             var options = SendOptions()
             options.headers[TaskMessage.againHeader] = true
-            // The worker now waits for the count of its starts.
             world.send(TimedTask(), options)
-            if isLost { world.engine.connectionLost() }
+            if let time {
+                world.run(until: time)
+                world.engine.connectionLost()
+            }
             world.run(until: 5000)
-            return world.starts.count
+            return world.starts
         }
-        #expect(starts == (isLost ? 0 : 1))
     }
 
-    @Test(arguments: [9, 11]) func aTaskExpiresWhileItsAcknowledgementIsUnconfirmed(stall: Int) async throws {
+    @Test func aMessageThatHasReturnedToTheBrokerDoesNotStart() async throws {
+        let start = try #require(try await startsOfRepeat(losingConnectionAt: nil).first)
+        #expect(try await startsOfRepeat(losingConnectionAt: Int(start) - 1) == [])
+    }
+
+    @Test(arguments: [9, 11, 12]) func aTaskExpiresWhileItsAcknowledgementIsUnconfirmed(stall: Int) async throws {
         let (starts, states) = try await VirtualClock.onThread {
             let world = try TimedWorld(hasLeases: true) { task, _ in task.delivery = .atMostOnce }
             var options = SendOptions()
@@ -32,6 +39,6 @@ struct DelayedStartTests {
             world.run(until: 20_000)
             return (world.starts.count, world.states)
         }
-        #expect(starts == (stall < 10 ? 1 : 0) && states == [stall < 10 ? .success : .revoked])
+        #expect(starts == (stall < 12 ? 1 : 0) && states == [stall < 12 ? .success : .revoked])
     }
 }

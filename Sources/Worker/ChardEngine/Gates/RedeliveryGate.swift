@@ -36,6 +36,11 @@ struct RedeliveryGate: EngineComponent, Gate {
                 return .refuse(.revoked(run.message, by: revocation, ignoresResult: run.ignoresResult))
             }
             guard !run.state.withLock(\.isSettled) else { return .abandon }
+            // The connection was lost during the count, so the broker delivers it again.
+            guard run.delivery.isCurrent else {
+                await starts.uncount(run)
+                return .abandon
+            }
             let verdict = lastAttempt.check(run, start: count)
             if case .wait = verdict { await starts.uncount(run) }
             return verdict

@@ -18,7 +18,7 @@ package enum Outcome: Sendable {
     case interrupted
     /// Its process died, and its message goes back to the queue. Of all ways back, only this counts against `max_deliveries`.
     case crashed(String)
-    /// The worker stopped or lost the message before the task's start, or its early acknowledgement was not confirmed.
+    /// The worker stopped before a child had the task, or the broker has not confirmed its early acknowledgement.
     case notStarted
 }
 

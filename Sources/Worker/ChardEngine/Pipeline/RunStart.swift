@@ -20,11 +20,6 @@ struct RunStart: WorkerComponent {
     ///
     /// - Parameter start: Called once, on any thread. With `false`, the task's code must not run.
     func announce(_ run: TaskRun, then start: @escaping @Sendable (_ mayStart: Bool) -> Void) {
-        guard !hasReturned(run) else {
-            // The caller may start the next task at once, and thousands can be waiting.
-            clock.spawn { start(false) }
-            return
-        }
         guard awaitsAcknowledgement(run) else {
             run.begin()
             announceAtOnce(run)
@@ -32,10 +27,12 @@ struct RunStart: WorkerComponent {
         }
         run.pause()
         var item = Outbox.Item(run, .acknowledge)
+        // As under Celery, a task does not expire while it waits for a child. Nor does a normal round trip decide it.
+        let expiry = run.message.expires.map(\.microsecondsSince1970).flatMap { $0 >= clock.wallTime ? $0 : nil }
         item.start = { isConfirmed in
             // It may have been terminated meanwhile.
             guard isConfirmed, !run.state.withLock(\.isSettled) else { return start(false) }
-            if let expires = run.message.expires, expires.microsecondsSince1970 < clock.wallTime {
+            if let expiry, clock.wallTime - expiry > 1_000_000 {
                 run.state.withLock { $0.hasExpired = true }
                 return start(false)
             }
@@ -50,7 +47,6 @@ struct RunStart: WorkerComponent {
     /// The same for a runner that leaves the log and the state STARTED to the worker. Returns whether the code may run.
     @inline(__always)
     func announceAndRecord(_ run: TaskRun) async -> Bool {
-        if hasReturned(run) { return false }
         if !awaitsAcknowledgement(run) {
             announceAtOnce(run)
         } else if await !withCheckedContinuation({ waiter in announce(run) { waiter.resume(returning: $0) } }) {
@@ -64,12 +60,6 @@ struct RunStart: WorkerComponent {
     /// How a run ends that was not allowed to start.
     func report(ofUnstarted run: TaskRun) -> RunReport {
         RunReport(run.state.withLock(\.hasExpired) ? .revoked(reason: "expired") : .notStarted)
-    }
-
-    /// Whether the connection was lost while the run waited for a gate or a child, so that the broker delivers it again.
-    @inline(__always)
-    private func hasReturned(_ run: TaskRun) -> Bool {
-        run.delivery.hold == nil && !run.delivery.isCurrent && run.delivery.lane.queue.broadcast == nil
     }
 
     /// Where deliveries outlive the connection, a worker that is cut off would run its whole prefetch, and then lose it.
