@@ -207,9 +207,10 @@ def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
                    f"{arguments.count} at once", 0.2)
         since, running = time.time(), load.running()
         starts = load.starts(starter, arguments.calm)
-        # On a busy machine, a short measurement may be over before a step has ended.
-        wait_until(lambda: load.steps(since), arguments.patience, "the end of a step", 0.2)
-        steps = load.steps(since)
+        if not (steps := load.steps(since)):
+            # On a busy machine, a short measurement may be over before a step has ended.
+            wait_until(lambda: load.steps(since), arguments.patience, "the end of a step", 0.2)
+            steps = load.steps(since)
         print(f"{running:,} running at once, {starter.rate:.0f} more a second: a start takes {median(starts):.0f} ms, "
               f"p99 {starts[int(len(starts) * 0.99)]:.0f} ms; a step {mean(steps):.0f} ms on average, "
               f"p99 {steps[int(len(steps) * 0.99)]:.0f} ms", flush=True)

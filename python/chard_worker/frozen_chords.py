@@ -28,7 +28,7 @@ _MEMORY = 2
 _dropped: dict[str, float] = {}
 
 
-def wait_for_sender(backend: Any) -> None:
+def install(backend: Any) -> None:
     script = getattr(backend, "_chord_part_return_script", None)
     if script and not isinstance(script, functools.partial):
         backend._chord_part_return_script = functools.partial(_count_when_open, script)

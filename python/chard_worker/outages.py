@@ -89,11 +89,8 @@ def _store_result(original: Callable[..., Any]) -> Callable[..., Any]:
 def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
     @functools.wraps(original)
     def on_chord_part_return(backend: Any, request: Any, *args: Any, **kwargs: Any) -> Any:
+        frozen_chords.install(backend)
         count = functools.partial(original, backend, request, *args, **kwargs)
-
-        def count_first() -> Any:
-            frozen_chords.wait_for_sender(backend)
-            return count()
 
         def count_late() -> Any:
             # The count whose reply was lost may have claimed the callback, and nobody would send it. Releasing the
@@ -102,7 +99,7 @@ def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
                 time.sleep(0.2)
             return count()
 
-        return _until_stored(backend, count_first, count_late)
+        return _until_stored(backend, count, count_late)
 
     return on_chord_part_return
 
