@@ -3,9 +3,14 @@ import CChardRabbitMQ
 extension AMQPConnection {
     /// Limits the unacknowledged deliveries of the consumers that are started on the channel after this call.
     ///
-    /// Never global: quorum queues and RabbitMQ 4 refuse that (`basic.qos` with `global` set, error 540).
-    package func limitPrefetch(_ count: UInt16, channel: UInt16) throws(AMQPError) {
-        _ = amqp_basic_qos(state, channel, 0, count, 0)
+    /// - Parameter isGlobal: Limits all consumers of the channel together. Quorum queues refuse that with error 540.
+    package func limitPrefetch(_ count: UInt16, isGlobal: Bool = false, channel: UInt16) throws(AMQPError) {
+        guard awaitsConsumers else {
+            var qos = amqp_basic_qos_t(prefetch_size: 0, prefetch_count: count, global: isGlobal ? 1 : 0)
+            let status = amqp_send_method(state, channel, UInt32(AMQP_BASIC_QOS_METHOD), &qos)
+            return try check(status: status, "setting the prefetch to \(count)")
+        }
+        _ = amqp_basic_qos(state, channel, 0, count, isGlobal ? 1 : 0)
         try check(channel, "setting the prefetch to \(count)")
     }
 
@@ -19,6 +24,24 @@ extension AMQPConnection {
         channel: UInt16
     ) throws(AMQPError) {
         let tables = AMQPTableBuilder()
+        guard awaitsConsumers else {
+            let status = queue.withAMQPBytes { queue in
+                consumerTag.withAMQPBytes { tag in
+                    var consume = amqp_basic_consume_t(
+                        ticket: 0,
+                        queue: queue,
+                        consumer_tag: tag,
+                        no_local: 0,
+                        no_ack: noAck ? 1 : 0,
+                        exclusive: exclusive ? 1 : 0,
+                        nowait: 1,
+                        arguments: tables.table(arguments)
+                    )
+                    return amqp_send_method(state, channel, UInt32(AMQP_BASIC_CONSUME_METHOD), &consume)
+                }
+            }
+            return try check(status: status, "consuming from queue \(queue)")
+        }
         _ = queue.withAMQPBytes { queue in
             consumerTag.withAMQPBytes { tag in
                 amqp_basic_consume(
@@ -38,6 +61,13 @@ extension AMQPConnection {
 
     /// Ends a consumer. Deliveries that were on their way may still come out of `receive`.
     package func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(AMQPError) {
+        guard awaitsConsumers else {
+            let status = consumerTag.withAMQPBytes { tag in
+                var cancel = amqp_basic_cancel_t(consumer_tag: tag, nowait: 1)
+                return amqp_send_method(state, channel, UInt32(AMQP_BASIC_CANCEL_METHOD), &cancel)
+            }
+            return try check(status: status, "cancelling consumer \(consumerTag)")
+        }
         _ = consumerTag.withAMQPBytes { amqp_basic_cancel(state, channel, $0) }
         try check(channel, "cancelling consumer \(consumerTag)")
     }

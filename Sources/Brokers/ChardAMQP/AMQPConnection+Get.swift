@@ -25,6 +25,35 @@ extension AMQPConnection {
         return (batch, Int(answer.message_count))
     }
 
+    /// Sends `basic.get` without waiting. The reply comes through `receive`, as a delivery or as the event `gotNothing`.
+    package func requestMessage(from queue: String, id: UInt32, channel: UInt16) throws(AMQPError) {
+        let status = queue.withAMQPBytes { name in
+            var get = amqp_basic_get_t(ticket: 0, queue: name, no_ack: 0)
+            return amqp_send_method(state, channel, UInt32(AMQP_BASIC_GET_METHOD), &get)
+        }
+        try check(status: status, "getting a message from queue \(queue)")
+        receiver.requested(id, channel: channel)
+    }
+
+    /// Takes up to `count` messages in one round trip, each as a batch of one. The connection must have no consumers.
+    package func get(_ count: Int, from queue: String, channel: UInt16) throws(AMQPError) -> [DeliveryBatch] {
+        for _ in 0..<count { try requestMessage(from: queue, id: 0, channel: channel) }
+        var (taken, missing) = ([DeliveryBatch](), count)
+        while missing > 0 {
+            try wait(until: .now.advanced(by: options.answerTimeout), "getting messages from queue \(queue)")
+            if let batch = receiver.takeDeliveries() {
+                taken.append(batch)
+                missing -= 1
+            }
+            for event in receiver.takeEvents() {
+                if case .gotNothing = event { missing -= 1 }
+                if case .channelClosed(channel, let error) = event { throw error }
+            }
+        }
+        buffers.release(state)
+        return taken
+    }
+
     /// Publishes messages, and returns when the broker has confirmed them; see `awaitConfirms`.
     ///
     /// - Parameter published: How many the channel has published before, since its confirms were selected.

@@ -51,6 +51,10 @@ extension AMQPConnection {
         switch method.id {
         case UInt32(AMQP_BASIC_DELIVER_METHOD):
             receiver.deliver(decoded.load(as: amqp_basic_deliver_t.self), channel: channel)
+        case UInt32(AMQP_BASIC_GET_OK_METHOD):
+            receiver.got(decoded.load(as: amqp_basic_get_ok_t.self), channel: channel)
+        case UInt32(AMQP_BASIC_GET_EMPTY_METHOD):
+            receiver.gotNothing(channel: channel)
         case UInt32(AMQP_BASIC_ACK_METHOD):
             let ack = decoded.load(as: amqp_basic_ack_t.self)
             receiver.append(.confirmed(channel: channel, tag: ack.delivery_tag, multiple: ack.multiple != 0))

@@ -26,6 +26,8 @@ package final class AMQPConnection {
     private(set) var isOpen = true
     /// Channels that were open once and are no longer.
     private var closedChannels: Set<UInt16> = []
+    /// Whether calls that change consumers wait for their replies.
+    package var awaitsConsumers = true
 
     /// Connects and logs in. Waits up to `connectTimeout` for the network and as long again for the login.
     package init(_ url: BrokerURL, options: AMQPOptions) throws(AMQPError) {

@@ -7,6 +7,8 @@ package enum AMQPEvent: Sendable {
     case unblocked
     /// The reply to ``AMQPConnection/ping(channel:)``.
     case pong(channel: UInt16)
+    /// The queue of a ``AMQPConnection/requestMessage(from:id:channel:)`` was empty.
+    case gotNothing(id: UInt32)
     /// A publish was taken over by the broker (or, with `multiple`, all up to it).
     case confirmed(channel: UInt16, tag: UInt64, multiple: Bool)
     case nacked(channel: UInt16, tag: UInt64, multiple: Bool)

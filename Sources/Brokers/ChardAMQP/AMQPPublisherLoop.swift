@@ -336,7 +336,7 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             logger.info("the broker has unblocked publishing")
         case .channelClosed(channel.number, let error):
             try reopen(connection, after: error)
-        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled, .pong:
+        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled, .gotNothing, .pong:
             break
         }
     }

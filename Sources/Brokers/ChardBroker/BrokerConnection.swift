@@ -39,9 +39,23 @@ package protocol ConsumerConnection: AnyObject {
 
     /// Limits the unacknowledged deliveries of each consumer that starts on the channel afterwards. 0 for no limit.
     func limitPrefetch(_ count: UInt16, channel: UInt16) throws(BrokerError)
+    /// Sets a second limit, for the consumers of all queues that this was called for. Call it before the channel's first
+    /// delivery. A broker may ignore it where Celery's worker has no such limit either.
+    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) throws(BrokerError)
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError)
+    /// Receives the queue's delayed messages ahead of its backlog. Returns whether that has started a consumer. It has not
+    /// if the broker does this anyway, or has never delayed a message of the queue.
+    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool
+    /// Requests the first message of a queue, which must exist. It does not count against the prefetch.
+    ///
+    /// The reply is a delivery or the event `fetchedNothing`, unless the channel closes or the session is interrupted.
+    func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError)
     /// Deliveries that were on their way may still arrive.
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError)
+
+    /// Within `body`, changes of consumers that have run before may not wait for the broker. A slow broker then does not
+    /// cost the connection, and a refusal closes the channel later.
+    func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError)
 
     /// Takes effect with the next flush.
     ///
@@ -54,6 +68,10 @@ package protocol ConsumerConnection: AnyObject {
     func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) throws(BrokerError)
     /// Requests the event `pong`, which shows that the broker has handled all earlier answers on the channel.
     func ping(channel: UInt16) throws(BrokerError)
+}
+
+extension ConsumerConnection {
+    package func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) { try body() }
 }
 
 /// The connection of a broker with `leases`, where a lost acknowledgement would repeat tasks long after they have run.

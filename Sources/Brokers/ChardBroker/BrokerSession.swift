@@ -45,6 +45,8 @@ package enum BrokerEvent: Sendable {
     case pong(channel: UInt16)
     /// The reply to ``ConfirmingConnection/acknowledgeBeforeStart(_:channel:)``.
     case mayStart(channel: UInt16, tag: UInt64)
+    /// The queue of a ``ConsumerConnection/fetch(from:id:channel:)`` was empty.
+    case fetchedNothing(id: UInt32)
     /// The outcome of ``BroadcastConnection/sendConfirmed(_:)``.
     case confirmed(id: UInt64, BrokerError?)
 }

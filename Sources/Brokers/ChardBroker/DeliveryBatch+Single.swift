@@ -3,6 +3,7 @@ extension DeliveryBatch {
     package static func single(
         _ message: BrokerMessage,
         redelivered: Bool,
+        origin: BrokerDelivery.Origin = .queue,
         channel: UInt16,
         tag: UInt64
     ) -> DeliveryBatch {
@@ -11,6 +12,7 @@ extension DeliveryBatch {
         return single(
             bytes: route + message.properties + message.body,
             redelivered: redelivered,
+            origin: origin,
             exchange: 0..<key,
             routingKey: key..<route.count,
             properties: route.count..<body,
@@ -24,6 +26,7 @@ extension DeliveryBatch {
     package static func single(
         bytes: [UInt8],
         redelivered: Bool,
+        origin: BrokerDelivery.Origin = .queue,
         exchange: Range<Int>,
         routingKey: Range<Int>,
         properties: Range<Int>,
@@ -31,7 +34,7 @@ extension DeliveryBatch {
         channel: UInt16 = 0,
         tag: UInt64 = 0
     ) -> DeliveryBatch {
-        let delivery = BrokerDelivery(
+        var delivery = BrokerDelivery(
             channel: channel,
             redelivered: redelivered,
             deliveryTag: tag,
@@ -40,6 +43,7 @@ extension DeliveryBatch {
             properties: properties,
             body: body
         )
+        delivery.origin = origin
         return DeliveryBatch(bytes: bytes, deliveries: [delivery])
     }
 }

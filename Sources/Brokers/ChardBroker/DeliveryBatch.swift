@@ -21,8 +21,21 @@ package struct BrokerDelivery: Sendable {
         package init(lease: UInt64, serial: Int) { (self.lease, self.serial) = (lease, serial) }
     }
 
+    package enum Origin: Sendable, Hashable {
+        case queue
+        /// Its delay has ended, and it has passed the messages in its queue.
+        case due
+        /// The same, but the broker would not mark its redelivery. So it must be moved, and never started.
+        case delayQueue
+        /// The reply to ``ConsumerConnection/fetch(from:id:channel:)``.
+        case fetch(id: UInt32)
+    }
+
     package var channel: UInt16
     package var redelivered: Bool
+    package var origin = Origin.queue
+    /// For the implementation: the number of its consumer, or 0.
+    package var consumer: UInt16 = 0
     package var deliveryTag: UInt64
     package var exchange: Range<Int>
     package var routingKey: Range<Int>

@@ -107,18 +107,39 @@ package struct MessageToken: Sendable, Hashable {
 
     // MARK: Moving
 
+    /// What a worker knows about the claim on the token of a delivery that it moves.
+    package enum Claim: Sendable {
+        case unknown
+        case made
+        case notMade
+        /// Not made, and the delivery may come back without being marked as redelivered.
+        case notMadeAndUnmarked
+    }
+
     /// Gives the copy that replaces a delivery its token.
     ///
     /// - Parameters:
     ///   - headers: The delivery's, already marked if it was redelivered.
     ///   - token: The delivery's, if its headers have none.
-    package static func renew(in headers: inout CeleryMap, orUse token: MessageToken? = nil) {
+    package static func renew(in headers: inout CeleryMap, orUse token: MessageToken? = nil, claim: Claim = .unknown) {
         guard let old = MessageToken(text: headers[TaskMessage.tokenHeader]?.stringValue) ?? token else { return }
         // A dead-letter exchange may have sent it round after it had started.
         let wasRejected = headers["x-death"]?.arrayValue?.contains { $0["reason"] == "rejected" } == true
-        let isRepeat = old.isRepeat || headers[TaskMessage.againHeader] == true || wasRejected
-        var new = MessageToken(name: old.name, isRepeat: isRepeat)
-        if isRepeat { new.copy = "\(old.copy).\(new.copy)" }
+        let mayHaveStarted = headers[TaskMessage.againHeader] == true || wasRejected
+        var new = MessageToken(name: old.name, isRepeat: old.isRepeat || mayHaveStarted || claim == .notMadeAndUnmarked)
+        let mayHaveClaim =
+            switch claim {
+            case .unknown: new.isRepeat
+            case .made: true
+            case .notMade: mayHaveStarted
+            case .notMadeAndUnmarked: false
+            }
+        if mayHaveClaim {
+            new.copy = "\(old.copy).\(new.copy)"
+        } else if let end = old.copy.lastIndex(of: ".") {
+            // It may take over the same claims as the delivery, but not one that the delivery makes later.
+            new.copy = old.copy[...end] + new.copy
+        }
         if new.copy.utf8.count > longestCopy { new = MessageToken() }
         headers[TaskMessage.tokenHeader] = .string(new.text)
     }

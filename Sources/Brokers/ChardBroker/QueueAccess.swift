@@ -27,6 +27,9 @@ package protocol QueueAccess: AnyObject {
     /// The number of messages that are waiting for their delay, for all queues.
     func delayedCount() throws(BrokerError) -> Int
 
+    /// Deletes the messages that are waiting for their delay, and returns their number.
+    func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int
+
     /// A round trip that changes nothing.
     func ping() throws(BrokerError)
 
@@ -38,6 +41,9 @@ package protocol QueueAccess: AnyObject {
     /// If it throws, all messages that were taken return to their queues.
     func take(from queue: String) throws(BrokerError) -> DeliveryBatch?
 
+    /// The same for several messages. A broker may need only one round trip for them.
+    func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch]
+
     /// Publishes and waits for the confirms. Returns, by index, those that were `unroutable` or `rejected`.
     ///
     /// The others are in their queues. A caller that moves messages must acknowledge those, or they are doubled.
@@ -45,6 +51,22 @@ package protocol QueueAccess: AnyObject {
 
     /// Deletes messages that were taken.
     func acknowledge(_ tags: [UInt64]) throws(BrokerError)
+}
+
+extension QueueAccess {
+    package func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch] {
+        var taken: [DeliveryBatch] = []
+        while taken.count < count, let batch = try take(from: queue) { taken.append(batch) }
+        return taken
+    }
+}
+
+/// The `QueueAccess` of a broker that can put messages at the front of a queue. Each call moves some, and returns how many.
+package protocol QueueRestoring {
+    /// Moves the newest messages of `source`, so that repeated calls keep their order.
+    func restore(from source: String, to queue: String) throws(BrokerError) -> Int
+    /// Ends the delay of messages. Whoever receives them honours their ETA.
+    func restoreDelayed(of queue: String) throws(BrokerError) -> Int
 }
 
 package struct QueueStatus: Sendable, Hashable {

@@ -1,6 +1,7 @@
 import ChardAMQP
 import ChardIO
 import Logging
+import Synchronization
 
 /// The broker contract on RabbitMQ.
 package final class RabbitMQBroker: Broker {
@@ -9,7 +10,18 @@ package final class RabbitMQBroker: Broker {
         .deadLetterExchanges, .celeryConsumers, .declaredQueues, .quorumQueues, .heartbeats,
     ]
 
+    /// Set when a consumer could not start on the ``SharedChannel``, or on a delay gate.
+    let hasRefusedSharing = Atomic(false)
+    let gatesAgainAt = Atomic<Int64>(.min)
+
     package init(_ configuration: WorkerConfiguration) { self.configuration = configuration }
+
+    /// Quorum queues have no shared limit. Under one, RabbitMQ would ignore the queues' priorities.
+    var mayShareChannel: Bool {
+        let queues = configuration.consumedQueues.filter { $0.broadcast == nil && !$0.isForStartup }
+        return queues.count > 1 && !hasRefusedSharing.load(ordering: .relaxed)
+            && queues.allSatisfy { $0.kind != .quorum && $0.priority == queues[0].priority }
+    }
 
     package func client(name: String, logger: Logger) -> any BrokerClient {
         RabbitMQClient(publisher(name: name, logger: logger), timeout: configuration.broker.publishTimeout)

@@ -1,8 +1,15 @@
 import ChardAMQP
 import ChardIO
+import Synchronization
 
-/// Presents an `AMQPConnection` as a `BrokerConnection`. It uses channel 2 for queue operations, and 4 and 5 for confirms.
+/// Presents an `AMQPConnection` as a `BrokerConnection`. It uses channel 2 for queue operations, 4 and 5 for confirms, and
+/// 8 as the ``SharedChannel``.
 final class RabbitMQConnection: BrokerConnection {
+    /// The number of the consumers of delay gates.
+    private static let gateConsumer: UInt16 = 1
+    /// A gate passes on to its queue what no consumer takes at once. These messages leave the worker within seconds.
+    private static let gatePrefetch: UInt16 = 1000
+
     private let amqp: AMQPConnection
     private let topology: WorkerTopology
     /// Opened by the first confirmed message.
@@ -10,7 +17,16 @@ final class RabbitMQConnection: BrokerConnection {
     private var published: UInt64 = 0
     private var unconfirmed: Set<UInt64> = []
 
-    init(_ amqp: AMQPConnection, topology: WorkerTopology) { (self.amqp, self.topology) = (amqp, topology) }
+    private let shared: SharedChannel
+    /// The tags of the consumers of delay gates, as the delegate knows them.
+    private var gateTags: Set<String> = []
+    private var hasConsumedGates = false
+    /// Events that the broker has not sent.
+    var pendingEvents: [BrokerEvent] = []
+
+    init(_ amqp: AMQPConnection, topology: WorkerTopology) {
+        (self.amqp, self.topology, shared) = (amqp, topology, SharedChannel(amqp))
+    }
 
     var url: BrokerURL { amqp.url }
     var server: String { "RabbitMQ \(amqp.brokerVersion)" }
@@ -18,7 +34,11 @@ final class RabbitMQConnection: BrokerConnection {
     var hasInput: Bool { amqp.hasInput }
 
     func openChannel(_ channel: UInt16) throws(BrokerError) { try amqp.openChannel(channel) }
-    func closeChannel(_ channel: UInt16) { amqp.closeChannel(channel) }
+
+    func closeChannel(_ channel: UInt16) {
+        shared.remove(channel)
+        amqp.closeChannel(channel)
+    }
 
     func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
         try amqp.openChannel(2)
@@ -26,8 +46,32 @@ final class RabbitMQConnection: BrokerConnection {
         return try body(RabbitMQQueues(amqp, channel: 2))
     }
 
-    func translate(_ event: AMQPEvent) -> [BrokerEvent] {
+    func translate(_ batch: DeliveryBatch) throws(BrokerError) -> DeliveryBatch {
+        guard shared.isUsed || hasConsumedGates && batch.deliveries.contains(where: { $0.consumer != 0 }) else {
+            return batch
+        }
+        var deliveries: [BrokerDelivery] = []
+        for var delivery in batch.deliveries {
+            if delivery.consumer == Self.gateConsumer { delivery.origin = .delayQueue }
+            if try shared.renumber(&delivery) { deliveries.append(delivery) }
+        }
+        return DeliveryBatch(bytes: batch.bytes, deliveries: deliveries)
+    }
+
+    func translate(_ event: AMQPEvent) throws(BrokerError) -> [BrokerEvent] {
         switch event {
+        case .consumerCancelled(SharedChannel.number, let tag):
+            return [.consumerCancelled(channel: NumberedConsumer.number(in: tag.utf8))]
+        case .consumerCancelled(_, let tag) where NumberedConsumer.number(in: tag.utf8) == Self.gateConsumer:
+            // The gate was deleted. Once it exists again, it passes messages on to their queue.
+            gateTags = gateTags.filter { Self.gateTag($0) != tag }
+            return []
+        case .channelClosed(SharedChannel.number, let error):
+            return shared.noteClosed().map { .channelClosed(channel: $0, error) }
+        case .pong(SharedChannel.number):
+            try shared.receivedPong()
+            return []
+        case .gotNothing(let id): return [.fetchedNothing(id: id)]
         case .consumerCancelled(let channel, _): return [.consumerCancelled(channel: channel)]
         case .channelClosed(let channel, let error): return [.channelClosed(channel: channel, error)]
         case .blocked(let reason): return [.blocked(reason: reason)]
@@ -53,33 +97,97 @@ final class RabbitMQConnection: BrokerConnection {
     func prepare(_ queue: QueueSettings) throws(BrokerError) { try topology.declare(queue, on: amqp) }
 
     func limitPrefetch(_ count: UInt16, channel: UInt16) throws(BrokerError) {
+        shared.notePrefetch(count, channel: channel)
         try amqp.limitPrefetch(count, channel: channel)
     }
 
+    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {
+        if topology.broker.mayShareChannel { shared.add(channel, queue: queue, limit: count) }
+    }
+
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
+        do throws(BrokerError) {
+            if try shared.consume(queue, consumerTag: consumerTag, channel: channel) { return }
+        } catch {
+            // The virtual host's default has made it a quorum queue. The next connection does without the shared limit.
+            if error.code == .connectionLost(540) { topology.broker.hasRefusedSharing.store(true, ordering: .relaxed) }
+            pendingEvents += shared.noteClosed().filter { $0 != channel }.map { .channelClosed(channel: $0, error) }
+            if !error.endsConnection { closeChannel(channel) }
+            throw error
+        }
         try amqp.consume(queue, consumerTag: consumerTag, channel: channel)
     }
 
+    /// It changes the limit for later consumers of the channel.
+    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool {
+        let (gate, broker) = (DelayGate(target: queue).name, topology.broker)
+        guard MonotonicTime.now.nanoseconds >= broker.gatesAgainAt.load(ordering: .relaxed) else { return false }
+        guard amqp.awaitsConsumers || gateTags.contains(consumerTag) else { return false }
+        do throws(BrokerError) {
+            if amqp.awaitsConsumers {
+                _ = try withQueues { (queues) throws(BrokerError) in try queues.status(of: gate) }
+            }
+        } catch  where !error.endsConnection {
+            return false
+        }
+        do throws(BrokerError) {
+            try amqp.limitPrefetch(Self.gatePrefetch, channel: channel)
+            try amqp.consume(gate, consumerTag: Self.gateTag(consumerTag), channel: channel)
+        } catch {
+            // The gate may lack a majority, or the user a permission. The next connection does without it.
+            broker.gatesAgainAt.store(MonotonicTime.now.advanced(by: .seconds(3600)).nanoseconds, ordering: .relaxed)
+            throw BrokerError(kind: .unavailable, attempt: error.attempt, reason: error.reason)
+        }
+        gateTags.insert(consumerTag)
+        hasConsumedGates = true
+        return true
+    }
+
+    private static func gateTag(_ tag: String) -> String { NumberedConsumer.tag(tag, number: gateConsumer) }
+
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError) {
-        try amqp.cancelConsumer(consumerTag, channel: channel)
+        guard try !shared.cancelConsumer(consumerTag, channel: channel) else { return }
+        let tag = gateTags.contains(consumerTag) ? Self.gateTag(consumerTag) : consumerTag
+        try amqp.cancelConsumer(tag, channel: channel)
+    }
+
+    func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) {
+        amqp.awaitsConsumers = false
+        defer { amqp.awaitsConsumers = true }
+        try body()
+    }
+
+    func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError) {
+        try amqp.requestMessage(from: queue, id: id, channel: channel)
     }
 
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
-        amqp.acknowledge(tag, multiple: multiple, channel: channel)
+        guard shared.contains(channel) else { return amqp.acknowledge(tag, multiple: multiple, channel: channel) }
+        for tag in shared.answer(tag, multiple: multiple, channel: channel) {
+            amqp.acknowledge(tag.number, multiple: false, channel: tag.channel)
+        }
+    }
+
+    private func brokerTag(_ tag: UInt64, _ channel: UInt16) -> SharedChannel.Tag? {
+        shared.contains(channel) ? shared.answer(tag, multiple: false, channel: channel).first : (channel, tag)
     }
 
     func flushAcknowledgements() throws(BrokerError) { try amqp.flushAcknowledgements() }
 
     /// RabbitMQ 4.3 does not count `basic.nack` as a failed delivery, unlike `basic.reject`.
     func requeue(_ tag: UInt64, channel: UInt16) throws(BrokerError) {
-        try amqp.nack(tag, multiple: false, requeue: true, channel: channel)
+        guard let tag = brokerTag(tag, channel) else { return }
+        try amqp.nack(tag.number, multiple: false, requeue: true, channel: tag.channel)
     }
 
     func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) throws(BrokerError) {
-        try amqp.reject(tag, requeue: requeue, channel: channel)
+        guard let tag = brokerTag(tag, channel) else { return }
+        try amqp.reject(tag.number, requeue: requeue, channel: tag.channel)
     }
 
-    func ping(channel: UInt16) throws(BrokerError) { try amqp.ping(channel: channel) }
+    func ping(channel: UInt16) throws(BrokerError) {
+        if shared.contains(channel) { try shared.ping(for: channel) } else { try amqp.ping(channel: channel) }
+    }
 
     // MARK: Broadcasts
 

@@ -62,6 +62,34 @@ final class RabbitMQQueues: QueueAccess {
         return count
     }
 
+    /// All queues share the delay queues, so it takes every message of one. The others return to their places, with the
+    /// time that they have left, when the channel closes.
+    func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
+        let gate = DelayGate(target: queue.name).name
+        let celeryKeys = Set([queue.routingKey, queue.name])
+        var count = 0
+        for level in DelayQueue.all.map(\.name) + NativeDelayedDelivery.queueNames {
+            do throws(BrokerError) {
+                guard try status(of: level).messages > 0 else { continue }
+            } catch  where error.kind == .notFound {
+                continue
+            }
+            defer {
+                connection.closeChannel(channel)
+                state = .closed
+            }
+            while case let taken = try take(100, from: level), !taken.isEmpty {
+                let own = taken.filter { batch in
+                    let key = String(decoding: batch.bytes[batch.deliveries[0].routingKey], as: UTF8.self)
+                    return key == gate || NativeDelayedDelivery.target(ofKey: key).map(celeryKeys.contains) == true
+                }
+                try acknowledge(own.map { $0.deliveries[0].deliveryTag })
+                count += own.count
+            }
+        }
+        return count
+    }
+
     func ping() throws(BrokerError) {
         try call { (channel) throws(BrokerError) in
             try connection.declareExchange("amq.direct", passive: true, channel: channel)
@@ -89,6 +117,18 @@ final class RabbitMQQueues: QueueAccess {
             if case .idle = state { state = .busy(published: nil) }
             return try connection.get(queue, channel: channel)?.batch
         }
+    }
+
+    func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch] {
+        // The first shows how many there are, and how many fit into memory.
+        let first = try onOwnChannel { () throws(BrokerError) in
+            if case .idle = state { state = .busy(published: nil) }
+            return try connection.get(queue, channel: channel)
+        }
+        guard let (batch, remaining) = first else { return [] }
+        let more = min(count - 1, remaining, (16 << 20) / max(1, batch.bytes.count))
+        return try [batch]
+            + onOwnChannel { () throws(BrokerError) in try connection.get(more, from: queue, channel: channel) }
     }
 
     func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError] {

@@ -19,7 +19,17 @@ final class RabbitMQSession: BrokerSession, AMQPSessionDelegate {
     var connection: (any BrokerConnection)? { current }
     var interest: ReactorInterest? { session.interest }
 
-    func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime { session.turn(now: now, ready: ready) }
+    func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
+        let deadline = session.turn(now: now, ready: ready)
+        guard let current, !current.pendingEvents.isEmpty else { return deadline }
+        do throws(BrokerError) {
+            for event in exchange(&current.pendingEvents, with: []) { try delegate?.session(current, received: event) }
+        } catch {
+            lose(error)
+        }
+        return now
+    }
+
     func lose(_ error: BrokerError) { session.lose(error) }
     func shutDown() { close() }
 
@@ -35,12 +45,12 @@ final class RabbitMQSession: BrokerSession, AMQPSessionDelegate {
     }
 
     func session(_ connection: AMQPConnection, received batch: DeliveryBatch) throws(BrokerError) {
-        if let current { try delegate?.session(current, received: batch) }
+        if let current { try delegate?.session(current, received: try current.translate(batch)) }
     }
 
     func session(_ connection: AMQPConnection, received event: AMQPEvent) throws(BrokerError) {
         guard let current else { return }
-        for event in current.translate(event) { try delegate?.session(current, received: event) }
+        for event in try current.translate(event) { try delegate?.session(current, received: event) }
     }
 
     func sessionDidLose(_ error: BrokerError) {

@@ -91,9 +91,30 @@ final class RedisQueues: QueueAccess {
     func purge(_ queue: String) throws(BrokerError) -> Int {
         var count = 0
         while true {
-            let reply = try call("purge", queue, "purging").array
+            let reply: [RedisValue]?
+            do throws(BrokerError) {
+                reply = try call("purge", queue, "purging").array
+            } catch  where error.kind == .notFound && count > 0 {
+                return count
+            }
             count += reply?.first?.integer ?? 0
             if reply?.last?.integer != 1 { return count }
+        }
+    }
+
+    func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
+        func purgeSome() throws(BrokerError) -> RedisValue { try call("purgeDelayed", queue.name, "purging") }
+        var count = 0
+        while case let some = try step(purgeSome), some > 0 { count += some }
+        return count
+    }
+
+    /// Repeats a call until it has found a message, or nothing is left.
+    private func step(_ call: () throws(BrokerError) -> RedisValue) throws(BrokerError) -> Int {
+        while true {
+            let reply = try call().array ?? []
+            if let count = reply.first?.integer, count > 0 { return count }
+            if reply.last?.integer != 1 { return 0 }
         }
     }
 
@@ -164,6 +185,19 @@ final class RedisQueues: QueueAccess {
         let reply = try publisher().link.call(call, "\(verb) queue \(queue)")
         guard !reply.isNull else { throw .missingQueue(queue, attempt: "\(verb) queue \(queue)") }
         return reply
+    }
+}
+
+extension RedisQueues: QueueRestoring {
+    func restore(from source: String, to queue: String) throws(BrokerError) -> Int {
+        func key(_ name: String) -> [UInt8] { Array(#""routing_key": "#.utf8) + JSONWriter.bytes(.string(name)) }
+        return try step { () throws(BrokerError) in
+            try call("restoreFrom", queue, "returning messages to", source, key(source), key(queue))
+        }
+    }
+
+    func restoreDelayed(of queue: String) throws(BrokerError) -> Int {
+        try step { () throws(BrokerError) in try call("restoreDelayed", queue, "returning messages to") }
     }
 }
 

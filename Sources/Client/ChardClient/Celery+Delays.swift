@@ -32,7 +32,9 @@ extension Celery {
     /// So that a worker sees a delayed task often enough to discard it while its revocation is remembered. Celery
     /// achieves that by delivering it again after each visibility timeout.
     private var longestHop: Duration? {
-        broker.capabilities.contains(.exactDelays) ? max(configuration.worker.revokeExpires / 2, .seconds(1)) : nil
+        // Each hop costs RabbitMQ more, and with Redis a revocation lasts until its task is due.
+        guard broker.capabilities.contains(.exactDelays) || resultStore == nil else { return nil }
+        return max(configuration.worker.revokeExpires / 2, .seconds(1))
     }
 }
 

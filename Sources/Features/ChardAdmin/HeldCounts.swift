@@ -1,4 +1,4 @@
-/// Tasks that a pause or a concurrency limit holds back. Most of them are in holding queues, so the depth of their own
+/// Tasks that a pause or a limit holds back. Most of them are in holding queues, so the depth of their own
 /// queue does not include them.
 package struct HeldCounts: Sendable {
     package struct Paused: Sendable {
@@ -11,21 +11,25 @@ package struct HeldCounts: Sendable {
         package var count: Int { queues.values.reduce(0, &+) }
     }
 
-    /// Tasks of one name and key that wait for a concurrency slot.
+    /// Tasks of one name and key that wait for a concurrency slot, or for their rate limit.
     package struct Line: Sendable {
         package var task: String
         package var key: String
         package var queue: String
         package var running: Int
         package var count: Int
+        package var isRateLimited = false
     }
 
     package struct Counts: Sendable, Hashable {
         /// Includes the ready messages of a queue that is paused as a whole.
         package var paused = 0
         package var waitingForSlot = 0
+        package var waitingForRate = 0
         /// They have a slot, or their pause has ended, and they only need a worker.
         package var released = 0
+
+        package var waitingForLimit: Int { waitingForSlot &+ waitingForRate }
     }
 
     /// Lines that are read for each queue. Each costs a request to Redis.
@@ -65,10 +69,12 @@ package struct HeldCounts: Sendable {
                 if isNew { depths[line.holdingQueue] = try await depth(line.holdingQueue) }
                 let count = depths[line.holdingQueue] ?? 0
                 if let task = line.task {
-                    self.lines.append(
-                        Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
-                    )
-                    if isNew { counts.waitingForSlot &+= count }
+                    var own = Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
+                    own.isRateLimited = line.isRateLimited
+                    // Such a line stays open for a while, or for good without Redis.
+                    if count > 0 || !own.isRateLimited { self.lines.append(own) }
+                    if isNew, own.isRateLimited { counts.waitingForRate &+= count }
+                    if isNew, !own.isRateLimited { counts.waitingForSlot &+= count }
                 } else if isNew, held[line.key] != nil {
                     held[line.key]?[queue] = count
                     counts.paused &+= count
@@ -94,5 +100,5 @@ package struct HeldCounts: Sendable {
 
     package var isEmpty: Bool { pauses.isEmpty && lines.isEmpty }
     package var paused: Int { queues.values.reduce(0) { $0 &+ $1.paused } }
-    package var waitingForSlot: Int { queues.values.reduce(0) { $0 &+ $1.waitingForSlot } }
+    package var waitingForLimit: Int { queues.values.reduce(0) { $0 &+ $1.waitingForLimit } }
 }

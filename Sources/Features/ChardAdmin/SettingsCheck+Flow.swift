@@ -7,6 +7,7 @@ extension SettingsCheck {
             let subject = "queue \(queue)"
             let parts = [
                 (counts.paused, "paused"), (counts.waitingForSlot, "waiting for a slot"),
+                (counts.waitingForRate, "waiting for a rate limit"),
                 (counts.released, "released and waiting for a worker"),
             ].filter { $0.0 > 0 }.map { "\($0) \($1)" }.joined(separator: ", ")
             let place = findings.firstIndex { $0.subject == subject }

@@ -129,7 +129,7 @@ public final class Worker: Service {
             return Report()
         }
         let start = ContinuousClock.now
-        let report = await drain()
+        let (report, returning) = await drain()
         pythonSignals?.cancel()
         await core.pool.processes.stop()
         await core.stopPython(since: start)
@@ -137,6 +137,7 @@ public final class Worker: Service {
         core.control.stop()
         // Its last act is to close the connection in order.
         _ = await waitUntil(.seconds(5)) { reactor.hasEnded && core.control.hasEnded }
+        await returnWaitingTasks(after: returning, since: start)
         return report
     }
 
@@ -206,12 +207,29 @@ public final class Worker: Service {
         try result.get()
     }
 
-    private func drain() async -> Report {
+    /// Once more, for the messages that the closed connection has requeued. A large backlog may take the whole grace period.
+    private func returnWaitingTasks(after first: Task<Void, Never>, since start: ContinuousClock.Instant) async {
+        let (waitingTasks, finished) = (core.flow.waitingTasks, Shutdown())
+        let last = Task {
+            await first.value
+            await waitingTasks.run()
+            finished.begin()
+        }
+        let left = core.configuration.worker.gracePeriod - (ContinuousClock.now - start)
+        if await !waitUntil(.seconds(2), { finished.hasBegun }), core.broker.connection.isConnected {
+            _ = await waitUntil(left) { finished.hasBegun || coldShutdown.hasBegun }
+        }
+        for task in [first, last] { task.cancel() }
+    }
+
+    private func drain() async -> (Report, returning: Task<Void, Never>) {
         var report = Report()
         await core.partitions?.stop()
         core.broker.isDraining.store(true, ordering: .relaxed)
         await withCheckedContinuation { continuation in core.broker.submit(.drain { continuation.resume() }) }
         core.drainPython()
+        // Now, because this worker may be killed before its tasks end.
+        let returning = Task { [core] in await core.flow.waitingTasks.run() }
         // Another worker goes on with them; why wait?
         for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
         if await !runningTasksEnded() {
@@ -229,7 +247,7 @@ public final class Worker: Service {
         report.abandoned = core.runs.running.count + core.runs.totals.interrupted.load(ordering: .relaxed)
         report.finished = core.runs.totals.finished
         report.returned = core.broker.returnedCount.load(ordering: .relaxed)
-        return report
+        return (report, returning)
     }
 
     /// Waits for what runs as long as the kind of shutdown allows; whether it has ended.

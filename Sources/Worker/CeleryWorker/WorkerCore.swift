@@ -72,6 +72,9 @@ extension WorkerCore {
             worn: DeliveryLimitGuard(context: context, outbox: outbox),
             outbox: outbox,
             intake: intake,
+            flow: flow,
+            screening: pipeline.screening,
+            prefetchWatch: pipeline.prefetchWatch,
             settlement: settlement,
             events: events,
             troubles: troubles

@@ -27,6 +27,15 @@ package final class Engine: Sendable {
         package let queues: [String]
         /// 0 for no limit.
         package let prefetch: Int
+        /// Changes when it is replaced by a new consumer, whose window starts empty.
+        package let number: Int
+    }
+
+    /// A request for one message of a queue. Answer it with `deliver` or `fetchedNothing`.
+    package struct Fetch: Sendable {
+        package let id: UInt32
+        package let queue: String
+        package let lane: Int
     }
 
     package struct Answer: Sendable {
@@ -46,6 +55,7 @@ package final class Engine: Sendable {
     }
 
     private let core: Pipeline
+    private let requested = Mutex<(fetches: [Fetch], subscriptions: [Int: Int])>(([], [:]))
 
     /// - Parameter queues: The queues that it consumes.
     package init(_ celery: Celery, queues: [QueueSettings], nodename: String? = nil, options: Options) throws {
@@ -73,15 +83,46 @@ package final class Engine: Sendable {
     /// The consumers that would be open now.
     package var consumers: [Consumer] {
         guard !core.broker.isDraining.load(ordering: .relaxed) else { return [] }
-        return core.pool.consumed.filter { !core.pool.isHeldUp($0) }.map { lane in
+        return core.pool.consumed.filter(core.pool.takesMessages).map { lane in
             let turns = lane.takesTurns.load(ordering: .relaxed) ? [ParkedMessage.turns(of: lane.queue.name)] : []
-            return Consumer(lane: lane.index, queues: [lane.queue.name] + turns, prefetch: Int(lane.prefetch))
+            let number = requested.withLock { $0.subscriptions[lane.index] ?? 0 }
+            return Consumer(
+                lane: lane.index,
+                queues: [lane.queue.name] + turns,
+                prefetch: Int(lane.window),
+                number: number
+            )
         }
     }
 
-    package func deliver(_ message: BrokerMessage, redelivered: Bool, tag: UInt64, lane: Int) {
-        core.pool.runners.push(entry(message, redelivered, tag, lane), lane: lane)
+    package func deliver(
+        _ message: BrokerMessage,
+        redelivered: Bool,
+        origin: BrokerDelivery.Origin = .queue,
+        tag: UInt64,
+        lane: Int
+    ) {
+        let lanes = core.pool.lanes.all
+        let batch = DeliveryBatch.single(
+            message,
+            redelivered: redelivered,
+            origin: origin,
+            channel: lanes[lane].channel,
+            tag: tag
+        )
+        core.intake.receive(batch, lanes: lanes)
     }
+
+    /// Whether `takeItems` has something to do.
+    package var hasRequests: Bool { core.broker.hasRequests }
+
+    /// Those that `takeItems` has found.
+    package func takeFetches() -> [Fetch] { requested.withLock { exchange(&$0.fetches, with: []) } }
+
+    package func fetchedNothing(_ fetch: Fetch) { core.broker.fetches.answer(fetch.id, .nothing) }
+
+    /// Looks after the messages that wait for a slot. Returns when it wants to be called again.
+    package func lookAtWaiting() -> MonotonicTime { min(core.screening.look(), core.prefetchWatch.look()) }
 
     /// Handles a message in a child of the current Swift task, so that its body sees the caller's task-local values.
     package func handle(_ message: BrokerMessage, redelivered: Bool, tag: UInt64, lane: Int) -> Task<Void, Never> {
@@ -99,14 +140,9 @@ package final class Engine: Sendable {
         _ index: Int
     ) -> PriorityDispatch.Entry {
         let lane = core.pool.lanes[index]
-        if message.routingKey == ParkedMessage.turns(of: lane.queue.name) {
-            lane.takesTurns.store(true, ordering: .relaxed)
-        }
         let batch = DeliveryBatch.single(message, redelivered: redelivered, channel: lane.channel, tag: tag)
         let epoch = lane.epoch.load(ordering: .relaxed)
-        var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: core.clock.now)
-        entry.isTurn = lane.isTurn(batch, 0)
-        return entry
+        return PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: core.clock.now)
     }
 
     /// For a caller that plays the broker's side of a connection.
@@ -116,9 +152,7 @@ package final class Engine: Sendable {
     package func takeItems() -> (documents: [ResultDocument], items: [Outbox.Item]) {
         var items: [Outbox.Item] = []
         func giveBackWaiting(_ lane: Int?) {
-            items += core.pool.runners.removeWaiting(lane: lane).map { entry, lane in
-                Outbox.Item(Delivery(entry, lane: core.pool.lanes[lane]), .requeue)
-            }
+            items += core.intake.removeWaiting(lane: lane).map { Outbox.Item($0, .requeue) }
         }
         for request in core.broker.takeRequests() {
             switch request {
@@ -126,6 +160,13 @@ package final class Engine: Sendable {
                 items.append(Outbox.Item(lane: lane, epoch: epoch, tag: tag, answer: .requeue))
             case .adjust(let lane) where core.pool.isHeldUp(lane): giveBackWaiting(lane.index)
             case .drain: giveBackWaiting(nil)
+            case .adjust(let lane): core.flow.lines.lookAtAll(in: lane)
+            case .resubscribe(let lane): requested.withLock { $0.subscriptions[lane.index, default: 0] += 1 }
+            case .fetch(let id, _, _) where core.broker.isDraining.load(ordering: .relaxed):
+                core.broker.fetches.answer(id, .unavailable)
+            case .fetch(let id, let queue, let lane):
+                requested.withLock { $0.fetches.append(Fetch(id: id, queue: queue, lane: lane.index)) }
+            case .answer(let body): body()
             default: break
             }
         }
@@ -161,7 +202,9 @@ package final class Engine: Sendable {
     /// The broker has requeued everything that was not acknowledged.
     package func connectionLost() {
         for lane in core.pool.lanes.all { lane.epoch.add(1, ordering: .relaxed) }
-        _ = core.pool.runners.removeWaiting(lane: nil)
+        _ = core.intake.removeWaiting(lane: nil)
+        _ = takeFetches()
+        core.broker.fetches.abandon(lane: nil)
         core.settlement.connectionLost()
     }
 
@@ -184,7 +227,7 @@ package final class Engine: Sendable {
         let counts = core.pool.runners.counts
         return counts.running == 0 && counts.waiting == 0 && counts.jobs == 0
             && core.broker.movingCount.load(ordering: .acquiring) == 0
-            && core.postponement.heldCount.load(ordering: .relaxed) == 0
+            && core.pool.heldCount.load(ordering: .relaxed) == 0
     }
 
     /// Whether a task is running, or holds something until its code has stopped.
@@ -207,6 +250,9 @@ package final class Engine: Sendable {
         core.broker.isDraining.store(true, ordering: .relaxed)
         core.broker.submit(.drain {})
     }
+
+    /// See `WaitingTaskReturn`.
+    package func returnWaitingTasks() async { await core.flow.waitingTasks.run() }
 
     /// The grace period is over.
     package func interrupt() {

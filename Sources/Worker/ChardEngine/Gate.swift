@@ -12,6 +12,13 @@ protocol Gate: Sendable {
     func check(_ run: TaskRun) async throws -> Verdict
 }
 
+/// What gates have done for a delivery. It stays with the delivery while that waits in this worker.
+struct GateRecord: Sendable, Equatable {
+    /// Whether it has passed `DebounceGate` before it had a slot.
+    var isDebounced = false
+    var hasClaimedToken = false
+}
+
 enum Verdict: Sendable {
     case pass
     /// The message comes back later.
@@ -25,12 +32,14 @@ enum Verdict: Sendable {
 
     enum Wait: Sendable {
         /// Briefly, in this worker's memory.
-        case here(Duration, reservation: RateReservation? = nil, ended: @Sendable () -> Void = {})
+        case here(Duration)
         /// In a delay queue.
         case inBroker(Duration, headers: CeleryMap = [:])
         /// Until its own ETA.
         case until(Timestamp)
-        /// In a holding queue, until the line moves. The limit is 0 for a pause.
-        case parked(FlowLine, limit: Int)
+        /// Until the line calls it.
+        case inLine(FlowLine)
     }
+
+    var isPass: Bool { if case .pass = self { true } else { false } }
 }

@@ -46,6 +46,34 @@ extension MemoryHolds {
         }
     }
 
+    package func startClaim(
+        _ change: ClaimChange,
+        from expected: Claim?,
+        watching run: String?
+    ) async throws -> ClaimSwap {
+        let swap = try await swap(change, from: expected)
+        if swap == .swapped, let run { try await watch(run, in: change.claim.queue) }
+        return swap
+    }
+
+    package func endClaim(
+        _ change: ClaimChange,
+        from held: Claim,
+        closingFor time: Duration,
+        watched run: String?
+    ) async throws -> Bool {
+        _ = try await swap(change, from: held)
+        try await close(held.id, succeeded: change.claim.state == .succeeded, for: time)
+        guard try await followers(of: held.id).isEmpty else { return true }
+        if let run { try await unwatch(run, in: held.queue) }
+        return false
+    }
+
+    private func swap(_ change: ClaimChange, from expected: Claim?) async throws -> ClaimSwap {
+        let (key, new) = (change.key, change.claim)
+        return try await swapClaim(key, from: expected, to: new, lifetime: change.lifetime, listedFor: change.listedFor)
+    }
+
     package func claimKeys(from offset: Int, count: Int) async throws -> [String] {
         try await perform { state, now in
             let listed = state.claims.filter { $0.value.listedUntil > now }

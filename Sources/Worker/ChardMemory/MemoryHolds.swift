@@ -8,14 +8,17 @@ package struct MemoryHolds: HoldStore {
             var byLine: OrderedDictionary<FlowLine, Int> = [:]
             var free: [Int] = []
             var came: [FlowLine: Int] = [:]
+            var checkedUntil = 0
         }
 
         var entries: [String: String] = [:]
         /// When each token expires.
         var slots: [FlowLine: [String: Int]] = [:]
-        /// The last turn of each queue.
-        var turns: [FlowLine: [String: Int]] = [:]
+        /// The queue that waits for a slot.
+        var waiters: [FlowLine: (queue: String, since: Int, until: Int)] = [:]
         var holdingQueues: [String: HoldingQueueTable] = [:]
+        /// The lines in which slots were freed, for a caller that stands in for the workers.
+        var freed: [(line: FlowLine, queue: String)] = []
         var quietUntil = 0
         var locks: [String: (owner: String, until: Int)] = [:]
         var claims: [String: StoredClaim] = [:]
@@ -55,21 +58,27 @@ package struct MemoryHolds: HoldStore {
 
     // MARK: Slots
 
-    package func take(
-        _ token: String,
-        _ line: FlowLine,
-        of queue: String,
-        limit: Int,
-        turn: String?
-    ) async throws -> SlotAcquisition {
-        try await perform { state, now in
+    package func take(_ request: SlotRequest) async throws -> SlotAcquisition {
+        let (line, queue) = (request.line, request.queue)
+        return try await perform { state, now in
             guard let holdingQueues = state.holdingQueues[queue], holdingQueues.made != nil else { return .unknown }
-            let count = state.expire(line, now)
-            if state.slots[line]?.removeValue(forKey: turn ?? "") == nil, state.slots[line]?[token] == nil {
+            let (count, waiter) = (state.expire(line, now), state.waiters[line].flatMap { $0.until > now ? $0 : nil })
+            let isReserved = state.slots[line]?.removeValue(forKey: request.reserved ?? "") != nil
+            if !isReserved, state.slots[line]?[request.token] == nil {
                 if now < state.quietUntil { return .notNow }
-                if count >= limit || turn == nil && holdingQueues.byLine[line] != nil { return .full }
+                if !request.isFirst, let holdingQueue = holdingQueues.byLine[line] { return .behind(holdingQueue) }
+                let isOthers = waiter.map { $0.queue != queue && now - $0.since >= HoldLimits.queueTurn.milliseconds }
+                if count >= request.limit || isOthers == true {
+                    if request.isFirst, waiter?.queue ?? queue == queue {
+                        state.waiters[line] = (
+                            queue, waiter?.since ?? now, now + HoldLimits.queueTurnLifetime.milliseconds
+                        )
+                    }
+                    return .full
+                }
             }
-            state.slots[line, default: [:]][token] = now + HoldLimits.lease.milliseconds
+            if waiter?.queue == queue { state.waiters[line] = nil }
+            state.slots[line, default: [:]][request.token] = now + HoldLimits.lease.milliseconds
             return .taken
         }
     }
@@ -78,35 +87,12 @@ package struct MemoryHolds: HoldStore {
         try await perform { state, now in state.slots[line, default: [:]][token] = now + HoldLimits.lease.milliseconds }
     }
 
-    package func free(
-        _ token: String,
-        _ line: FlowLine,
-        of queue: String,
-        limit: Int,
-        next: String
-    ) async throws -> NextInLine {
-        try await perform { state, now in
+    package func free(_ token: String, _ line: FlowLine, of queue: String) async throws -> Int? {
+        try await perform { state, _ in
             state.slots[line]?[token] = nil
-            let holdingQueue = state.holdingQueues[queue]?.byLine[line]
-            var turns = state.turns[line] ?? [:]
-            defer { state.turns[line] = turns }
-            turns[queue] = holdingQueue == nil ? nil : turns[queue] ?? 0
-            guard let first = turns.min(by: { ($0.value, $0.key) < ($1.value, $1.key) })?.key,
-                state.expire(line, now) < limit
-            else { return .none }
-            guard first == queue, let holdingQueue else { return .queue(first) }
-            turns[queue] = (turns.values.max() ?? 0) + 1
-            state.slots[line, default: [:]][next] = now + HoldLimits.turn.milliseconds
-            return .holdingQueue(holdingQueue)
+            state.freed.append((line, queue))
+            return state.holdingQueues[queue]?.byLine[line]
         }
-    }
-
-    package func drop(_ token: String, _ line: FlowLine) async throws {
-        try await perform { state, _ in state.slots[line]?[token] = nil }
-    }
-
-    package func skip(_ queue: String, in line: FlowLine) async throws {
-        try await perform { state, _ in state.turns[line]?[queue] = nil }
     }
 
     package func taken(_ line: FlowLine) async throws -> Int {
@@ -120,7 +106,7 @@ package struct MemoryHolds: HoldStore {
             holdingQueues.came[line] = now
             if let holdingQueue = holdingQueues.byLine[line] { return holdingQueue }
             let made = holdingQueues.made ?? 0
-            if holdingQueues.free.isEmpty, made < HoldLimits.holdingQueues {
+            if holdingQueues.free.isEmpty, made < line.mostHoldingQueues {
                 (holdingQueues.free, holdingQueues.made) = ([made], made + 1)
             }
             let holdingQueue =
@@ -130,26 +116,31 @@ package struct MemoryHolds: HoldStore {
         }
     }
 
-    package func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String) async throws {
-        try await holdingQueues(of: queue) { holdingQueues, _ in
-            guard holdingQueues.byLine[line] != holdingQueue else { return }
+    package func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) async throws {
+        try await holdingQueues(of: queue) { holdingQueues, now in
+            let line = holdingQueues.byLine[line] ?? holdingQueue == holdingQueue ? line : .stray(holdingQueue)
+            if isHeld { holdingQueues.came[line] = now + HoldLimits.openWhileHeld.milliseconds }
             holdingQueues.free.removeAll { $0 == holdingQueue }
-            holdingQueues.byLine[holdingQueues.byLine[line] == nil ? line : .stray(holdingQueue)] = holdingQueue
+            holdingQueues.byLine[line] = holdingQueue
         }
     }
 
-    package func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
-        try await perform { state, now in
-            state.slots[line]?[token] = nil
-            guard var holdingQueues = state.holdingQueues[queue], now - (holdingQueues.came[line] ?? 0) >= 1000,
+    package func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) async throws -> Bool {
+        try await holdingQueues(of: queue) { holdingQueues, now in
+            guard now - (holdingQueues.came[line] ?? 0) >= HoldLimits.openAfterArrival.milliseconds,
                 holdingQueues.byLine[line] == holdingQueue
-            else {
-                return false
-            }
+            else { return false }
             (holdingQueues.came[line], holdingQueues.byLine[line]) = (nil, nil)
-            holdingQueues.free = holdingQueues.free.filter { $0 != holdingQueue } + [holdingQueue]
-            state.holdingQueues[queue] = holdingQueues
+            if !holdingQueues.byLine.values.contains(holdingQueue) { holdingQueues.free.append(holdingQueue) }
             return true
+        }
+    }
+
+    package func closedHoldingQueues(of queue: String) async throws -> [Int]? {
+        try await holdingQueues(of: queue) { holdingQueues, now in
+            guard now >= holdingQueues.checkedUntil else { return nil }
+            holdingQueues.checkedUntil = now + 4500
+            return holdingQueues.free
         }
     }
 

@@ -46,6 +46,7 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
     }
     func delete(_ queue: String) { servers.broker { $0.delete(queue) } }
     func delayedCount() -> Int { servers.broker { $0.delayed.count } }
+    func purgeDelayed(of queue: QueueSettings) -> Int { servers.broker { $0.purgeDelayed(queue.name) } }
     func ping() {}
     func checkPermission(toBind queue: String, to exchange: String) {}
 

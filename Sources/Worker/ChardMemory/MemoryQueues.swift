@@ -14,6 +14,8 @@ package struct MemoryQueues: Sendable {
         /// Its place in its queue, which it keeps when it is requeued.
         package fileprivate(set) var number: Int
         package fileprivate(set) var isRedelivered = false
+        /// Whether it has come from a delay, and has not been delivered since.
+        package fileprivate(set) var isDue = false
         package let queue: String
     }
 
@@ -60,7 +62,7 @@ package struct MemoryQueues: Sendable {
     package mutating func advance(to now: Int64) {
         for var entry in delayed.filter({ $0.due <= now }).sorted(by: { ($0.due, $0.number) < ($1.due, $1.number) }) {
             published += 1
-            entry.number = published
+            (entry.number, entry.isDue) = (published, true)
             ready.append(entry)
         }
         delayed.removeAll { $0.due <= now }
@@ -70,6 +72,24 @@ package struct MemoryQueues: Sendable {
         ready.firstIndex { $0.queue == queue }.map { ready.remove(at: $0) }
     }
 
+    /// The first message that has come from a delay.
+    package mutating func takeDue(from queue: String) -> Entry? {
+        ready.firstIndex { $0.queue == queue && $0.isDue }.map { ready.remove(at: $0) }
+    }
+
+    /// As a delay gate of RabbitMQ does: the message goes to the end of its queue, and is not marked.
+    package mutating func passOn(_ entry: Entry) {
+        var entry = entry
+        published += 1
+        (entry.number, entry.isDue) = (published, false)
+        ready.append(entry)
+    }
+
+    mutating func purgeDelayed(_ queue: String) -> Int {
+        defer { delayed.removeAll { $0.queue == queue } }
+        return delayed.count { $0.queue == queue }
+    }
+
     package mutating func remove(_ entry: Entry) {
         ready.removeAll { $0.number == entry.number }
         delayed.removeAll { $0.number == entry.number }
@@ -77,7 +97,7 @@ package struct MemoryQueues: Sendable {
 
     package mutating func requeue(_ entry: Entry) {
         var entry = entry
-        entry.isRedelivered = true
+        (entry.isRedelivered, entry.isDue) = (true, false)
         ready.insert(entry, at: ready.firstIndex { $0.number > entry.number } ?? ready.endIndex)
     }
 

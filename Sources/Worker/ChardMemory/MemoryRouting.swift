@@ -13,7 +13,7 @@ package struct MemoryRouting: Sendable {
     package var assumesWorkers = true
     var bindings: Set<Binding> = []
     /// The number of consumers, by queue.
-    var queues: [String: Int] = [:]
+    package var queues: [String: Int] = [:]
     /// The lengths at which queues reject messages.
     private(set) var limits: [String: Int] = [:]
     /// The type of each exchange.
@@ -44,7 +44,7 @@ package struct MemoryRouting: Sendable {
         throw BrokerError(kind: .notFound, attempt: "looking for queue \(queue)", reason: "no queue '\(queue)'")
     }
 
-    func consumers(of queue: String) -> Int { assumesWorkers ? 1 : queues[queue] ?? 0 }
+    func consumers(of queue: String) -> Int { max(queues[queue] ?? 0, assumesWorkers ? 1 : 0) }
 
     /// The queues that get a copy.
     func targets(of message: BrokerMessage) throws(BrokerError) -> [String] {

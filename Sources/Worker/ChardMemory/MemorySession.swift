@@ -14,6 +14,7 @@ final class MemorySession: BrokerSession, BrokerConnection {
         var consumers: [Consumer] = []
         var prefetch = 0
         var lastTag: UInt64 = 0
+        var fetches: [(queue: String, id: UInt32)] = []
         var unanswered: [UInt64: (entry: MemoryQueues.Entry, consumerTag: String)] = [:]
     }
 
@@ -67,6 +68,24 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     private func nextDelivery(on number: UInt16) -> DeliveryBatch? {
         guard var channel = channels[number] else { return nil }
+        while !channel.fetches.isEmpty {
+            let (queue, id) = channel.fetches.removeFirst()
+            defer { channels[number] = channel }
+            guard let entry = servers.broker({ $0.take(from: queue) }) else {
+                events.append(.fetchedNothing(id: id))
+                continue
+            }
+            channel.lastTag += 1
+            channel.unanswered[channel.lastTag] = (entry, "")
+            let (message, isRedelivered) = (entry.message, entry.isRedelivered)
+            return .single(
+                message,
+                redelivered: isRedelivered,
+                origin: .fetch(id: id),
+                channel: number,
+                tag: channel.lastTag
+            )
+        }
         for consumer in channel.consumers {
             guard servers.broker({ $0.routing.queues[consumer.queue] != nil }) else {
                 cancelConsumer(consumer.tag, channel: number)
@@ -107,6 +126,10 @@ final class MemorySession: BrokerSession, BrokerConnection {
         let prefetch = channels[channel]?.prefetch ?? 0
         try start(Consumer(queue: queue, tag: consumerTag, prefetch: prefetch, isSubscription: false), on: channel)
     }
+
+    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {}
+    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
+    func fetch(from queue: String, id: UInt32, channel: UInt16) { channels[channel]?.fetches.append((queue, id)) }
 
     private func start(_ consumer: Consumer, on channel: UInt16) throws(BrokerError) {
         do {

@@ -65,6 +65,7 @@ final class TestDelivery: Sendable {
         servers.results { state in
             for document in output.documents { state.store(document) }
         }
+        servers.callLines()
         // The worker is gone now, so the broker requeues what it has not acknowledged.
         if output.answers.allSatisfy(\.requeues) { servers.broker { $0.requeue(entry) } }
     }

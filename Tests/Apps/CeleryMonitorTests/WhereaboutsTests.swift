@@ -58,7 +58,7 @@ import Testing
                 $0.queue = queue()
                 $0.parked = 3
             },
-            verdict: "It is probably parked by a pause or a concurrency limit. Queue orders has 3 parked tasks."
+            verdict: "It is probably parked by a pause or a limit. Queue orders has 3 parked tasks."
         ),
         Case(name: "it is revoked", change: { $0.isRevoked = true }, verdict: "It is revoked"),
         Case(

@@ -94,6 +94,7 @@ final class TestSession: Sendable {
         func session(_ connection: any BrokerConnection, received event: BrokerEvent) {
             switch event {
             case .pong: lines.yield("pong")
+            case .fetchedNothing(let id): lines.yield("nothing for \(id)")
             case .mayStart(_, let tag): lines.yield("may start \(tag)")
             case .consumerCancelled: lines.yield("cancelled")
             case .confirmed(let id, nil): lines.yield("confirmed \(id)")

@@ -7,9 +7,13 @@ import Testing
 
 /// Which copies of a message may start, in Redis and in memory.
 struct TokenStoreTests {
-    private func moved(_ token: MessageToken, _ more: CeleryMap = [:]) throws -> MessageToken {
+    private func moved(
+        _ token: MessageToken,
+        _ more: CeleryMap = [:],
+        claim: MessageToken.Claim = .unknown
+    ) throws -> MessageToken {
         var headers = more
-        MessageToken.renew(in: &headers, orUse: token)
+        MessageToken.renew(in: &headers, orUse: token, claim: claim)
         return try #require(MessageToken(text: headers[TaskMessage.tokenHeader]?.stringValue))
     }
 
@@ -31,6 +35,18 @@ struct TokenStoreTests {
             ("the original returns after its move", [redelivered(token), first], [true, false]),
             ("moved after a crash", [redelivered(token), second, try moved(second)], [true, true, true]),
             ("moved after a dead-letter cycle", [redelivered(token), try moved(token, rejected)], [true, true]),
+            (
+                "a delay queue passes on the original", [token, try moved(token, claim: .notMadeAndUnmarked)],
+                [true, false]
+            ),
+            (
+                "delayed after its claim",
+                [token, try moved(try moved(token, claim: .made), claim: .notMadeAndUnmarked)], [true, true]
+            ),
+            (
+                "a repeat returns after its move",
+                [redelivered(token), try moved(redelivered(token), claim: .notMade)], [true, false]
+            ),
             ("another message with that name", [token, MessageToken(name: token.name)], [true, true]),
         ]
         try await kind.use { _, store, key in

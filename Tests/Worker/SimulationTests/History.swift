@@ -1,4 +1,5 @@
 import ChardEngine
+import ChardIO
 import ChardMemory
 import ChardTestClock
 import Synchronization
@@ -39,12 +40,17 @@ final class History {
                 break
             }
             let next = events.first.map { VirtualClock.start + Int64($0.time) * 1000 }
-            world.clock.advance(
-                to: [next, world.clock.nextWakeUp, world.servers.broker { $0.nextDue }].compactMap(\.self).min() ?? .max
-            )
+            let times = [next, nextLook, world.clock.nextWakeUp, world.servers.broker { $0.nextDue }]
+            world.clock.advance(to: times.compactMap(\.self).min() ?? .max)
         }
         defer { windDown() }
-        return world.ledger.current.problems + problems
+        let waiting = WaitingInvariants(world.scenario, world.ledger.current, losesConfirms: world.losesConfirms)
+        return world.ledger.current.problems + problems + waiting.problems
+    }
+
+    private var nextLook: Int64? {
+        guard let next = workers.map(\.nextLook).min(), next != .distantFuture else { return nil }
+        return world.clock.wallTime + max(0, next.nanoseconds(since: world.clock.now)) / 1000 + 1
     }
 
     private var isQuiet: Bool {
@@ -81,7 +87,8 @@ final class History {
                 let isServed = world.scenario.focus != .order || workers.first { !$0.isGone } === worker
                 if worker.exchange(isServed: isServed) { hasMoved = true }
             }
-            guard hasMoved else { return }
+            // A look at the prefetched messages may have started a job.
+            guard hasMoved || clock.step(choice: 0) else { return }
             clock.tick()
         }
     }
@@ -131,6 +138,7 @@ final class History {
         case .shutDown(let index):
             running(index).shutDown()
             try addWorker()
+        case .addWorker: try addWorker()
         case .loseConnection(let index): running(index).loseConnection()
         case .redisErrors(let time): world.redisFailsUntil.store(Int(clock.elapsed) + time, ordering: .relaxed)
         }

@@ -83,7 +83,7 @@ struct Invariants {
         guard ledger.retrying[attempt] == worker, scenario.focus == .flow, ledger.revoked.isEmpty, !redelivers,
             let call = scenario.calls.first(where: { $0.id == attempt.id }), !scenario.rules[call.kind].isAtMostOnce,
             !scenario.rules[call.kind].isLeased,
-            !ledger.published.contains(Ledger.Attempt(id: attempt.id, retries: attempt.retries + 1))
+            ledger.published[Ledger.Attempt(id: attempt.id, retries: attempt.retries + 1)] == nil
         else { return [] }
         return ["task \(call.number) is acknowledged before its retry is published"]
     }

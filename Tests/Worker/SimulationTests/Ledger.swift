@@ -47,8 +47,8 @@ final class Ledger: Sendable {
         var purges: [(end: Double, isComplete: Bool)] = []
         /// The attempts of Swift tasks that have asked for a retry, with their workers.
         var retrying: [Attempt: Int] = [:]
-        /// What workers have published.
-        var published: Set<Attempt> = []
+        /// How often workers have published each attempt.
+        var published: [Attempt: Int] = [:]
         var problems: [String] = []
     }
 

@@ -58,6 +58,7 @@ struct Scenario: Sendable {
         case pause(kind: Int?, time: Int)
         case crash(worker: Int)
         case shutDown(worker: Int)
+        case addWorker
         case loseConnection(worker: Int)
         case redisErrors(time: Int)
     }
@@ -70,6 +71,8 @@ struct Scenario: Sendable {
         case identity
         /// One partition. Its tasks must run in order.
         case order
+        /// Backlogs of long and short tasks, with limits and countdowns. No slot may stay free.
+        case waiting
     }
 
     static let names = ["sim.a", "sim.b"]
@@ -87,7 +90,7 @@ struct Scenario: Sendable {
     private(set) var calls: [Call] = []
 
     init(_ dice: Dice) {
-        let focus: Focus = dice.pick(.flow, .flow, .flow, .flow, .flow, .flow, .identity, .identity, .order)
+        let focus: Focus = dice.pick(.flow, .flow, .flow, .flow, .flow, .flow, .identity, .identity, .order, .waiting)
         self.focus = focus
         rules = Self.names.map { _ in
             var rules = Rules(limit: dice.pick(nil, nil, 1, 1, 2), isPython: dice.chance(30))
@@ -95,16 +98,19 @@ struct Scenario: Sendable {
                 rules.unique = dice.pick(nil, nil, nil, .running, .running, .waiting, .period)
                 rules.debounce = dice.pick(nil, nil, nil, 300)
                 (rules.isRateLimited, rules.isAtMostOnce) = (dice.chance(10), dice.chance(20))
+            } else if focus == .waiting {
+                (rules.isRateLimited, rules.isAtMostOnce) = (dice.chance(35), dice.chance(50))
             } else if dice.chance(75) {
                 rules.limit = nil
             }
-            rules.isLeased = !rules.isAtMostOnce && focus != .order && dice.chance(focus == .flow ? 12 : 30)
+            rules.isLeased =
+                !rules.isAtMostOnce && focus != .order && focus != .waiting && dice.chance(focus == .flow ? 12 : 30)
             return rules
         }
         (workers, slots) = (dice.pick(1, 2, 2, 3), focus == .order ? 1 : dice.pick(1, 2, 4))
         queueCount = focus == .flow ? dice.pick(1, 1, 1, 2) : 1
         var time = 0
-        for _ in 0..<dice.pick(3, 4, 6) {
+        for _ in 0..<dice.pick(3, 4, 6) * (focus == .waiting ? 2 : 1) {
             // A partition's tasks need a known order.
             time += dice.pick(0, 0, 1, 30, 200, 500) + (focus == .order ? 1 : 0)
             let event = work(dice)
@@ -116,7 +122,8 @@ struct Scenario: Sendable {
             events.insert((0, .sendAndPurge(single, isComplete: dice.chance(50))), at: 0)
         }
         var hasRedisErrors = false
-        for _ in 0..<dice.pick(0, 1, 1, 2, 3) {
+        if focus == .waiting, dice.chance(40) { events.append((dice.next() % (time + 400), .addWorker)) }
+        for _ in 0..<(focus == .waiting ? 0 : dice.pick(0, 1, 1, 2, 3)) {
             let event = disturbance(dice)
             // A longer outage lets leases lapse, and the manual says that limits can be exceeded then.
             if case .redisErrors = event, exchange(&hasRedisErrors, with: true) { continue }
@@ -130,13 +137,13 @@ struct Scenario: Sendable {
             number: calls.count,
             kind: dice.pick(0, 0, 0, 1),
             key: dice.pick(0, 0, 0, 1),
-            work: dice.chance(2) ? 3500 : dice.pick(0, 5, 100, 400),
+            work: dice.chance(focus == .waiting ? 20 : 2) ? 3500 : dice.pick(0, 5, 100, 400),
             retries: dice.chance(12) ? 1 : 0,
             fails: dice.chance(8)
         )
         call.cleanup = dice.pick(0, 0, 150)
         if focus == .order { call.retries = 0 }
-        if !rules[call.kind].isAtMostOnce {
+        if !rules[call.kind].isAtMostOnce, focus != .waiting {
             // More often than `max_deliveries`.
             if dice.chance(6) { (call.requeues, call.work) = (Self.maxDeliveries + 1, min(call.work, 5)) }
             if dice.chance(focus == .order ? 20 : 5) { call.crashes = 1 }
@@ -148,6 +155,11 @@ struct Scenario: Sendable {
     private mutating func work(_ dice: Dice) -> Event {
         if focus == .identity { return .send(plain(callWithSharedID(dice))) }
         if focus == .order { return .send(plain(call(dice))) }
+        if focus == .waiting {
+            var single = plain(call(dice))
+            single.countdown = dice.chance(15) ? dice.pick(300, 2500) : nil
+            return .send(single)
+        }
         // Celery's own code continues a Python task's workflow.
         let hasWorkflows = !rules.contains(where: \.isPython)
         if hasWorkflows, dice.chance(12) { return .chain([call(dice), call(dice)]) }

@@ -10,6 +10,13 @@ final class SimulatedConnection: ConfirmingConnection {
         let number: UInt64
     }
 
+    /// What a delivery counts against.
+    struct Window: Hashable {
+        let queue: String
+        let consumer: Int
+        var origin = BrokerDelivery.Origin.queue
+    }
+
     private enum Frame {
         case acknowledge(Tag, multiple: Bool)
         case acknowledgeBeforeStart(Tag)
@@ -21,6 +28,7 @@ final class SimulatedConnection: ConfirmingConnection {
     /// Called when the worker sends a message's acknowledgement.
     var onAcknowledge: (MemoryQueues.Entry) -> Void = { _ in }
     private var unacknowledged: [Tag: MemoryQueues.Entry] = [:]
+    private var windows: [Tag: Window] = [:]
     private var lastTags: [UInt16: UInt64] = [:]
     private var frames: [Frame] = []
 
@@ -28,13 +36,14 @@ final class SimulatedConnection: ConfirmingConnection {
 
     var isIdle: Bool { unacknowledged.isEmpty && frames.isEmpty }
 
-    func count(from queue: String) -> Int { unacknowledged.values.count { $0.queue == queue } }
+    func count(in window: Window) -> Int { unacknowledged.keys.count { windows[$0] == window } }
 
     /// Returns its delivery tag.
-    func deliver(_ entry: MemoryQueues.Entry, on channel: UInt16) -> UInt64 {
+    func deliver(_ entry: MemoryQueues.Entry, on channel: UInt16, in window: Window) -> UInt64 {
         lastTags[channel, default: 0] += 1
-        unacknowledged[Tag(channel: channel, number: lastTags[channel, default: 0])] = entry
-        return lastTags[channel, default: 0]
+        let tag = Tag(channel: channel, number: lastTags[channel, default: 0])
+        (unacknowledged[tag], windows[tag]) = (entry, window)
+        return tag.number
     }
 
     /// Returns the broker's replies; nil if the worker has sent nothing.
@@ -48,7 +57,7 @@ final class SimulatedConnection: ConfirmingConnection {
                 _ = remove(tag)
                 events.append(.mayStart(channel: tag.channel, tag: tag.number))
             case .reject(let tag, let requeue):
-                if let entry = remove(tag), requeue { world.servers.broker { $0.requeue(entry) } }
+                if let entry = remove(tag), requeue { self.requeue(entry, tag) }
             case .ping(let channel): events.append(.pong(channel: channel))
             }
         }
@@ -56,8 +65,13 @@ final class SimulatedConnection: ConfirmingConnection {
     }
 
     func close() {
-        for entry in unacknowledged.values { world.servers.broker { $0.requeue(entry) } }
-        (unacknowledged, lastTags, frames) = ([:], [:], [])
+        for (tag, entry) in unacknowledged.sorted(by: { $0.value.number < $1.value.number }) { requeue(entry, tag) }
+        (unacknowledged, windows, lastTags, frames) = ([:], [:], [:], [])
+    }
+
+    private func requeue(_ entry: MemoryQueues.Entry, _ tag: Tag) {
+        let isFromDelayQueue = windows[tag]?.origin == .delayQueue
+        world.servers.broker { isFromDelayQueue ? $0.passOn(entry) : $0.requeue(entry) }
     }
 
     private func covered(by tag: Tag, _ multiple: Bool) -> [Tag] {
@@ -94,5 +108,8 @@ final class SimulatedConnection: ConfirmingConnection {
     func prepare(_ queue: QueueSettings) {}
     func limitPrefetch(_ count: UInt16, channel: UInt16) {}
     func consume(_ queue: String, consumerTag: String, channel: UInt16) {}
+    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {}
+    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
+    func fetch(from queue: String, id: UInt32, channel: UInt16) {}
     func cancelConsumer(_ consumerTag: String, channel: UInt16) {}
 }

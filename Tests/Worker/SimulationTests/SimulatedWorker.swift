@@ -24,6 +24,9 @@ final class SimulatedWorker {
     private let acknowledgements: Acknowledgements
     /// When it next asks the broker to confirm its acknowledgements. Their spacing costs no simulated time.
     private var pingTime = MonotonicTime(nanoseconds: 0)
+    private var consumed: [String] = []
+    /// When its engine wants to look at the prefetched messages again.
+    private(set) var nextLook = MonotonicTime.distantFuture
 
     init(_ number: Int, _ world: World) throws {
         (self.number, self.world) = (number, world)
@@ -100,8 +103,11 @@ final class SimulatedWorker {
             world.ledger.update { $0.stored[document.taskID] = $0.stored[document.taskID] ?? world.clock.elapsed }
         }
         send(items)
-        if replies != nil || !items.isEmpty { return true }
-        guard case .draining(let end) = phase else { return isServed && deliver() }
+        let consumers = engine.consumers
+        register(consumers.flatMap(\.queues))
+        if answerFetches() || replies != nil || !items.isEmpty { return true }
+        nextLook = engine.lookAtWaiting()
+        guard case .draining(let end) = phase else { return engine.hasRequests || isServed && deliver(to: consumers) }
         if world.clock.elapsed >= end { engine.interrupt() }
         if engine.isIdle, !engine.hasRuns { disconnect() }
         return isGone
@@ -114,23 +120,61 @@ final class SimulatedWorker {
         _ = try? acknowledgements.confirm(on: connection, now: pingTime) { _ in true }
     }
 
-    private func deliver() -> Bool {
+    /// Lets the broker count the consumers that are open now.
+    private func register(_ queues: [String]) {
+        guard queues != consumed else { return }
+        world.servers.broker { [consumed] broker in
+            for queue in consumed { broker.routing.queues[queue]? -= 1 }
+            for queue in queues { broker.routing.queues[queue, default: 0] += 1 }
+        }
+        consumed = queues
+    }
+
+    private func answerFetches() -> Bool {
+        let fetches = engine.takeFetches()
+        for fetch in fetches {
+            guard let entry = world.servers.broker({ $0.take(from: fetch.queue) }) else {
+                engine.fetchedNothing(fetch)
+                continue
+            }
+            deliver(entry, lane: fetch.lane, in: .init(queue: fetch.queue, consumer: 0, origin: .fetch(id: fetch.id)))
+        }
+        return !fetches.isEmpty
+    }
+
+    private func deliver(to consumers: [Engine.Consumer]) -> Bool {
         guard world.servers.broker({ !$0.ready.isEmpty }) else { return false }
         var hasDelivered = false
-        for consumer in engine.consumers {
-            for queue in consumer.queues {
-                while connection.count(from: queue) < consumer.prefetch,
-                    let entry = world.servers.broker({ $0.take(from: queue) })
+        for consumer in consumers {
+            var windows = consumer.queues.map { SimulatedConnection.Window(queue: $0, consumer: consumer.number) }
+            if world.scenario.focus != .order {
+                windows.insert(
+                    .init(queue: consumer.queues[0], consumer: consumer.number, origin: world.dueOrigin),
+                    at: 0
+                )
+            }
+            for window in windows {
+                while connection.count(in: window) < consumer.prefetch,
+                    let entry = world.servers.broker({
+                        window.origin == .queue ? $0.take(from: window.queue) : $0.takeDue(from: window.queue)
+                    })
                 {
-                    let tag = connection.deliver(entry, on: BrokerChannel.first + UInt16(consumer.lane))
-                    acknowledgements.trackers[consumer.lane].received(tag)
-                    engine.deliver(entry.message, redelivered: entry.isRedelivered, tag: tag, lane: consumer.lane)
+                    deliver(entry, lane: consumer.lane, in: window)
                     hasDelivered = true
                     if world.dice.chance(50) { return true }
                 }
             }
         }
         return hasDelivered
+    }
+
+    private func deliver(_ entry: MemoryQueues.Entry, lane: Int, in window: SimulatedConnection.Window) {
+        world.logger.debug(
+            "worker \(number) gets \(Ledger.Attempt(entry.message).id) from \(window.queue) at \(world.clock.elapsed)"
+        )
+        let tag = connection.deliver(entry, on: BrokerChannel.first + UInt16(lane), in: window)
+        acknowledgements.trackers[lane].received(tag)
+        engine.deliver(entry.message, redelivered: entry.isRedelivered, origin: window.origin, tag: tag, lane: lane)
     }
 
     func loseConnection() {
@@ -164,7 +208,8 @@ final class SimulatedWorker {
     /// From now on the engine works on servers of its own, so that its Swift tasks end and nobody notices.
     func disconnect() {
         guard !isGone else { return }
-        phase = .gone
+        (phase, nextLook) = (.gone, .distantFuture)
+        register([])
         code.isOver.store(true, ordering: .relaxed)
         link.servers = MemoryServers(clock: world.clock)
         loseConnection()

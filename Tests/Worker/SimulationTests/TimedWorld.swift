@@ -1,3 +1,4 @@
+import ChardIO
 import ChardMemory
 import ChardTestClock
 import ChardTestSettings
@@ -28,6 +29,7 @@ final class TimedWorld {
 
     private final class Record: Sendable {
         let starts = Mutex<[Double]>([])
+        let labels = Mutex<[String]>([])
         let interruptions = Atomic(0)
     }
 
@@ -36,15 +38,19 @@ final class TimedWorld {
     /// While it is set, the workers' connections do nothing, and a test can take their output itself.
     var isBrokerStalled = false
     private let hasLeases: Bool
+    private let hasRedis: Bool
     private let latency: Dice?
     private let servers: MemoryServers
     private let configuration: WorkerConfiguration
     private let record = Record()
     private var workers: [Worker] = []
     private var tag: UInt64 = 0
+    private var nextLook = MonotonicTime.distantFuture
 
     /// When each attempt began.
     var starts: [Double] { record.starts.withLock { $0 } }
+    /// The `x` of each attempt, where that is a string.
+    var labels: [String] { record.labels.withLock { $0 } }
     /// The attempts that were told to stop.
     var interruptions: Int { record.interruptions.load(ordering: .relaxed) }
     var engine: Engine { workers[0].engine }
@@ -52,18 +58,23 @@ final class TimedWorld {
     private(set) var states: [TaskState] = []
 
     /// - Parameters:
+    ///   - slots: Of each worker. Nil for the default.
+    ///   - hasRedis: Whether workers have a store for flow control.
     ///   - latency: If given, it chooses 1 or 30 ms for each request of a worker, and for each reply.
     ///   - hasLeases: Whether early acknowledgements must be confirmed, which the test then does.
     init(
+        slots: Int? = nil,
+        hasRedis: Bool = true,
         latency: Dice? = nil,
         hasLeases: Bool = false,
         _ change: (inout TaskSettings, inout WorkerConfiguration) -> Void = { _, _ in }
     ) throws {
-        (self.latency, self.hasLeases) = (latency, hasLeases)
+        (self.latency, self.hasLeases, self.hasRedis) = (latency, hasLeases, hasRedis)
         var (task, queue, configuration) = (
             TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
         )
         queue.retry.jitter = false
+        queue.concurrency = slots ?? queue.concurrency
         change(&task, &configuration)
         configuration.catalogue = QueueCatalogue(queues: [queue], tasks: [task], defaultQueue: queue)
         configuration.consumedQueues = [queue]
@@ -87,6 +98,7 @@ final class TimedWorld {
         let celery = celery(link)
         celery.register(TimedTask.self) { [clock, record] task, context in
             record.starts.withLock { $0.append(clock.elapsed) }
+            if let label = task.x?.stringValue { record.labels.withLock { $0.append(label) } }
             if context.retries < task.retries { throw context.retry() }
             do {
                 if task.work > 0 { try await clock.sleep(for: .seconds(task.work)) }
@@ -122,24 +134,47 @@ final class TimedWorld {
         perform { try await $0.send(task, options) }
     }
 
+    /// The number of ready messages in the queues whose names start like this.
+    func count(in prefix: String) -> Int { servers.broker { $0.ready.count { $0.queue.hasPrefix(prefix) } } }
+
+    /// Stops the oldest worker gracefully.
+    func shutDown() {
+        let engine = engine
+        engine.drain()
+        servers.broker { $0.routing.assumesWorkers = false }
+        servers.broker { $0.routing.queues["q"] = 0 }
+        clock.spawn { await engine.returnWaitingTasks() }
+        settle()
+    }
+
     func state(of id: String) -> TaskState? { servers.results { $0.documents[id]?.status } }
 
     func run(until time: Int) {
         let end = VirtualClock.start + Int64(time) * 1000
         settle()
         while clock.wallTime < end {
-            clock.advance(to: min(end, clock.nextWakeUp ?? end, servers.broker { $0.nextDue } ?? end))
+            let look =
+                nextLook == .distantFuture
+                ? end : clock.wallTime + max(1000, nextLook.nanoseconds(since: clock.now)) / 1000
+            clock.advance(to: min(end, look, clock.nextWakeUp ?? end, servers.broker { $0.nextDue } ?? end))
             settle()
         }
     }
 
     private func celery(_ link: MemoryLink) -> Celery {
-        Celery(configuration: configuration, logger: .telling(log), stores: link.stores(withLeases: true))
+        Celery(
+            configuration: configuration,
+            logger: .telling(log),
+            stores: link.stores(withHolds: hasRedis, withLeases: true)
+        )
     }
 
     private func settle() {
         servers.broker { $0.advance(to: clock.wallTime) }
-        while clock.step(choice: 0) || workers.contains(where: { $0.engine.step() || exchange($0.engine) }) {}
+        repeat {
+            while clock.step(choice: 0) || workers.contains(where: { $0.engine.step() || exchange($0.engine) }) {}
+            nextLook = workers.map { $0.engine.lookAtWaiting() }.min() ?? .distantFuture
+        } while clock.step(choice: 0)
     }
 
     /// One turn of a worker's connection. Returns whether anything moved.
@@ -149,16 +184,26 @@ final class TimedWorld {
         for document in output.documents { servers.results { $0.store(document) } }
         states += output.documents.map(\.status)
         for answer in output.answers { engine.cleanUp(answer.cleanup, isConfirmed: true) }
+        let fetches = engine.takeFetches()
+        for fetch in fetches {
+            guard let entry = servers.broker({ $0.take(from: fetch.queue) }) else {
+                engine.fetchedNothing(fetch)
+                continue
+            }
+            tag += 1
+            engine.deliver(entry.message, redelivered: false, origin: .fetch(id: fetch.id), tag: tag, lane: fetch.lane)
+        }
         for consumer in engine.consumers {
             for queue in consumer.queues {
                 guard let entry = servers.broker({ $0.take(from: queue) }) else { continue }
                 tag += 1
-                engine.deliver(entry.message, redelivered: false, tag: tag, lane: consumer.lane)
+                let origin: BrokerDelivery.Origin = entry.isDue ? .due : .queue
+                engine.deliver(entry.message, redelivered: false, origin: origin, tag: tag, lane: consumer.lane)
                 // The test confirms the acknowledgement.
                 isBrokerStalled = hasLeases
                 return true
             }
         }
-        return !output.documents.isEmpty || !output.answers.isEmpty
+        return !output.documents.isEmpty || !output.answers.isEmpty || !fetches.isEmpty
     }
 }

@@ -16,8 +16,10 @@ final class World: Sendable {
     /// Whether the broker's confirms to workers get lost. Workers need Redis to recognise the copies.
     let losesConfirms: Bool
     private let hasLeases: Bool
+    /// As on Redis, or as on RabbitMQ.
+    var dueOrigin: BrokerDelivery.Origin { hasLeases ? .due : .delayQueue }
     private let configuration: WorkerConfiguration
-    private let logger: Logger
+    let logger: Logger
 
     init(seed: Int, logger: Logger) {
         dice = Dice(seed: seed)
@@ -38,7 +40,7 @@ final class World: Sendable {
             throw RedisError.protocolError(endpoint: "simulated", reason: "connection lost")
         }
         faults.published = { [self] message in
-            ledger.update { _ = $0.published.insert(Ledger.Attempt(message)) }
+            ledger.update { $0.published[Ledger.Attempt(message), default: 0] += 1 }
             guard losesConfirms, dice.chance(15) else { return nil }
             return BrokerError(kind: .timedOut, attempt: "publishing", reason: "the confirm was lost")
         }

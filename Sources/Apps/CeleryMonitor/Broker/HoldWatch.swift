@@ -9,6 +9,7 @@ final class HoldWatch: Sendable {
     private static let timeout = Duration.seconds(5)
 
     private let flow: FlowControl?
+    private let index: BrokerLineIndex
     private let broker: BrokerWatch
     private let interval: Duration
     private let redaction: Redaction
@@ -16,19 +17,19 @@ final class HoldWatch: Sendable {
     private let state = Mutex(HeldCounts())
 
     init(celery: Celery, broker: BrokerWatch, interval: Duration, redaction: Redaction, changes: ChangeHub) {
-        flow = try? FlowControl(celery)
+        (flow, index) = (try? FlowControl(celery), BrokerLineIndex(celery))
         (self.broker, self.interval, self.redaction, self.changes) = (broker, interval, redaction, changes)
     }
 
     /// Redacted. While Redis is unavailable, these are the last known counts.
     var current: HeldCounts { state.withLock { $0 } }
 
-    /// False without Redis, where nothing can be paused or parked.
+    /// False without Redis, where nothing can be paused, and only rate limits park tasks.
     var hasStore: Bool { flow != nil }
 
     func run() async {
         while !Task.isCancelled {
-            if hasStore { await look() }
+            await look()
             try? await Task.sleep(for: interval)
         }
     }
@@ -38,9 +39,10 @@ final class HoldWatch: Sendable {
     /// - Parameter age: In seconds. Counts that are newer than this are kept.
     func look(unlessNewerThan age: Double = 0) async {
         let began = WallClock.seconds
-        guard let flow, age == 0 || began - current.time >= age else { return }
+        guard hasStore || broker.picture.queue(BrokerLineIndex.name) != nil, age == 0 || began - current.time >= age
+        else { return }
         do {
-            let new = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count(flow) }
+            let new = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count() }
             // A slower look that began earlier must not bring back a pause that has just ended.
             state.withLock { if began >= $0.time { $0 = new.redacted(redaction).following($0, at: began) } }
         } catch {
@@ -50,8 +52,10 @@ final class HoldWatch: Sendable {
         if age == 0 { changes.announce(.queues) }
     }
 
-    private func count(_ flow: FlowControl) async throws -> HeldCounts {
-        let (pauses, lines) = (try await flow.pauses(), try await flow.lines(limit: HeldCounts.mostLines))
+    private func count() async throws -> HeldCounts {
+        let pauses = try await flow?.pauses() ?? []
+        let lines =
+            if let flow { try await flow.lines(limit: HeldCounts.mostLines) } else { try await index.allLines() }
         let picture = broker.picture
         let depths = Dictionary(picture.queues.map { ($0.name, $0.knownReady) }) { first, _ in first }
         // Without the management API, the picture has no holding queues.

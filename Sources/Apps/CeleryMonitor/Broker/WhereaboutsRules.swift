@@ -61,7 +61,7 @@ enum WhereaboutsRules {
         if queue.isPaused { return "It is probably in queue \(queue.name), which is paused." }
         if let pause = traces.pause { return "It is held by the pause of \(pause.subject). See the Flow page." }
         if queue.ready == 0, traces.parked > 0 {
-            return "It is probably parked by a pause or a concurrency limit. Queue \(queue.name) has "
+            return "It is probably parked by a pause or a limit. Queue \(queue.name) has "
                 + "\(Format.number(traces.parked, "parked task")). See the Flow page."
         }
         if queue.ready == 0, !queue.knowsUnacknowledged {

@@ -39,6 +39,7 @@ extension Exposition {
             let released = held[queue].released &+ unlisted[queue, default: 0]
             text.sample([("queue", queue), ("reason", "paused")], Double(held[queue].paused))
             text.sample([("queue", queue), ("reason", "slot")], Double(held[queue].waitingForSlot))
+            text.sample([("queue", queue), ("reason", "rate")], Double(held[queue].waitingForRate))
             text.sample([("queue", queue), ("reason", "released")], Double(released))
         }
     }

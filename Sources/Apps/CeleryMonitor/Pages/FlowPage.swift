@@ -89,13 +89,14 @@ struct FlowPage: Page {
             declared: (tasks ?? []).compactMap { DeclaredRow($0) },
             lines: held.lines.prefix(Self.mostLines).enumerated().map { place, line in
                 LineRow(
-                    lineKey: "\(line.queue) \(line.task) \(line.key.contains(Redaction.mark) ? "\(place)" : line.key)",
+                    lineKey: "\(line.queue) \(line.task) \(line.key.contains(Redaction.mark) ? "\(place)" : line.key)"
+                        + (line.isRateLimited ? " rate" : ""),
                     taskName: line.task,
                     tasksPath: TaskNamePage.link(line.task),
-                    key: line.key.isEmpty ? "(all)" : line.key,
+                    key: line.isRateLimited ? "(rate limit)" : line.key.isEmpty ? "(all)" : line.key,
                     queueName: line.queue,
                     queuePath: "/queues/\(Format.path(line.queue))",
-                    running: Format.count(line.running),
+                    running: line.isRateLimited ? "–" : Format.count(line.running),
                     waiting: Format.count(line.count)
                 )
             },

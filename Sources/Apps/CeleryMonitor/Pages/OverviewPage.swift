@@ -183,7 +183,7 @@ struct OverviewPage: Page {
         let held = monitor.holds.current
         // The held tasks of a paused queue are its ready ones.
         func depth(_ queue: QueuePicture) -> Int {
-            let parked = held[queue.name].waitingForSlot + (queue.isPaused ? 0 : held[queue.name].paused)
+            let parked = held[queue.name].waitingForLimit + (queue.isPaused ? 0 : held[queue.name].paused)
             return queue.ready + queue.unacknowledged + parked
         }
         var lines: [String: [Double?]] = [:]
@@ -203,7 +203,7 @@ struct OverviewPage: Page {
                     queueName: queue.name,
                     path: "/queues/\(Format.path(queue.name))",
                     ready: Format.count(queue.ready),
-                    held: Format.count(held[queue.name].paused + held[queue.name].waitingForSlot),
+                    held: Format.count(held[queue.name].paused + held[queue.name].waitingForLimit),
                     unacknowledged: queue.unacknowledgedText,
                     consumers: queue.consumersText,
                     spark: Sparkline.svg(lines[queue.name] ?? [], label: "depth of \(queue.name), \(range.words)"),

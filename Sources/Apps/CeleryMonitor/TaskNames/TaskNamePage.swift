@@ -117,7 +117,7 @@ struct TaskNamePage: Page {
             sentences.append("\(subject) pauses and concurrency limits.")
         }
         let parked = held.lines.filter { $0.task == name }.reduce(0) { $0 + $1.count }
-        if parked > 0 { sentences.append("\(Format.number(parked, "task is", "tasks are")) waiting for a slot.") }
+        if parked > 0 { sentences.append("\(Format.number(parked, "task is", "tasks are")) waiting for a limit.") }
         return sentences.joined(separator: " ")
     }
 

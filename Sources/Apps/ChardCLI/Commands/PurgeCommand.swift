@@ -8,8 +8,8 @@ struct PurgeCommand: AsyncParsableCommand {
         commandName: "purge",
         abstract: "Delete all queued messages. This cannot be undone.",
         discussion: """
-            Tasks parked by a limit or a pause are also deleted. Delayed tasks (countdown, eta, retries) are not in \
-            the queues yet and are kept. If a queue passed to -Q does not exist, the command fails and deletes \
+            Tasks that wait for a rate limit, a concurrency limit or a pause are also deleted. Delayed tasks \
+            (countdown, eta, retries) are kept unless you pass --delayed. If a queue passed to -Q does not exist, the command fails and deletes \
             nothing.
 
             EXAMPLES:
@@ -33,10 +33,17 @@ struct PurgeCommand: AsyncParsableCommand {
     @Flag(name: .long, help: "Purge the dead-letter queues of these queues instead.")
     var dead = false
 
+    @Flag(name: .long, help: "Also delete the delayed tasks of these queues.")
+    var delayed = false
+
     @Flag(name: [.customShort("f"), .long], help: "Do not ask for confirmation.")
     var force = false
 
     @OptionGroup var output: JSONOption
+
+    func validate() throws {
+        if dead, delayed { throw ValidationError("dead-letter queues have no delayed tasks; pass --dead or --delayed, not both") }
+    }
 
     func run() async throws {
         var overrides = settings.overrides
@@ -44,18 +51,20 @@ struct PurgeCommand: AsyncParsableCommand {
         overrides.excludeQueues = excludeQueues
         let configuration = try WorkerConfiguration.load(overrides: overrides)
         let names = configuration.allConsumedQueues.map { dead ? $0.deadLetterQueue : $0.name }
-        if !force { try Self.confirm(names, configuration) }
+        if !force { try Self.confirm(names, delayed: delayed, configuration) }
         let broker = try await configuration.connectToBroker(name: "chard purge")
         if queues != nil { try await Self.check(names, configuration, broker) }
         var purged: [(queue: String, count: Int?)] = []
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
-        for name in names {
+        for (name, queue) in zip(names, configuration.allConsumedQueues) {
             let count: Int? = try await celery.audited("queue-purge", name, outcome: { $0.map { "\($0) dropped" } ?? "no such queue" }) {
-                guard let count = try await broker.purge(name) else {
-                    return Self.mayHaveNoKey(name, configuration) ? 0 : nil
+                // First, because some may fall due meanwhile.
+                let early = delayed ? try await Self.purgeDelayed(of: queue, broker) : 0
+                guard let count = try await broker.purge(name) ?? (Self.mayHaveNoKey(name, configuration) ? 0 : nil) else {
+                    return nil
                 }
-                return dead ? count : count + (try await celery.purgeParked(of: name))
+                return dead ? count : early + count + (try await celery.purgeParked(of: name, includingDelayed: delayed))
             }
             purged.append((name, count))
         }
@@ -63,8 +72,12 @@ struct PurgeCommand: AsyncParsableCommand {
         broker.stop()
         show(purged)
         let scope = configuration.broker.isRedis ? "database" : "vhost"
-        guard waiting > 0 else { return }
-        output.note("\(waiting) delayed task\(waiting == 1 ? "" : "s") in this \(scope) will be kept")
+        guard waiting > 0, !delayed else { return }
+        output.note("\(waiting) delayed task\(waiting == 1 ? "" : "s") in this \(scope) will be kept; --delayed deletes those of these queues")
+    }
+
+    private static func purgeDelayed(of queue: QueueSettings, _ broker: any BrokerClient) async throws -> Int {
+        try await broker.perform(timeout: .seconds(3600)) { (queues) throws(BrokerError) in try queues.purgeDelayed(of: queue) }
     }
 
     /// On Redis, an empty queue that only Celery uses may have no key.
@@ -99,12 +112,12 @@ struct PurgeCommand: AsyncParsableCommand {
         }
     }
 
-    private static func confirm(_ names: [String], _ configuration: WorkerConfiguration) throws {
+    private static func confirm(_ names: [String], delayed: Bool, _ configuration: WorkerConfiguration) throws {
         let broker = configuration.broker.urls.map(\.description).joined(separator: ";")
         guard isatty(STDIN_FILENO) != 0 else {
             throw ValidationError("cannot ask for confirmation without a terminal; use -f to confirm")
         }
-        print("This drops all queued messages in \(names.joined(separator: ", ")) at \(broker). It cannot be undone.")
+        print("This drops all queued \(delayed ? "and delayed " : "")messages in \(names.joined(separator: ", ")) at \(broker). It cannot be undone.")
         print("Drop them? [yes/no] ", terminator: "")
         fflush(nil)
         guard readLine(strippingNewline: true)?.lowercased() == "yes" else {

@@ -87,6 +87,15 @@ package final class NativeDelayedDelivery: Sendable {
 
     static func name(_ level: Int) -> String { "celery_delayed_\(level)" }
 
+    static var queueNames: [String] { (0...highestLevel).map(name) }
+
+    /// The routing key that follows the digits of a delay; nil for another key.
+    static func target(ofKey key: String) -> String? {
+        let words = key.split(separator: ".", maxSplits: highestLevel + 1, omittingEmptySubsequences: false)
+        let isDelayed = words.count == highestLevel + 2 && words.dropLast().allSatisfy { $0 == "0" || $0 == "1" }
+        return isDelayed ? words.last.map(String.init) : nil
+    }
+
     /// The digits before a level's own do not matter to it.
     static func key(_ level: Int, _ end: String) -> String {
         String(repeating: "*.", count: highestLevel - level) + end

@@ -91,13 +91,46 @@ extension RedisScripts {
           return status()
         end
 
-        -- Returns the number of deleted messages, and whether more are due.
-        if action == 'purge' then
-          if not exists(queue) then return false end
-          local due = promote(queue)
-          local count = length(lists)
-          call('UNLINK', unpack(lists))
-          return {count, due == 0 and 1 or 0}
+        -- These three return the number of messages, and whether more may be left.
+        if action == 'purge' or action == 'purgeDelayed' then
+          if action == 'purge' and not exists(queue) then return false end
+          local last = action == 'purge' and text(select(2, now())) or '+inf'
+          local receipts = call('ZRANGEBYSCORE', delayed, '-inf', last, 'LIMIT', '0', '500')
+          local done, count = undelay(queue, receipts, batchBytes, function() end)
+          if action == 'purge' then
+            count = count + length(lists)
+            call('UNLINK', unpack(lists))
+          end
+          return {count, math.min(done, 1)}
+        end
+
+        -- The latest first, so that the earliest ends up at the front.
+        if action == 'restoreDelayed' then
+          local last, receipts = call('ZRANGE', delayed, '-500', '-1'), {}
+          for i = #last, 1, -1 do receipts[#receipts + 1] = last[i] end
+          local done, count = undelay(queue, receipts, batchBytes, function(list, message) call('RPUSH', list, message) end)
+          return {count, math.min(done, 1)}
+        end
+
+        -- Arguments: the source, and the routing keys of both as they stand in a message. Celery sends retries there.
+        if action == 'restoreFrom' then
+          local count, bytes = 0, 0
+          for i, source in ipairs(listsOf(ARGV[3])) do
+            while count < 1000 and bytes < batchBytes do
+              local size = math.min(1 + count, 64, 1 + math.floor(count * batchBytes / (8 * bytes + 1)))
+              local messages = call('LRANGE', source, '0', text(size - 1))
+              if #messages == 0 then break end
+              for k, message in ipairs(messages) do
+                local at, next = nil, string.find(message, ARGV[4], 1, true)
+                while next do at, next = next, string.find(message, ARGV[4], next + 1, true) end
+                if at then messages[k] = string.sub(message, 1, at - 1) .. ARGV[5] .. string.sub(message, at + #ARGV[4]) end
+                count, bytes = count + 1, bytes + #message
+              end
+              call('RPUSH', lists[i], unpack(messages))
+              call('LTRIM', source, text(#messages), '-1')
+            end
+          end
+          return {count, math.min(count, 1)}
         end
 
         if action == 'delete' then
@@ -146,7 +179,9 @@ extension RedisScripts {
           call('ZADD', delayed, text(due), ARGV[4])
           call('ZADD', index, text(math.max(1, due / 1000 - ARGV[9])), ARGV[4])
           call('HSET', unacked, ARGV[4], '[' .. ARGV[6] .. ARGV[7])
-          if call('ZRANGE', delayed, '0', '0')[1] == ARGV[4] then wakeNext(queue) end
+          if call('ZRANGE', delayed, '0', '0')[1] == ARGV[4] and not wakeNext(queue) then
+            wake(call('ZRANGE', consumers, '0', '0')[1], queue)
+          end
         end
         remember({ARGV[5]}, isNew, 1)
         return 1

@@ -32,16 +32,19 @@ extension RedisScripts {
         end
         -- Call it after the first `count` messages have been added or skipped.
         local function remember(conditions, isNew, count)
-          local fields = {}
+          local fields, moved = {}, {}
           for i = 1, count do
             local kind = string.sub(conditions[i], 1, 1)
             if kind == 'm' then
-              if isNew[i] then forget(heldAs(conditions[i])) end
+              local held, receipt = heldAs(conditions[i])
+              moved[held] = moved[held] or {}
+              table.insert(moved[held], receipt)
             elseif kind ~= '' then
               fields[#fields + 1] = string.sub(conditions[i], 2)
               fields[#fields + 1] = isNew[i] and kind or 'r'
             end
           end
+          for held, receipts in pairs(moved) do forget(held, unpack(receipts)) end
           if #fields == 0 then return end
           allowFullServer()
           local newer, older, left, leftOfB = sentA, sentB, call('PTTL', sentA), call('PTTL', sentB)

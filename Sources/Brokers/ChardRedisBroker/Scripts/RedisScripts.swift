@@ -22,7 +22,7 @@ struct RedisScripts: Sendable {
 
             """
         func script(_ parts: String...) -> RedisScript { RedisScript(names + parts.joined(separator: "\n")) }
-        settle = script(Self.basics, Self.returning, Self.waking, Self.taking, Self.settleSource)
+        settle = script(Self.basics, Self.returning, Self.waking, Self.taking, Self.delaying, Self.settleSource)
         lease = script(Self.basics, Self.returning, Self.waking, Self.leaseSource)
         push = script(Self.basics, Self.counting, Self.screening, Self.pushSource)
         queue = script(
@@ -30,6 +30,7 @@ struct RedisScripts: Sendable {
             Self.returning,
             Self.waking,
             Self.taking,
+            Self.delaying,
             Self.counting,
             Self.screening,
             Self.queueSource
@@ -49,9 +50,10 @@ struct RedisScripts: Sendable {
 
     private static let basics = """
         -- Seconds as text, and milliseconds. Numbers go to Redis as text, because versions format them differently.
+        local clock
         local function now()
-          local time = call('TIME')
-          return time[1], time[1] * 1000 + math.floor(time[2] / 1000)
+          clock = clock or call('TIME')
+          return clock[1], clock[1] * 1000 + math.floor(clock[2] / 1000)
         end
         local function text(number) return string.format('%d', number) end
         -- After its first write, a script may add data to a server that is full. So workers can drain such a server.
@@ -159,31 +161,6 @@ struct RedisScripts: Sendable {
           call('HSET', unacked, unpack(records))
           call('LTRIM', list, '0', text(-count - 1))
           return count, bytes
-        end
-        -- Moves some due messages to their lists. Returns the milliseconds until the next is due, or -1.
-        -- A delayed receipt ends with its store, a colon and its priority step.
-        local function promote(queue)
-          local delayed = own .. 'delayed:' .. queue
-          local first = call('ZRANGE', delayed, '0', '0', 'WITHSCORES')[2]
-          if not first then return -1 end
-          local _, time = now()
-          if tonumber(first) > time then return first - time end
-          local bytes = 0
-          for _, receipt in ipairs(call('ZRANGEBYSCORE', delayed, '-inf', text(time), 'LIMIT', '0', '200')) do
-            local start, step = string.match(receipt, '^(.*):(%d+)$')
-            local hash, scores = keysOf(start)
-            local record = step and call('HGET', hash, receipt)
-            if record then
-              call('LPUSH', prefix .. queue .. (step == '0' and '' or separator .. step), messageOf(record))
-              bytes = bytes + #record
-            end
-            call('HDEL', hash, receipt)
-            call('ZREM', scores, receipt)
-            call('ZREM', delayed, receipt)
-            if bytes >= batchBytes then break end
-          end
-          first = call('ZRANGE', delayed, '0', '0', 'WITHSCORES')[2]
-          return first and math.max(0, first - time) or -1
         end
         """#
 }

@@ -3,11 +3,14 @@ final class RedisChannel {
     struct Held {
         let serial: Int
         let consumer: RedisConsumer
+        let isDue: Bool
     }
 
     let number: UInt16
     /// For the consumers that start next.
     var prefetch = 0
+    /// The queue whose consumer counts against the shared prefetch.
+    var sharingQueue: String?
     /// Unanswered deliveries, by tag.
     private(set) var held: [UInt64: Held] = [:]
     private var lastTag: UInt64 = 0
@@ -34,7 +37,7 @@ final class RedisChannel {
     /// Frees the delivery's place in its consumer's prefetch.
     func answer(_ tag: UInt64) -> Held? {
         let message = held.removeValue(forKey: tag)
-        message?.consumer.heldCount -= 1
+        if let message { message.consumer.countHeld(-1, isDue: message.isDue) }
         return message
     }
 

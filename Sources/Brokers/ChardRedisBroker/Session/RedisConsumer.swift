@@ -2,6 +2,16 @@ import ChardIO
 
 /// Fetches the messages of one queue for one channel.
 final class RedisConsumer {
+    /// A prefetch limit that several consumers share.
+    final class Window {
+        var limit = 0
+        fileprivate var heldCount = 0
+
+        var room: Int { limit == 0 ? RedisConsumer.maxPrefetch : max(0, limit - heldCount) }
+    }
+
+    /// After this many fetches that have left nothing for it, it goes before queues of a higher priority.
+    private static let patience = 32
     /// Stands in for an unlimited prefetch, because one script returns all messages of a worker that has died.
     private static let maxPrefetch = 10_000
     private static let maxBatch = 500
@@ -19,7 +29,15 @@ final class RedisConsumer {
     var concurrency: Int?
     var needsAcknowledgement = true
     var isCancelled = false
-    var heldCount = 0
+    /// Set if it fetches only once, for ``ConsumerConnection/fetch(from:id:channel:)``.
+    var fetchID: UInt32?
+    var window: Window?
+    var priority = 0
+    /// The fetches since it last had its turn in the shared window.
+    var passedOver = 0
+    private var heldCount = 0
+    /// Due messages have a window of their own, so that a backlog does not keep them out.
+    private var heldDueCount = 0
     /// Acknowledgements that Redis's counter does not include yet.
     var finishedCount = 0
     /// Grows while messages are small, so that one call does not read a whole prefetch of large ones.
@@ -29,6 +47,10 @@ final class RedisConsumer {
     /// Whether it is the first idle consumer, and whether Redis has been asked to report changes of the lists since.
     var isWatching = false
     var isTracked = false
+    /// Whether it is among the idle consumers in Redis.
+    var isInLine = false
+    /// Whether a delayed message may be due, so that it fetches although its prefetch is full.
+    var hasDueMessages = false
     /// When a delayed message is due.
     var nextLook = MonotonicTime.distantFuture
     /// For servers that do not report changes of keys.
@@ -41,7 +63,26 @@ final class RedisConsumer {
     }
 
     /// How many messages to ask for now.
-    var wanted: Int { wantsFetch ? max(0, min(prefetch - heldCount, batchLimit)) : 0 }
+    var wanted: Int {
+        wantsFetch || hasDueMessages ? max(0, min(prefetch - heldCount, batchLimit, window?.room ?? .max)) : 0
+    }
+
+    var dueWanted: Int { max(0, min(prefetch - heldDueCount, batchLimit)) }
+
+    /// An idle consumer whose shared window has filled up must pass its turn on.
+    var needsFetch: Bool { wanted > 0 || hasDueMessages && dueWanted > 0 || wantsFetch && isInLine }
+
+    /// The higher goes first in a shared window.
+    var rank: (Int, Int) { (passedOver >= Self.patience ? .max : priority, passedOver) }
+
+    func countHeld(_ change: Int, isDue: Bool) {
+        if isDue {
+            heldDueCount += change
+        } else {
+            heldCount += change
+            window?.heldCount += change
+        }
+    }
 
     /// Whether it holds so many messages that no slot runs out of work while a fetch waits a little.
     var isStocked: Bool { heldCount > max(2 * (concurrency ?? prefetch), prefetch / 2) }

@@ -122,7 +122,9 @@ extension RedisSessionConnection {
         for notice in try listener?.receive(isReadable: isReadable, notSilentBefore: excuse) ?? [] {
             switch notice {
             case .wake(let queue):
-                for consumer in consumers where consumer.queue == queue { consumer.wantsFetch = true }
+                for consumer in consumers where consumer.queue == queue {
+                    (consumer.wantsFetch, consumer.hasDueMessages) = (true, true)
+                }
             case .changed(let keys):
                 for consumer in consumers
                 where consumer.isWatching && keys?.contains(where: consumer.lists.contains) ?? true {

@@ -21,6 +21,24 @@ extension RedisSessionConnection {
         try onChannel(channel) { $0.prefetch = Int(count) }
     }
 
+    func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) throws(BrokerError) {
+        try onChannel(channel) { $0.sharingQueue = queue }
+        sharedWindow.limit = Int(count)
+    }
+
+    /// Every consumer gets the due messages of its queue first.
+    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
+
+    func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError) {
+        try onChannel(channel) { channel in
+            requests.append(makeConsumer(queue, "", channel))
+            requests.last?.fetchID = id
+        }
+        keepsDeliveries = true
+        // A worker flushes at the end of its turn.
+        if !isWorker { wake() }
+    }
+
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
         try onChannel(channel) { (channel) throws(BrokerError) in
             let attempt = "consuming from queue \(queue)"
@@ -29,6 +47,9 @@ extension RedisSessionConnection {
             }
             let (consumer, settings) = (makeConsumer(queue, consumerTag, channel), prepared[queue])
             (consumer.isExclusive, consumer.concurrency) = (settings?.partition != nil, settings?.concurrency)
+            if channel.sharingQueue == queue {
+                (consumer.window, consumer.priority) = (sharedWindow, settings?.priority ?? 0)
+            }
             if let settings, settings.broadcast != nil { try own(broadcastQueue: settings) }
             try start(consumer)
             keepsDeliveries = true

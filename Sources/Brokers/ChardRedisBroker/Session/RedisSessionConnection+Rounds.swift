@@ -73,7 +73,8 @@ extension RedisSessionConnection {
 
     private func mayWait(at now: MonotonicTime) -> Bool {
         now < roundStart.advanced(by: Self.spacing) && answers.front.isEmpty && operations.isEmpty
-            && consumers.contains(where: \.isStocked) && consumers.allSatisfy { $0.isStocked || $0.wanted == 0 }
+            && requests.isEmpty && consumers.contains(where: \.isStocked)
+            && consumers.allSatisfy { $0.isStocked || !$0.needsFetch }
     }
 
     func append(_ call: ScriptCall, _ step: Step, to link: RedisBrokerLink) {
@@ -87,7 +88,7 @@ extension RedisSessionConnection {
     }
 
     private func appendSettlement(fetching: Bool, to link: RedisBrokerLink) {
-        guard answers.hasMessages || fetching && consumers.contains(where: { $0.wanted > 0 }) else {
+        guard answers.hasMessages || fetching && (!requests.isEmpty || consumers.contains(where: \.needsFetch)) else {
             for channel in exchange(&answers.pings, with: []) { post(.pong(channel: channel)) }
             return
         }
@@ -100,20 +101,29 @@ extension RedisSessionConnection {
         for serial in sent.acknowledged + sent.starting { call.add(receipt: serial, of: lease) }
         // The newest first, so that the oldest ends up at the front.
         for serial in sent.front.sorted(by: >) + sent.back { call.add(receipt: serial, of: lease) }
-        var fetches: [Fetch] = []
-        for consumer in consumers where fetching && consumer.wanted > 0 {
-            let (wanted, canBeWoken) = (consumer.wanted, listener?.canBeWoken == true)
-            let first = lease.reserve(wanted)
-            call.add(consumer.queue)
-            call.add(wanted)
-            call.add(first)
-            call.add(consumer.isExclusive ? "exclusive" : canBeWoken ? "shared" : "polling")
-            call.add(consumer.recordEnd)
-            (consumer.wantsFetch, consumer.isWatching, consumer.nextLook) = (false, false, .distantFuture)
-            consumer.nextPoll = .distantFuture
-            fetches.append((consumer, first))
-        }
+        var fetchers = fetching ? consumers.filter(\.needsFetch) : []
+        if fetchers.count > 1, sharedWindow.limit > 0 { fetchers.sort { $0.rank > $1.rank } }
+        if fetching, !requests.isEmpty { fetchers += exchange(&requests, with: []) }
+        let fetches = fetchers.map { addFetch(of: $0, to: &call) }
         append(call, .settle(sent, fetches), to: link)
+    }
+
+    private func addFetch(of consumer: RedisConsumer, to call: inout ScriptCall) -> Fetch {
+        let isOnce = consumer.fetchID != nil
+        let (wanted, dueWanted) = isOnce ? (1, 0) : (consumer.wanted, consumer.dueWanted)
+        let first = lease.reserve(wanted + dueWanted)
+        call.add(consumer.queue)
+        call.add(wanted)
+        call.add(dueWanted)
+        call.add(first)
+        call.add(
+            isOnce ? "once" : consumer.isExclusive ? "exclusive" : listener?.canBeWoken == true ? "shared" : "polling"
+        )
+        call.add(consumer.recordEnd)
+        if let window = consumer.window { call.add(window.room) } else { call.add("") }
+        (consumer.wantsFetch, consumer.hasDueMessages, consumer.isWatching) = (false, false, false)
+        (consumer.nextLook, consumer.nextPoll) = (.distantFuture, .distantFuture)
+        return (consumer, first)
     }
 
     /// Redis reports the next change of the keys that `EXISTS` reads. Its reply covers the time since the fetch.
@@ -168,7 +178,7 @@ extension RedisSessionConnection {
             }
             try receiveBroadcasts(isReadable: isReadable)
             for consumer in consumers where consumer.nextLook <= now {
-                (consumer.wantsFetch, consumer.nextLook) = (true, .distantFuture)
+                (consumer.hasDueMessages, consumer.nextLook) = (true, .distantFuture)
             }
             guard now >= upkeep.nextRestore else { return }
             do throws(BrokerError) {
@@ -201,6 +211,7 @@ extension RedisSessionConnection {
             // After an error the step stays in the round, so that its answers are sent again.
             guard let replies = try link.checked(reply, "fetching messages from \(url)").array else {
                 answers.merge(sent)
+                requests = fetches.map(\.consumer).filter { $0.fetchID != nil && !$0.isCancelled } + requests
                 leaseState = .missing
                 break
             }
@@ -229,33 +240,40 @@ extension RedisSessionConnection {
     }
 
     private func received(_ reply: [RedisValue], _ fetch: Fetch) {
-        guard reply.count >= 2 else { return }
-        let (consumer, count) = (fetch.consumer, reply.count - 2)
+        guard reply.count >= 3 else { return }
+        let (consumer, count, dueCount) = (fetch.consumer, reply.count - 3, reply[2].integer ?? 0)
         guard !consumer.isCancelled else {
             answers.front += fetch.firstSerial..<fetch.firstSerial + count
             return
         }
         let size = reply.reduce(0) { $0 + ($1.bytes?.count ?? 0) }
         if bytes.isEmpty { bytes.reserveCapacity(size) }
-        for (offset, value) in reply.dropFirst(2).enumerated() {
-            var held: RedisChannel.Held? = .init(serial: fetch.firstSerial + offset, consumer: consumer)
+        for (offset, value) in reply.dropFirst(3).enumerated() {
+            let isDue = offset < dueCount
+            var held: RedisChannel.Held? = .init(serial: fetch.firstSerial + offset, consumer: consumer, isDue: isDue)
             if consumer.needsAcknowledgement {
-                consumer.heldCount += 1
+                consumer.countHeld(1, isDue: isDue)
             } else {
                 answers.acknowledged.append(fetch.firstSerial + offset)
                 held = nil
             }
             deliver(value.bytes ?? [], from: consumer.queue, on: consumer.channel, held: held)
         }
+        if let id = consumer.fetchID { return count > 0 ? () : post(.fetchedNothing(id: id)) }
         consumer.noteBatch(count: count, bytes: size)
-        switch RedisScripts.Next(rawValue: reply[0].integer ?? 0) ?? .fetch {
-        case .fetch: consumer.wantsFetch = true
+        let next = RedisScripts.Next(rawValue: reply[0].integer ?? 0) ?? .fetch
+        consumer.isInLine = next == .wait || next == .watch
+        consumer.passedOver = next == .fetch && count == dueCount ? consumer.passedOver + 1 : 0
+        var pause = Duration.seconds(60)
+        if let due = reply[1].integer, due >= 0 { pause = min(pause, .milliseconds(due)) }
+        switch next {
+        case .fetch:
+            consumer.wantsFetch = true
+            if reply[1].integer ?? -1 >= 0 { consumer.nextLook = .now.advanced(by: pause) }
         case .wait: break
         case .watch:
             (consumer.isWatching, consumer.isTracked) = (true, false)
             if listener?.isTracking != true { consumer.nextPoll = nextPoll }
-            var pause = Duration.seconds(60)
-            if let due = reply[1].integer, due >= 0 { pause = min(pause, .milliseconds(due)) }
             consumer.nextLook = .now.advanced(by: pause)
         case .cancel:
             cancel(consumer)
@@ -267,6 +285,8 @@ extension RedisSessionConnection {
         let parts = reader.append(json, from: queue, to: &bytes)
         if let held { copies[held.serial] = Copy(json: json, consumer: held.consumer, priority: parts.priority) }
         let (tag, receipt) = (channel.nextTag(for: held), held.map { lease.receipt($0.serial) })
-        deliveries.append(BrokerDelivery(parts, channel: channel.number, tag: tag, receipt: receipt))
+        var delivery = BrokerDelivery(parts, channel: channel.number, tag: tag, receipt: receipt)
+        if let held { delivery.origin = held.consumer.fetchID.map { .fetch(id: $0) } ?? (held.isDue ? .due : .queue) }
+        deliveries.append(delivery)
     }
 }

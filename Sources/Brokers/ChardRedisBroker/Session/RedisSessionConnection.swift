@@ -43,6 +43,9 @@ final class RedisSessionConnection: BrokerConnection {
 
     var channels: [UInt16: RedisChannel] = [:]
     var consumers: [RedisConsumer] = []
+    /// Single fetches, until they are sent.
+    var requests: [RedisConsumer] = []
+    let sharedWindow = RedisConsumer.Window()
     var prepared: [String: QueueSettings] = [:]
     var partitions: [QueueSettings] = []
     var subscribers: [RedisSubscriber] = []
@@ -94,7 +97,13 @@ final class RedisSessionConnection: BrokerConnection {
 
     func closeChannel(_ number: UInt16) {
         guard let channel = channels.removeValue(forKey: number) else { return }
-        answers.front += channel.held.values.map(\.serial)
+        channel.answer(through: .max) { answers.front.append($0.serial) }
+        requests.removeAll { $0.channel === channel }
+        for case .settle(_, let fetches) in round {
+            for fetch in fetches where !fetch.consumer.isCancelled && fetch.consumer.channel === channel {
+                fetch.consumer.isCancelled = true
+            }
+        }
         deliveries.removeAll { $0.channel == number }
         for consumer in consumers where consumer.channel === channel { cancel(consumer) }
         for property in channel.properties { operations.append(drop(property)) }
@@ -200,7 +209,7 @@ final class RedisSessionConnection: BrokerConnection {
     /// Drops the sockets. Whatever has had no reply is sent again if the session resumes.
     func fail(_ error: BrokerError) {
         guard publisher != nil else { return }
-        (publisher, listener, failure) = (nil, nil, error)
+        (publisher, listener, failure, requests) = (nil, nil, error, [])
         var unanswered: [ScriptCall] = []
         for step in exchange(&round, with: []) {
             if case .settle(let sent, _) = step { answers.merge(sent) }

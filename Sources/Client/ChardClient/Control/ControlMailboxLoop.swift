@@ -193,7 +193,7 @@ extension ControlMailboxLoop: BrokerSessionDelegate {
                 attempt: "sending a control command",
                 reason: "the reply queue was deleted"
             )
-        case .blocked, .unblocked, .pong, .mayStart: break
+        case .blocked, .unblocked, .pong, .mayStart, .fetchedNothing: break
         }
     }
 

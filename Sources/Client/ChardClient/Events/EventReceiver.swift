@@ -100,7 +100,7 @@ final class EventReceiver: ReactorSource, BrokerSessionDelegate {
         case .channelClosed(_, let error): throw error
         case .consumerCancelled:
             throw BrokerError(kind: .unavailable, attempt: "listening to events", reason: "the queue was deleted")
-        case .blocked, .unblocked, .confirmed, .pong, .mayStart: break
+        case .blocked, .unblocked, .confirmed, .pong, .mayStart, .fetchedNothing: break
         }
     }
 

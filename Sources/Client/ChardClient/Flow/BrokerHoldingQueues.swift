@@ -1,8 +1,11 @@
 import CeleryProtocol
+import ChardIO
 import Synchronization
 
-/// The holding queues `chard.waiting.<queue>.<n>`, one for each line up to a maximum. A worker with a free slot moves a line's next
-/// message to `chard.turn.<queue>`. All workers of the queue consume that too, so the message skips the backlog.
+/// The holding queues `chard.waiting.<queue>.<n>`, one for each line up to a maximum, and the turn queue `chard.turn.<queue>`.
+///
+/// A worker with a free slot fetches a line's next message itself. All workers of a queue consume its turn queue, whose
+/// messages are due and skip the backlog.
 package final class BrokerHoldingQueues: Sendable {
     private static let perStep = 200
 
@@ -10,6 +13,9 @@ package final class BrokerHoldingQueues: Sendable {
     private let moverBox = Mutex<(any BrokerClient)?>(nil)
     /// Holding queues that are known to exist.
     private let known = Mutex<Set<String>>([])
+
+    /// When each was last seen to exist, for fetches.
+    private let seen = Mutex<[String: MonotonicTime]>([:])
 
     package init(_ celery: Celery) { self.celery = celery }
 
@@ -30,7 +36,7 @@ package final class BrokerHoldingQueues: Sendable {
     }
 
     /// Publishes copies of messages to the holding queues that their routing keys name, and returns those that failed.
-    package func put(_ all: [(BrokerMessage, QueueSettings)]) async throws -> PublishConfirms.Failures {
+    package func put(_ all: [(BrokerMessage, QueueSettings)]) async throws(BrokerError) -> PublishConfirms.Failures {
         let messages = all.map(\.0)
         for (message, queue) in all {
             let name = message.routingKey
@@ -47,34 +53,24 @@ package final class BrokerHoldingQueues: Sendable {
         return failures
     }
 
-    /// Moves the first message of a line to the turn queue, and returns whether there was one. Messages of other lines
-    /// before it go back to their queue.
-    package func call(
-        _ line: FlowLine,
-        from holdingQueue: Int,
-        of queue: QueueSettings,
-        token: String
-    ) async throws(BrokerError) -> Bool {
-        let source = ParkedMessage.holdingQueue(holdingQueue, of: queue.name)
-        return try await mover.perform { (queues) throws(BrokerError) in
-            while let batch = try queues.take(from: source) {
-                let message = ParkedMessage(batch)
-                let isIts = message.belongs(to: line)
-                let copy = isIts ? message.called(line, of: queue.name, token: token) : message.returned(to: queue.name)
-                var failure = try queues.publish([copy], timeout: .seconds(10))[0]
-                if failure?.kind == .unroutable {
-                    try queues.declare(copy.routingKey, like: queue)
-                    failure = try queues.publish([copy], timeout: .seconds(10))[0]
-                }
-                if let failure {
-                    try Self.renewNearLimit([(message, batch.deliveries[0].deliveryTag)], in: source, queues)
-                    throw failure
-                }
-                try queues.acknowledge([batch.deliveries[0].deliveryTag])
-                if isIts { return true }
-            }
-            return false
+    /// A fetch from a missing queue would close the worker's channel, and requeue the tasks that are running.
+    package func prepareFetch(from name: String, like queue: QueueSettings) async throws(BrokerError) {
+        let now = celery.clock.now
+        guard celery.broker.capabilities.contains(.declaredQueues),
+            seen.withLock({ $0[name] }).map({ now >= $0.advanced(by: .seconds(1)) }) ?? true
+        else { return }
+        try await celery.publisher.perform(timeout: .seconds(3)) { (queues) throws(BrokerError) in
+            try queues.declare(name, like: queue)
         }
+        seen.withLock { $0[name] = now }
+    }
+
+    /// Nil if it does not exist.
+    package func count(_ holdingQueue: Int, of queue: String) async throws(BrokerError) -> Int? {
+        try await celery.publisher.status(
+            of: ParkedMessage.holdingQueue(holdingQueue, of: queue),
+            timeout: .seconds(5)
+        )?.messages
     }
 
     /// Moves some messages back to their queue, in order, and returns how many.
@@ -101,7 +97,7 @@ package final class BrokerHoldingQueues: Sendable {
                 let step = try await step(source, to: queue) { line.map($0.belongs) ?? true }
                 count += step.deleted
                 turns += step.turns
-                if step.taken < Self.perStep { break }
+                if step.taken == 0 { break }
             }
         } catch  where error.kind == .notFound {}
         return (count, turns)
@@ -115,7 +111,7 @@ package final class BrokerHoldingQueues: Sendable {
     ) async throws(BrokerError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
         try await mover.perform { (queues) throws(BrokerError) in
             var (kept, turns, tags) = ([(message: ParkedMessage, tag: UInt64)](), [ParkedMessage.Turn](), [UInt64]())
-            while tags.count < Self.perStep, let batch = try queues.take(from: source) {
+            for batch in try queues.take(Self.perStep, from: source) {
                 let (message, tag) = (ParkedMessage(batch), batch.deliveries[0].deliveryTag)
                 if !isDeleted(message) {
                     kept.append((message, tag))
@@ -146,9 +142,31 @@ package final class BrokerHoldingQueues: Sendable {
         try queues.acknowledge(due.indices.filter { failures[$0] == nil }.map { due[$0].tag })
     }
 
-    /// Whether any worker consumes the turn queue.
-    package func isConsumed(_ queue: String) async throws(BrokerError) -> Bool {
-        try await mover.status(of: ParkedMessage.turns(of: queue))?.consumers ?? 0 > 0
+    /// The holding queues of a queue that may have messages, and then its turn queue.
+    package func sources(of queue: String) async throws -> [String] {
+        let numbers: [Int]
+        if celery.holdStore != nil {
+            numbers = try await survey(queue).filled
+        } else {
+            let index = BrokerLineIndex(celery)
+            var cursor = 0
+            try await index.refresh()
+            numbers = index.lines(of: queue, from: &cursor, count: .max).map(\.holdingQueue)
+        }
+        return numbers.map { ParkedMessage.holdingQueue($0, of: queue) } + [ParkedMessage.turns(of: queue)]
+    }
+
+    /// Moves some messages back to their queue, to its front if the broker can. Returns how many.
+    package func restore(from source: String, to queue: String) async throws(BrokerError) -> Int {
+        do throws(BrokerError) {
+            let restored = try await mover.perform { (queues) throws(BrokerError) in
+                try (queues as? any QueueRestoring)?.restore(from: source, to: queue)
+            }
+            if let restored { return restored }
+            return try await step(source, to: queue) { _ in false }.taken
+        } catch  where error.kind == .notFound {
+            return 0
+        }
     }
 
     /// How many holding queues a queue has, and which of them have messages.

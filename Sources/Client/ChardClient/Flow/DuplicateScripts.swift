@@ -3,7 +3,8 @@ import ChardRedis
 /// The Redis scripts of unique tasks and debouncing. Times are milliseconds on Redis's clock.
 enum DuplicateScripts {
     static let all = [
-        readClaim, swapClaim, listed, burst, leaveBurst, follow, close, answered, watchOriginal, dueOriginals,
+        readClaim, swapClaim, startClaim, endClaim, listed, burst, leaveBurst, follow, close, answered, watchOriginal,
+        dueOriginals,
         unwatchOriginal, watch, lapsed,
     ]
 
@@ -26,21 +27,48 @@ enum DuplicateScripts {
 
     /// Keys: the claim in both formats, the index of claims, the end mark of the new holder.
     /// Arguments: expected token and state, the six fields of the new claim, its lifetime, how long it is listed, its key.
-    static let swapClaim = RedisScript(
-        held + """
-            if (held[1] and held[2] .. held[3] or '') ~= ARGV[1] then return held end
-            local stamp = string.format('%.3f', exact)
-            if held[2] ~= ARGV[3] or not since then since = stamp end
-            redis.call('HSET', KEYS[1], 'id', ARGV[2], 'token', ARGV[3], 'state', ARGV[4], 'queue', ARGV[5],
-              'delay', ARGV[6], 'silent', ARGV[7], 'since', since, 'at', stamp)
-            redis.call('PEXPIRE', KEYS[1], ARGV[8])
-            if held[3] == 'legacy' then redis.call('DEL', KEYS[2]) end
-            if ARGV[4] == 'running' or ARGV[4] == 'waiting' then redis.call('DEL', KEYS[4]) end
-            redis.call('ZADD', KEYS[3], now + ARGV[9], ARGV[10])
-            redis.call('ZREMRANGEBYSCORE', KEYS[3], '-inf', now)
+    static let swapClaim = RedisScript(swap + "return swap()")
+
+    /// As `swapClaim`, with the key and the arguments of `watch` after the others. The run may be empty.
+    static let startClaim = RedisScript(
+        swap + """
+            local reply = swap()
+            if reply ~= 1 or ARGV[11] == '' then return reply end
+            redis.call('ZADD', KEYS[5], now + ARGV[12], ARGV[11])
+            redis.call('PEXPIRE', KEYS[5], 604800000)
             return 1
             """
     )
+
+    /// As `swapClaim`, with more keys: the watched runs, the task's followers. More arguments: the run or nothing, the lifetime
+    /// of the end mark. Returns 1 if it has followers.
+    static let endClaim = RedisScript(
+        swap + """
+            swap()
+            redis.call('SET', KEYS[4], string.format('%d %d', ARGV[4] == 'succeeded' and 1 or 0, now), 'PX', ARGV[12])
+            if redis.call('EXISTS', KEYS[6]) == 1 then return 1 end
+            if ARGV[11] ~= '' then redis.call('ZREM', KEYS[5], ARGV[11]) end
+            return 0
+            """
+    )
+
+    private static let swap =
+        held + """
+            local function swap()
+              if (held[1] and held[2] .. held[3] or '') ~= ARGV[1] then return held end
+              local stamp = string.format('%.3f', exact)
+              if held[2] ~= ARGV[3] or not since then since = stamp end
+              redis.call('HSET', KEYS[1], 'id', ARGV[2], 'token', ARGV[3], 'state', ARGV[4], 'queue', ARGV[5],
+                'delay', ARGV[6], 'silent', ARGV[7], 'since', since, 'at', stamp)
+              redis.call('PEXPIRE', KEYS[1], ARGV[8])
+              if held[3] == 'legacy' then redis.call('DEL', KEYS[2]) end
+              if ARGV[4] == 'running' or ARGV[4] == 'waiting' then redis.call('DEL', KEYS[4]) end
+              redis.call('ZADD', KEYS[3], now + ARGV[9], ARGV[10])
+              redis.call('ZREMRANGEBYSCORE', KEYS[3], '-inf', now)
+              return 1
+            end
+
+            """
 
     /// Keys: the index. Arguments: offset, count.
     static let listed = RedisScript(

@@ -57,27 +57,20 @@ extension FlowControl {
     /// purging the queue itself.
     ///
     /// - Returns: The number of deleted messages.
-    public func purgeParked(of queue: String) async throws -> Int {
-        let holdingQueues = BrokerHoldingQueues(celery)
-        defer { holdingQueues.close() }
-        var (count, turns) = (0, [ParkedMessage.Turn]())
-        // The turn queue is last, because a worker may be moving a message there.
-        let sources = try await holdingQueues.survey(queue).filled.map { ParkedMessage.holdingQueue($0, of: queue) }
-        for source in sources + [ParkedMessage.turns(of: queue)] {
-            let discarded = try await holdingQueues.discard(from: source, of: queue, only: nil)
-            count += discarded.count
-            turns += discarded.turns
-        }
-        do {
-            for turn in turns { try await store.drop(turn.token, turn.line) }
-            for claim in try await claims(limit: .max) where claim.queue == queue && claim.stored.isPurgeable {
-                try await release(claim)
+    public func purgeParked(of queue: String) async throws -> Int { try await celery.deleteParked(of: queue) }
+
+    /// Releases what the purged tasks of a queue have held.
+    fileprivate func release(_ turns: [ParkedMessage.Turn], of queue: String, includingDelayed: Bool) async throws {
+        for turn in turns { try await store.free(turn.token, turn.line, of: queue) }
+        for claim in try await claims(limit: .max) where claim.queue == queue && claim.stored.state == .waiting {
+            // A message in a delay queue is still there.
+            guard includingDelayed || claim.stored.idle >= claim.stored.delay, try await release(claim) else {
+                continue
             }
-        } catch {
-            // A purge must work during an outage of Redis. Slots expire, and these claims block no worker.
-            celery.logger.warning("queue \(queue) was purged, but its slots and claims were not released: \(error)")
+            // Its duplicates get no result. The delay leaves time to start for a task that a worker had prefetched.
+            let original = FollowedTask(task: claim.task, id: claim.id)
+            try await store.watchOriginal(original, in: queue, after: HoldLimits.lease * 6, isSilent: true)
         }
-        return count
     }
 
     /// Deletes the tasks that a pause has parked so far. The pause stays.
@@ -94,15 +87,30 @@ extension FlowControl {
     }
 }
 
-extension Claim {
-    /// Whether its message is in a queue that a purge empties.
-    fileprivate var isPurgeable: Bool { state == .waiting && idle >= delay }
-}
-
 extension Celery {
     /// The part of a purge that the queue's own purge misses. Returns the number of deleted messages.
-    package func purgeParked(of queue: String) async throws -> Int {
+    ///
+    /// - Parameter includingDelayed: Whether the caller has deleted the delayed messages too.
+    package func purgeParked(of queue: String, includingDelayed: Bool = false) async throws -> Int {
         await notePurge(of: queue)
-        return holdStore == nil ? 0 : try await FlowControl(self).purgeParked(of: queue)
+        return try await deleteParked(of: queue, includingDelayed: includingDelayed)
+    }
+
+    fileprivate func deleteParked(of queue: String, includingDelayed: Bool = false) async throws -> Int {
+        let holdingQueues = BrokerHoldingQueues(self)
+        defer { holdingQueues.close() }
+        var (count, turns) = (0, [ParkedMessage.Turn]())
+        for source in try await holdingQueues.sources(of: queue) {
+            let discarded = try await holdingQueues.discard(from: source, of: queue, only: nil)
+            count += discarded.count
+            turns += discarded.turns
+        }
+        do {
+            try await (try? FlowControl(self))?.release(turns, of: queue, includingDelayed: includingDelayed)
+        } catch {
+            // A purge must work during an outage of Redis. Slots expire, and these claims block no worker.
+            logger.warning("queue \(queue) was purged, but its slots and claims were not released: \(error)")
+        }
+        return count
     }
 }

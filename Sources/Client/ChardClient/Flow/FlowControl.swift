@@ -11,7 +11,7 @@ public struct FlowControl: Sendable {
         public var definition: String
     }
 
-    /// Tasks that wait for the same concurrency limit and key, or for the same pause.
+    /// Tasks that wait for the same concurrency limit and key, rate limit or pause.
     package struct Line: Sendable {
         package var queue: String
         /// Their holding queue.
@@ -21,6 +21,7 @@ public struct FlowControl: Sendable {
         /// Arguments and values, or the id of the pause.
         package var key: String
         package var running: Int
+        package var isRateLimited = false
     }
 
     let celery: Celery
@@ -122,6 +123,10 @@ public struct FlowControl: Sendable {
                 case .limit(let task, let key):
                     let running = try await store.taken(line)
                     all.append(Line(queue: queue, holdingQueue: place, task: task, key: key, running: running))
+                case .rate(let task):
+                    all.append(
+                        Line(queue: queue, holdingQueue: place, task: task, key: "", running: 0, isRateLimited: true)
+                    )
                 case .pause(let id): all.append(Line(queue: queue, holdingQueue: place, task: nil, key: id, running: 0))
                 case .stray: break
                 }

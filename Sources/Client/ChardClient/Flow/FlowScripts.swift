@@ -2,7 +2,7 @@ import ChardRedis
 
 /// The Redis scripts of flow control. All keys are in one cluster slot.
 enum FlowScripts {
-    static let all = [take, keep, free, holdingQueue, parked, left, lock, unlock] + DuplicateScripts.all
+    static let all = [take, keep, holdingQueue, parked, left, closed, lock, unlock] + DuplicateScripts.all
 
     static let clock = """
         local t = redis.call('TIME')
@@ -10,20 +10,34 @@ enum FlowScripts {
 
         """
 
-    /// Takes or renews a slot.
+    /// Takes a slot.
     ///
-    /// Keys: the line's slots, scored by expiry; the queue's holding queues; their number; the mark that blocks new slots.
-    /// Arguments: line, token, limit, milliseconds, the token of a reserved slot. Returns 1, 0 if the task must wait, -1 for an
-    /// unknown queue, or -2 if Redis has just lost its data.
+    /// Keys: the line's slots, scored by expiry; the queue's holding queues; their number; the mark that blocks new slots; the
+    /// queue that waits for a slot, as `SINCE QUEUE`. Arguments: line, token, limit, milliseconds, the token of a reserved slot,
+    /// queue, 1 for the first of the line. Returns 1, 0 if no slot is free, -1 for an unknown queue, -2 if Redis has just lost its
+    /// data, or a list with the holding queue whose messages go first.
     static let take = RedisScript(
         clock + """
-            if redis.call('EXISTS', KEYS[3]) == 0 then return -1 end
-            redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now)
-            if redis.call('ZREM', KEYS[1], ARGV[5]) == 0 and not redis.call('ZSCORE', KEYS[1], ARGV[2]) then
-              if redis.call('EXISTS', KEYS[4]) == 1 then return -2 end
-              if redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[3]) then return 0 end
-              if ARGV[5] == '' and redis.call('HEXISTS', KEYS[2], ARGV[1]) == 1 then return 0 end
+            local made, quiet, waiter = unpack(redis.call('MGET', KEYS[3], KEYS[4], KEYS[5]))
+            if not made then return -1 end
+            local since, queue = string.match(waiter or '', '^(%d+) (.*)$')
+            local function isFull() return redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[3]) end
+            local function obstacle()
+              if quiet then return -2 end
+              local room = ARGV[7] ~= '1' and redis.call('HGET', KEYS[2], ARGV[1])
+              if room then return {room} end
+              if isFull() and (redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now) == 0 or isFull()) then return 0 end
+              if queue and queue ~= ARGV[6] and now - since >= \(HoldLimits.queueTurn.milliseconds) then return 0 end
             end
+            local reply = (ARGV[5] == '' or redis.call('ZREM', KEYS[1], ARGV[5]) == 0) and obstacle()
+            if reply and not redis.call('ZSCORE', KEYS[1], ARGV[2]) then
+              if reply == 0 and ARGV[7] == '1' and (queue or ARGV[6]) == ARGV[6] then
+                local mark = waiter or string.format('%d ', now) .. ARGV[6]
+                redis.call('SET', KEYS[5], mark, 'PX', \(HoldLimits.queueTurnLifetime.milliseconds))
+              end
+              return reply
+            end
+            if queue == ARGV[6] then redis.call('DEL', KEYS[5]) end
             redis.call('ZADD', KEYS[1], now + ARGV[4], ARGV[2])
             redis.call('PEXPIRE', KEYS[1], ARGV[4] + 60000)
             return 1
@@ -40,85 +54,86 @@ enum FlowScripts {
             """
     )
 
-    /// Frees a slot, and reserves one for the next message of the line. Queues take turns.
-    ///
-    /// Keys: the line's slots, the queue's holding queues, the line's queues by their last turn. Arguments: line, token, limit,
-    /// milliseconds, the next token, queue. Returns the holding queue, or a list with the queue whose turn it is.
-    static let free = RedisScript(
-        clock + """
-            redis.call('ZREM', KEYS[1], ARGV[2])
-            local room = redis.call('HGET', KEYS[2], ARGV[1])
-            if room then
-              redis.call('ZADD', KEYS[3], 'NX', 0, ARGV[6])
-              redis.call('PEXPIRE', KEYS[3], ARGV[4])
-            else
-              redis.call('ZREM', KEYS[3], ARGV[6])
-            end
-            local queue = redis.call('ZRANGE', KEYS[3], 0, 0)[1]
-            if not queue then return false end
-            redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now)
-            if redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[3]) then return false end
-            if queue ~= ARGV[6] then return {queue} end
-            redis.call('ZADD', KEYS[3], redis.call('ZRANGE', KEYS[3], -1, -1, 'WITHSCORES')[2] + 1, queue)
-            redis.call('ZADD', KEYS[1], now + ARGV[4], ARGV[5])
-            redis.call('PEXPIRE', KEYS[1], ARGV[4] + 60000)
-            return room
-            """
-    )
+    // The next scripts have these keys: holding queues by line, the free ones, each line's last arrival, and for each holding
+    // queue the number of further lines that share it, or `-` if it must not be shared.
 
     /// The number of a line's holding queue. Lines share them only above the maximum.
     ///
-    /// Keys: holding queues by line, the free ones, their number, each line's last arrival, all queues that have some. Arguments:
-    /// line, the maximum, queue.
+    /// More keys: the number of holding queues, all queues that have some. Arguments: line, the maximum, queue, 1 if it may share.
     static let holdingQueue = RedisScript(
         clock + """
-            redis.call('HSET', KEYS[4], ARGV[1], now)
+            redis.call('HSET', KEYS[3], ARGV[1], now)
             local room = redis.call('HGET', KEYS[1], ARGV[1])
             if room then return room end
-            redis.call('ZADD', KEYS[5], now, ARGV[3])
+            redis.call('ZADD', KEYS[6], now, ARGV[3])
             room = redis.call('LPOP', KEYS[2])
-            if not room then
-              local made = tonumber(redis.call('GET', KEYS[3]) or '0')
-              if made < tonumber(ARGV[2]) then
-                room = made
-                redis.call('SET', KEYS[3], made + 1)
-              else
-                room = redis.call('HLEN', KEYS[1]) % made
+            local made = room or tonumber(redis.call('GET', KEYS[5]) or '0')
+            if not room and made < tonumber(ARGV[2]) then
+              room = made
+              redis.call('SET', KEYS[5], made + 1)
+            end
+            if room then
+              if ARGV[4] ~= '1' then redis.call('HSET', KEYS[4], room, '-') end
+            else
+              local first, sharers = redis.call('HLEN', KEYS[1])
+              for offset = 0, made - 1 do
+                room = (first + offset) % made
+                sharers = redis.call('HGET', KEYS[4], room)
+                if sharers ~= '-' then break end
               end
+              redis.call('HSET', KEYS[4], room, (tonumber(sharers) or 0) + 1)
             end
             redis.call('HSET', KEYS[1], ARGV[1], room)
             return tostring(room)
             """
     )
 
-    /// Records that a message was parked, and reopens its holding queue if that was closed meanwhile.
+    /// Records that a line has a message in a holding queue, and reopens that if it was closed meanwhile.
     ///
-    /// Keys: holding queues by line, the free ones. Arguments: line, holding queue.
+    /// Arguments: line, holding queue, for how many milliseconds it stays open.
     static let parked = RedisScript(
-        """
-        local room = redis.call('HGET', KEYS[1], ARGV[1])
-        if room == ARGV[2] then return 1 end
-        redis.call('LREM', KEYS[2], 0, ARGV[2])
-        redis.call('HSET', KEYS[1], room and 'stray\\t' .. ARGV[2] or ARGV[1], ARGV[2])
-        return 1
-        """
-    )
-
-    /// Closes a line's empty holding queue, unless a message may be on its way there.
-    ///
-    /// Keys: holding queues by line, the free ones, the line's slots, each line's last arrival. Arguments: line, holding queue, the
-    /// token of the unused slot. Returns 1 if it is closed.
-    static let left = RedisScript(
         clock + """
-            redis.call('ZREM', KEYS[3], ARGV[3])
-            if now - tonumber(redis.call('HGET', KEYS[4], ARGV[1]) or '0') < 1000 then return 0 end
-            if redis.call('HGET', KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
-            redis.call('HDEL', KEYS[4], ARGV[1])
-            redis.call('HDEL', KEYS[1], ARGV[1])
-            redis.call('LREM', KEYS[2], 0, ARGV[2])
-            redis.call('RPUSH', KEYS[2], ARGV[2])
+            local line, room = ARGV[1], redis.call('HGET', KEYS[1], ARGV[1])
+            if room and room ~= ARGV[2] then line = 'stray\\t' .. ARGV[2] end
+            if ARGV[3] ~= '0' then redis.call('HSET', KEYS[3], line, string.format('%d', now + ARGV[3])) end
+            if room == ARGV[2] or redis.call('HSET', KEYS[1], line, ARGV[2]) == 0 then return 1 end
+            if redis.call('LREM', KEYS[2], 0, ARGV[2]) == 0 and redis.call('HLEN', KEYS[1]) > \(HoldLimits.holdingQueuesOfLimits) then
+              redis.call('HSET', KEYS[4], ARGV[2], (tonumber(redis.call('HGET', KEYS[4], ARGV[2])) or 0) + 1)
+            end
             return 1
             """
+    )
+
+    /// Closes an empty line, unless a message may be on its way there.
+    ///
+    /// Arguments: line, holding queue. Returns 1 if it is closed.
+    static let left = RedisScript(
+        clock + """
+            local came = tonumber(redis.call('HGET', KEYS[3], ARGV[1]) or '0')
+            if now - came < \(HoldLimits.openAfterArrival.milliseconds) then return 0 end
+            if redis.call('HGET', KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
+            redis.call('HDEL', KEYS[3], ARGV[1])
+            redis.call('HDEL', KEYS[1], ARGV[1])
+            local sharers = tonumber(redis.call('HGET', KEYS[4], ARGV[2])) or 0
+            if sharers > 0 then
+              redis.call('HSET', KEYS[4], ARGV[2], sharers - 1)
+            else
+              redis.call('HDEL', KEYS[4], ARGV[2])
+              redis.call('LREM', KEYS[2], -1, ARGV[2])
+              redis.call('RPUSH', KEYS[2], ARGV[2])
+            end
+            return 1
+            """
+    )
+
+    /// Keys: the free holding queues, the mark of their last check. The more there are, the less often it returns them.
+    static let closed = RedisScript(
+        """
+        if redis.call('EXISTS', KEYS[2]) == 1 then return false end
+        local rooms = redis.call('LRANGE', KEYS[1], 0, -1)
+        redis.call('SET', KEYS[2], 1, 'PX', 4500 + 50 * #rooms)
+        return rooms
+        """
     )
 
     /// Keys: the lock. Arguments: owner, milliseconds. Returns the owner that has it.

@@ -22,17 +22,45 @@ extension FlowStore {
         lifetime: Duration,
         listedFor: Duration
     ) async throws -> ClaimSwap {
-        let reply = try await client.evaluate(
-            DuplicateScripts.swapClaim,
-            keys: claimKeys(key) + [claimIndex, ended(new.id)],
-            arguments: [
-                expected.map { $0.token + $0.state.rawValue } ?? "", new.id, new.token, new.state.rawValue, new.queue,
-                new.delay.milliseconds, new.ignoresResult ? 1 : 0, max(1, lifetime.milliseconds),
-                listedFor.milliseconds, key,
-            ]
-        )
-        return reply.integer == 1 ? .swapped : .found(Self.claim(reply))
+        let change = ClaimChange(key, to: new, lifetime: lifetime, listedFor: listedFor)
+        return Self.swap(try await evaluate(DuplicateScripts.swapClaim, change, from: expected))
     }
+
+    func startClaim(_ change: ClaimChange, from expected: Claim?, watching run: String?) async throws -> ClaimSwap {
+        let arguments: [any RedisArgument] = [run ?? "", HoldLimits.lease.milliseconds]
+        let keys = [watched(change.claim.queue)]
+        return Self.swap(try await evaluate(DuplicateScripts.startClaim, change, from: expected, keys, arguments))
+    }
+
+    func endClaim(
+        _ change: ClaimChange,
+        from held: Claim,
+        closingFor time: Duration,
+        watched run: String?
+    ) async throws -> Bool {
+        let keys = [watched(held.queue), followers(held.id)]
+        return try await evaluate(DuplicateScripts.endClaim, change, from: held, keys, [run ?? "", time.milliseconds])
+            .integer == 1
+    }
+
+    private func evaluate(
+        _ script: RedisScript,
+        _ change: ClaimChange,
+        from expected: Claim?,
+        _ moreKeys: [any RedisArgument] = [],
+        _ moreArguments: [any RedisArgument] = []
+    ) async throws -> RedisValue {
+        let new = change.claim
+        let arguments: [any RedisArgument] = [
+            expected.map { $0.token + $0.state.rawValue } ?? "", new.id, new.token, new.state.rawValue, new.queue,
+            new.delay.milliseconds, new.ignoresResult ? 1 : 0, max(1, change.lifetime.milliseconds),
+            change.listedFor.milliseconds, change.key,
+        ]
+        let keys = claimKeys(change.key) + [claimIndex, ended(new.id)]
+        return try await client.evaluate(script, keys: keys + moreKeys, arguments: arguments + moreArguments)
+    }
+
+    private static func swap(_ reply: RedisValue) -> ClaimSwap { reply.integer == 1 ? .swapped : .found(claim(reply)) }
 
     private static func claim(_ reply: RedisValue) -> Claim? {
         let fields = (reply.array ?? []).compactMap(\.text)

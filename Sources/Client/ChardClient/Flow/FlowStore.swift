@@ -23,7 +23,11 @@ struct FlowStore: HoldStore {
     private func came(_ queue: String) -> String { "\(prefix)came:\(queue)" }
     private var queuesKey: String { "\(prefix)parking" }
     private var quiet: String { "\(prefix)quiet" }
-    private func queues(_ line: FlowLine) -> String { "\(prefix)queues:\(line.text)" }
+    private func waiter(_ line: FlowLine) -> String { "\(prefix)waiter:\(line.text)" }
+
+    private func lineKeys(_ queue: String) -> [any RedisArgument] {
+        [holdingQueues(queue), free(queue), came(queue), "\(prefix)sharers:\(queue)"]
+    }
 
     func entries() async throws -> [String: String] { try await live.texts() }
 
@@ -33,18 +37,17 @@ struct FlowStore: HoldStore {
 
     // MARK: Slots
 
-    func take(
-        _ token: String,
-        _ line: FlowLine,
-        of queue: String,
-        limit: Int,
-        turn: String?
-    ) async throws -> SlotAcquisition {
+    func take(_ request: SlotRequest) async throws -> SlotAcquisition {
+        let (line, queue) = (request.line, request.queue)
         let reply = try await client.evaluate(
             FlowScripts.take,
-            keys: [slots(line), holdingQueues(queue), made(queue), quiet],
-            arguments: [line.text, token, limit, HoldLimits.lease.milliseconds, turn ?? ""]
+            keys: [slots(line), holdingQueues(queue), made(queue), quiet, waiter(line)],
+            arguments: [
+                line.text, request.token, request.limit, HoldLimits.lease.milliseconds, request.reserved ?? "", queue,
+                request.isFirst ? 1 : 0,
+            ]
         )
+        if let holdingQueue = reply.array?.first?.text.flatMap(Int.init) { return .behind(holdingQueue) }
         switch reply.integer {
         case 1: return .taken
         case -1: return .unknown
@@ -59,24 +62,12 @@ struct FlowStore: HoldStore {
         _ = try await client.evaluate(FlowScripts.keep, keys: [slots(line)], arguments: arguments)
     }
 
-    func free(_ token: String, _ line: FlowLine, of queue: String, limit: Int, next: String) async throws -> NextInLine
-    {
-        let reply = try await client.evaluate(
-            FlowScripts.free,
-            keys: [slots(line), holdingQueues(queue), queues(line)],
-            arguments: [line.text, token, limit, HoldLimits.turn.milliseconds, next, queue]
-        )
-        if let other = reply.array?.first?.text { return .queue(other) }
-        return reply.text.flatMap(Int.init).map(NextInLine.holdingQueue) ?? .none
-    }
-
-    func skip(_ queue: String, in line: FlowLine) async throws {
-        _ = try await client.send(RedisCommand("ZREM", key: queues(line), queue))
-    }
-
-    /// Frees a slot and reserves none.
-    func drop(_ token: String, _ line: FlowLine) async throws {
-        _ = try await client.send(RedisCommand("ZREM", key: slots(line), token))
+    func free(_ token: String, _ line: FlowLine, of queue: String) async throws -> Int? {
+        let replies = try await client.pipeline([
+            RedisCommand("ZREM", key: slots(line), token), RedisCommand("HGET", key: holdingQueues(queue), line.text),
+        ])
+        if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+        return replies.last?.text.flatMap(Int.init)
     }
 
     /// How many slots of a line are taken.
@@ -89,8 +80,8 @@ struct FlowStore: HoldStore {
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         let reply = try await client.evaluate(
             FlowScripts.holdingQueue,
-            keys: [holdingQueues(queue), free(queue), made(queue), came(queue), queuesKey],
-            arguments: [line.text, HoldLimits.holdingQueues, queue]
+            keys: lineKeys(queue) + [made(queue), queuesKey],
+            arguments: [line.text, line.mostHoldingQueues, queue, line.isLimit ? 1 : 0]
         )
         guard let holdingQueue = reply.text.flatMap(Int.init) else {
             throw RedisError.protocolError(endpoint: "\(client.url)", reason: "the reply has no holding queue number")
@@ -98,24 +89,21 @@ struct FlowStore: HoldStore {
         return holdingQueue
     }
 
-    func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String) async throws {
-        _ = try await client.evaluate(
-            FlowScripts.parked,
-            keys: [holdingQueues(queue), free(queue)],
-            arguments: [line.text, holdingQueue]
-        )
+    func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) async throws {
+        let arguments: [any RedisArgument] = [
+            line.text, holdingQueue, isHeld ? HoldLimits.openWhileHeld.milliseconds : 0,
+        ]
+        _ = try await client.evaluate(FlowScripts.parked, keys: lineKeys(queue), arguments: arguments)
     }
 
-    /// Call it when a line's holding queue was empty.
-    ///
-    /// - Returns: Whether the holding queue is now closed.
-    func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool {
-        let reply = try await client.evaluate(
-            FlowScripts.left,
-            keys: [holdingQueues(queue), free(queue), slots(line), came(queue)],
-            arguments: [line.text, holdingQueue, token]
-        )
-        return reply.integer == 1
+    func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) async throws -> Bool {
+        let arguments: [any RedisArgument] = [line.text, holdingQueue]
+        return try await client.evaluate(FlowScripts.left, keys: lineKeys(queue), arguments: arguments).integer == 1
+    }
+
+    func closedHoldingQueues(of queue: String) async throws -> [Int]? {
+        let reply = try await client.evaluate(FlowScripts.closed, keys: [free(queue), "\(prefix)checked:\(queue)"])
+        return reply.array?.compactMap { $0.text.flatMap(Int.init) }
     }
 
     func queuesWithParkedTasks() async throws -> [String] {

@@ -3,7 +3,7 @@ import OrderedCollections
 
 /// A message from a holding queue or a turn queue.
 package struct ParkedMessage {
-    /// A slot that is reserved for a message.
+    /// A slot that a worker of 0.3.0 or earlier has reserved for a message.
     package struct Turn: Sendable, Hashable {
         package var token: String
         package var line: FlowLine
@@ -52,9 +52,9 @@ package struct ParkedMessage {
     /// The copy that goes back to its queue.
     package func returned(to queue: String) -> BrokerMessage { copy(to: queue, token: nil, line: nil) }
 
-    /// The copy that goes to the turn queue with a reserved slot.
-    package func called(_ line: FlowLine, of queue: String, token: String) -> BrokerMessage {
-        copy(to: Self.turns(of: queue), token: token, line: line)
+    /// The copy that goes to the turn queue, and may take a slot before the rest of its line.
+    package func called(_ line: FlowLine, of queue: String) -> BrokerMessage {
+        copy(to: Self.turns(of: queue), token: TaskID.make(), line: line)
     }
 
     /// A quorum queue drops a message that has returned 20 times.

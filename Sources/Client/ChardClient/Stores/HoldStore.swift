@@ -1,7 +1,7 @@
 /// What all workers agree on for flow control: slots, holding queues, claims, bursts and pauses.
 ///
 /// Each method is one atomic step. Everything that a worker holds here expires unless the worker renews it (G9).
-package protocol HoldStore: Sendable {
+package protocol HoldStore: LineStore {
     // MARK: Pauses and rules set at run time
 
     func entries() async throws -> [String: String]
@@ -10,46 +10,24 @@ package protocol HoldStore: Sendable {
 
     // MARK: Concurrency slots
 
-    /// - Parameter turn: The token of the slot that was reserved for this message. It is exchanged for `token`.
-    func take(
-        _ token: String,
-        _ line: FlowLine,
-        of queue: String,
-        limit: Int,
-        turn: String?
-    ) async throws -> SlotAcquisition
+    func take(_ request: SlotRequest) async throws -> SlotAcquisition
     /// Renews a slot, even if the store has lost it.
     func keep(_ token: String, _ line: FlowLine) async throws
-    /// Frees a slot, and reserves one under the token `next` if a message of this queue is next in the line.
-    func free(_ token: String, _ line: FlowLine, of queue: String, limit: Int, next: String) async throws -> NextInLine
-    /// Frees a slot and reserves none.
-    func drop(_ token: String, _ line: FlowLine) async throws
-    /// The queue gets no turns until one of its own workers asks for one.
-    func skip(_ queue: String, in line: FlowLine) async throws
+    /// Frees a slot. Returns the line's holding queue in this queue, if it has one.
+    @discardableResult
+    func free(_ token: String, _ line: FlowLine, of queue: String) async throws -> Int?
     func taken(_ line: FlowLine) async throws -> Int
 
     // MARK: Holding queues
 
-    /// The number of the holding queue for a line, which is assigned if the line has none.
-    func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int
-    /// A message has arrived there. Assigns it again if it was closed meanwhile.
-    func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String) async throws
-    /// The holding queue was empty. Frees the slot `token`, and returns whether the holding queue is now closed.
-    func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String, token: String) async throws -> Bool
-    /// The queues that have had parked messages.
-    func queuesWithParkedTasks() async throws -> [String]
+    /// The holding queues that no line has. Nil if another worker has asked recently.
+    func closedHoldingQueues(of queue: String) async throws -> [Int]?
     /// How many holding queues each queue has; nil if the store does not know the queue.
     func holdingQueueCounts(of queues: [String]) async throws -> [Int?]
     /// Records the holding queues that exist in the broker.
     ///
     /// - Parameter hasForgotten: Whether the store has lost its data, so that slots may be in use without its knowledge.
     func open(_ queue: String, holdingQueues: Int, filled: [Int], hasLostData: Bool) async throws
-    /// - Parameter cursor: 0 at the start, and again after the last page.
-    func lines(
-        of queue: String,
-        from cursor: inout Int,
-        count: Int
-    ) async throws -> [(line: FlowLine, holdingQueue: Int)]
 
     /// Takes or renews a lock. Returns whether the owner has it.
     func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool
@@ -70,6 +48,15 @@ package protocol HoldStore: Sendable {
         lifetime: Duration,
         listedFor: Duration
     ) async throws -> ClaimSwap
+    /// `swapClaim` for a task that starts, and `watch` if that succeeds. It saves a round trip.
+    func startClaim(_ change: ClaimChange, from expected: Claim?, watching run: String?) async throws -> ClaimSwap
+    /// `swapClaim` for a task that has ended, and `close`. Returns whether it has followers; if not, it calls `unwatch`.
+    func endClaim(
+        _ change: ClaimChange,
+        from held: Claim,
+        closingFor time: Duration,
+        watched run: String?
+    ) async throws -> Bool
     func claimKeys(from offset: Int, count: Int) async throws -> [String]
 
     // MARK: Debouncing
@@ -111,28 +98,52 @@ package protocol HoldStore: Sendable {
 package enum HoldLimits {
     /// How long a hold outlives a worker that has stopped renewing it.
     package static let lease = Duration.seconds(10)
-    /// How long a slot stays reserved for a message on its way to a worker.
-    package static let turn = Duration.seconds(60)
     /// Holding queues per queue. Further lines share them.
-    package static let holdingQueues = 1000
+    package static let holdingQueues = 1100
+    /// Concurrency limits share theirs earlier, so that rate limits and pauses get their own.
+    package static let holdingQueuesOfLimits = 1000
+    /// How long a line stays open after an arrival, and after a sign that a worker holds one of its messages.
+    package static let (openAfterArrival, openWhileHeld) = (Duration.seconds(1), Duration.seconds(30))
+    /// A queue that has waited this long for a slot gets the next one, unless it stops asking.
+    package static let (queueTurn, queueTurnLifetime) = (Duration.seconds(1), Duration.milliseconds(2500))
+}
+
+package struct SlotRequest: Sendable {
+    package var token: String
+    package var line: FlowLine
+    package var queue: String
+    package var limit: Int
+    /// Whether it is for the first message of the line, which parked messages do not precede.
+    package var isFirst = false
+    /// The token of a slot that a worker of 0.3.0 or earlier has reserved for the message. It is exchanged for `token`.
+    package var reserved: String?
+
+    package init(token: String, line: FlowLine, queue: String, limit: Int) {
+        (self.token, self.line, self.queue, self.limit) = (token, line, queue, limit)
+    }
 }
 
 package enum SlotAcquisition: Sendable, Hashable {
     case taken
     case full
+    /// Other messages are parked in this holding queue.
+    case behind(Int)
     /// The store does not know the queue.
     case unknown
     /// The store has lost its data, and running tasks have not registered again yet.
     case notNow
 }
 
-package enum NextInLine: Sendable, Hashable {
-    /// No slot is free, or no message waits.
-    case none
-    /// A slot is reserved for the first message of this holding queue.
-    case holdingQueue(Int)
-    /// Another queue has waited longer.
-    case queue(String)
+/// The arguments of `swapClaim`.
+package struct ClaimChange: Sendable {
+    package var key: String
+    package var claim: Claim
+    package var lifetime: Duration
+    package var listedFor: Duration
+
+    package init(_ key: String, to claim: Claim, lifetime: Duration, listedFor: Duration) {
+        (self.key, self.claim, self.lifetime, self.listedFor) = (key, claim, lifetime, listedFor)
+    }
 }
 
 package enum ClaimSwap: Sendable, Hashable {

@@ -58,7 +58,7 @@ extension SettingsCheck {
         if server.parked > 0 {
             let text =
                 "holding queues have \(server.parked) task\(server.parked == 1 ? "" : "s"), which Celery workers do "
-                + "not read; before you go back to Celery, end the pauses and let Chard run them (see `chard flow`)"
+                + "not read; the last Chard worker of their queue returns them when it shuts down gracefully"
             found.append((.note, text))
         }
         return found.map { Finding($0, "broker", $1) }

@@ -3,7 +3,7 @@ import CeleryWorker
 /// What a queue is for, as its name tells.
 package enum QueueNaming {
     /// Queues of Celery's and Chard's own machinery: control, events, replies, delays. They are shown only on request.
-    package static func isInternal(_ name: String) -> Bool { isDelay(name) || isWaitingRoom(name) || isTemporary(name) }
+    package static func isInternal(_ name: String) -> Bool { isDelay(name) || isWaitingRoom(name) || isTemporary(name) || name == BrokerLineIndex.name }
 
     /// Queues of one process each, whose names never come again.
     package static func isTemporary(_ name: String) -> Bool {

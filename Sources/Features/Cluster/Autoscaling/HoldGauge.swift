@@ -22,7 +22,12 @@ enum HoldGauge {
             let rooms = (0..<HoldLimits.holdingQueues).lazy.map { ParkedMessage.holdingQueue($0, of: name) }.prefix {
                 all[$0] != nil
             }
-            let (held, turns) = (rooms.reduce(0) { $0 + ready($1) }, ready(ParkedMessage.turns(of: name)))
+            // Without Redis, the holding queues of rate limits have digests for numbers.
+            let prefix = "\(ParkedMessage.holdingQueuePrefix)\(name)."
+            let others = all.keys.filter { $0.hasPrefix(prefix) && Int($0.dropFirst(prefix.count)) != nil }
+            let (held, turns) = (
+                Set(rooms).union(others).reduce(0) { $0 + ready($1) }, ready(ParkedMessage.turns(of: name))
+            )
             if paused.contains(name) {
                 stopped += ready(name) + held + turns
             } else {

@@ -36,7 +36,7 @@ extension ControlLoop: BrokerSessionDelegate {
             lost(part, "\(error)")
         case .blocked: isBlocked = true
         case .unblocked: isBlocked = false
-        case .confirmed, .pong, .mayStart: break
+        case .confirmed, .pong, .mayStart, .fetchedNothing: break
         }
     }
 

@@ -12,10 +12,7 @@ extension WorkerCore {
     /// The messages that wait for a slot, split by whether their ETA has passed. Undecodable ones are left out.
     var waitingMessages: (reserved: [TaskMessage], early: [TaskMessage]) {
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
-        let limited = postponement.held.all().compactMap { entry -> TaskMessage? in
-            if entry.eta == nil, case .held(let message) = entry.content { message } else { nil }
-        }
-        let all = allWaitingMessages + limited
+        let all = allWaitingMessages + flow.lines.heldMessages
         return (all.filter { $0.eta.map { $0 <= now } ?? true }, all.filter { $0.eta.map { $0 > now } ?? false })
     }
 
@@ -33,8 +30,8 @@ extension WorkerCore {
         let waiting = zip(early, infos.all(early.map { ($0, nil) })).compactMap { message, info in
             message.eta.map { (message.id, $0, info) }
         }
-        let held = postponement.held.all().compactMap { entry -> (id: String, eta: Timestamp, info: CeleryValue)? in
-            guard let eta = entry.eta else { return nil }
+        let held = postponement.held.all().map { entry -> (id: String, eta: Timestamp, info: CeleryValue) in
+            let eta = entry.eta
             switch entry.content {
             case .held(let message): return (entry.id, eta, infos.one(message))
             case .putOff(let info, _): return (entry.id, eta, info)

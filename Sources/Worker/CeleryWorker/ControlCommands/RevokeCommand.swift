@@ -48,6 +48,7 @@ extension WorkerCore {
         }
         let messages = waitingMessages
         let waiting = (messages.reserved + messages.early).map(\.id) + postponement.held.all().map(\.id)
+            + flow.parked.all.map(\.id)
         return (runs.map(\.message.id) + waiting.filter(wanted.contains)).unique
     }
 }

@@ -13,12 +13,12 @@ struct ActiveTasks: ControlCommand {
     }
 }
 
-/// `reserved`: the messages that are here and wait for a slot.
+/// `reserved`: the messages that are here and wait for a slot, and some that this worker has parked.
 struct ReservedTasks: ControlCommand {
     static let names = ["reserved", "dump_reserved"]
 
     func run(on core: WorkerCore) -> CeleryValue? {
-        .array(core.infos.all(core.waitingMessages.reserved.map { ($0, nil) }))
+        .array(core.infos.all(core.waitingMessages.reserved.map { ($0, nil) }) + core.flow.parked.all.map(\.info))
     }
 }
 
@@ -64,6 +64,9 @@ struct QueryTask: ControlCommand {
         let waiting = core.waitingMessages
         for message in waiting.reserved where wanted.contains(message.id) && found[message.id] == nil {
             found[message.id] = ["reserved", core.infos.all([(message, nil)])[0]]
+        }
+        for (id, info) in core.flow.parked.all where wanted.contains(id) && found[id] == nil {
+            found[id] = ["reserved", info]
         }
         for entry in core.scheduledTasks(early: waiting.early) where wanted.contains(entry.id) && found[entry.id] == nil
         {

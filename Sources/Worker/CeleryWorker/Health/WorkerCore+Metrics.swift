@@ -28,7 +28,7 @@ extension WorkerCore {
             HealthMetric(
                 "chard_worker_held",
                 "Delayed messages that the worker holds until they are due",
-                Double(postponement.heldCount.load(ordering: .relaxed))
+                Double(pool.heldCount.load(ordering: .relaxed))
             ),
             HealthMetric("chard_worker_threads", "Threads that run tasks", Double(counts.threads)),
             HealthMetric("chard_worker_slots", "Tasks that may run at once", Double(pool.size)),

@@ -44,7 +44,7 @@ extension ConsumerLoop {
         } catch  where error.kind == .notFound {
             // To declare what is not there makes it. Not found is only what is there, on a node that is not.
             if channels.removeValue(forKey: lane.index) != nil { connection.closeChannel(lane.channel) }
-            turning.remove(lane.index)
+            dueConsumers[lane.index] = nil
             leaveOut(lane, error)
         } catch  where error.kind == .timedOut && !lane.isPartition {
             // The connection is lost. The next one serves the other queues first.

@@ -34,7 +34,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
         let lanes = parts.pool.lanes.all
         let worn = parts.worn.indices(of: batch, lanes: lanes)
         guard worn.isEmpty else { return renew(worn, of: batch, lanes) }
-        parts.pool.runners.push(batch, lanes: lanes, without: releases.skipped, at: .now)
+        parts.intake.receive(batch, lanes: lanes, without: releases.skipped)
         giveBackOfFullLanes(lanes)
         nap(after: batch)
     }
@@ -71,6 +71,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
             if let index = Lane.index(ofChannel: channel), releases.contains(index) {
                 return endRelease(parts.pool.lanes[index])
             }
+            if let index = Lane.index(ofChannel: channel) { parts.broker.fetches.abandon(lane: index) }
             guard let lane = consumedLane(channel) else { return }
             logger.warning("\(error); consuming from queue \(lane.queue.name) again")
             try reopen(lane, connection)
@@ -80,6 +81,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
             logger.info("the broker is accepting messages again")
         case .pong, .mayStart:
             acknowledgements.received(event)
+        case .fetchedNothing(let id):
+            parts.broker.fetches.answer(id, .nothing)
         case .confirmed:
             break
         }
@@ -88,7 +91,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
     func sessionDidLose(_ error: BrokerError) {
         forgetDeliveries()
         // The broker gives these to others; what runs goes on, and its result is stored.
-        _ = parts.pool.runners.removeWaiting(lane: nil)
+        _ = parts.intake.removeWaiting(lane: nil)
         parts.broker.disconnected(error)
         parts.settlement.connectionLost()
     }
@@ -105,6 +108,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
             (redis as? RedisConnection)?.drop(reason: "the sentinels may have chosen a new master")
         }
         parts.broker.disconnected(error)
+        parts.broker.fetches.abandon(lane: nil)
         _ = giveBackWaiting(lane: nil)
     }
 
@@ -127,8 +131,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
         let lanes = parts.pool.lanes.all
         interruption = nil
         channels = [:]
-        turning = []
-        yielding = []
+        dueConsumers = [:]
+        parts.broker.fetches.abandon(lane: nil)
         releases.removeAll()
         trackers = lanes.map { _ in DeliveryTracker() }
         for lane in lanes {
@@ -143,57 +147,15 @@ extension ConsumerLoop: BrokerSessionDelegate {
         return lane.isConsumed.load(ordering: .relaxed) ? lane : nil
     }
 
-    private func consumerTag(_ lane: Lane) -> String { "\(parts.site.nodename).\(lane.queue.name)" }
-    private func turnTag(_ lane: Lane) -> String { consumerTag(lane) + ".turns" }
-
-    func open(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
-        if channels[lane.index] == nil { try connection.openChannel(lane.channel) }
-        releases.opened(lane.index)
-        channels[lane.index] = false
-        guard !parts.pool.isHeldUp(lane) else { return }
-        try connection.limitPrefetch(lane.prefetch, channel: lane.channel)
-        try connection.consume(lane.queue.name, consumerTag: consumerTag(lane), channel: lane.channel)
-        channels[lane.index] = true
-        try takeTurns(lane, connection)
-    }
-
-    /// Consumes those of the lane's messages that have waited for their turn.
-    private func takeTurns(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
-        guard lane.takesTurns.load(ordering: .relaxed), channels[lane.index] == true, !turning.contains(lane.index),
-            !yielding.contains(lane.index)
-        else { return }
-        let queue = ParkedMessage.turns(of: lane.queue.name)
-        try connection.withQueues { (queues) throws(BrokerError) in try queues.declare(queue, like: lane.queue) }
-        try connection.consume(queue, consumerTag: turnTag(lane), channel: lane.channel)
-        turning.insert(lane.index)
-    }
-
-    func yieldTurns(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
-        try connection.cancelConsumer(turnTag(lane), channel: lane.channel)
-        turning.remove(lane.index)
-        yielding.insert(lane.index)
-        giveBackTurns(lane)
-    }
-
-    func giveBackTurns(_ lane: Lane) {
-        for entry in parts.pool.runners.removeTurns(lane: lane.index) where entry.epoch == lane.epoch.load(ordering: .relaxed) {
-            giveBack(entry.batch.deliveries[entry.index].deliveryTag, channel: lane.channel)
-        }
-    }
-
-    func resumeTurns(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
-        yielding.remove(lane.index)
-        try takeTurns(lane, connection)
-    }
-
     /// Opens a lane's channel anew; what it had delivered was given back by the broker.
     private func reopen(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         connection.closeChannel(lane.channel)
         channels[lane.index] = nil
-        turning.remove(lane.index)
+        dueConsumers[lane.index] = nil
+        parts.broker.fetches.abandon(lane: lane.index)
         lane.epoch.add(1, ordering: .relaxed)
         trackers[lane.index] = DeliveryTracker()
-        _ = parts.pool.runners.removeWaiting(lane: lane.index)
+        _ = parts.intake.removeWaiting(lane: lane.index)
         try serve(lane, connection)
     }
 
@@ -213,6 +175,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
         case .setAside(let index, let epoch):
             if parts.pool.lanes[index].epoch.load(ordering: .relaxed) == epoch { releases.setAside(1, lane: index) }
         case .adjust(let lane): adjust(lane)
+        case .resubscribe(let lane): resubscribe(lane)
+        case .fetch(let id, let queue, let lane): fetch(id, from: queue, lane)
         case .store(let token): storeAgain(token)
         case .start(let renewed): start(renewed)
         case .answer(let body): body()
@@ -231,6 +195,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
                 session.lose(error)
             }
         }
+        parts.broker.fetches.abandon(lane: nil)
         _ = giveBackWaiting(lane: nil)
         done()
     }
@@ -238,10 +203,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
     /// Gives back what has not started, of one lane or of all; returns how many that were.
     private func giveBackWaiting(lane only: Int?) -> Int {
         var count = 0
-        for (entry, lane) in parts.pool.runners.removeWaiting(lane: only) {
-            guard parts.pool.lanes[lane].epoch.load(ordering: .relaxed) == entry.epoch else { continue }
-            let delivery = entry.batch.deliveries[entry.index]
-            giveBack(delivery.deliveryTag, channel: delivery.channel)
+        for delivery in parts.intake.removeWaiting(lane: only) where delivery.isCurrent {
+            giveBack(delivery.frame.deliveryTag, channel: delivery.frame.channel)
             count += 1
         }
         return count
@@ -268,20 +231,14 @@ extension ConsumerLoop: BrokerSessionDelegate {
 
     /// Ends the consumer of a queue (`cancel_consumer`). What runs goes on; what waits goes back to the queue.
     private func cancelConsumer(_ lane: Lane) {
-        guard !isDraining, let connection = session.connection, channels[lane.index] == true else { return }
+        guard !isDraining, let connection = session.connection, channels[lane.index] != nil else { return }
         do throws(BrokerError) {
-            try endConsumer(lane, connection)
+            if channels[lane.index] == true { try endConsumer(lane, connection) }
         } catch {
             return session.lose(error)
         }
         let count = giveBackWaiting(lane: lane.index)
         logger.info("no longer consuming from \(lane.queue.name); requeued \(count.counted("message"))")
-    }
-
-    private func endConsumer(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
-        try connection.cancelConsumer(consumerTag(lane), channel: lane.channel)
-        if turning.remove(lane.index) != nil { try connection.cancelConsumer(turnTag(lane), channel: lane.channel) }
-        channels[lane.index] = false
     }
 
     /// The prefetch of a live consumer cannot be changed; another takes its place.
@@ -307,7 +264,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
             } else if channels[lane.index] == false {
                 try open(lane, connection)
             } else {
-                try takeTurns(lane, connection)
+                try consumeDue(lane, connection)
             }
         } catch {
             session.lose(error)

@@ -33,6 +33,9 @@ final class ConsumerLoop: ReactorSource {
         let worn: DeliveryLimitGuard
         let outbox: Outbox
         let intake: Intake
+        let flow: FlowSupervisor
+        let screening: Screening
+        let prefetchWatch: PrefetchWatch
         let settlement: Settlement
         let events: EventSink
         let troubles: FailureTracker
@@ -46,11 +49,10 @@ final class ConsumerLoop: ReactorSource {
     let acknowledgements: Acknowledgements
     /// Lanes whose channel is open, and whether a consumer is on it.
     var channels: [Int: Bool] = [:]
-    /// Those on whose channel there is a second consumer, for messages that have waited for their turn.
-    var turning: Set<Int> = []
-    /// Those that leave the turn queue to other workers for now.
-    var yielding: Set<Int> = []
-    private var turns = TurnWatch()
+    /// By lane.
+    var dueConsumers: [Int: DueConsumers] = [:]
+    /// The lanes whose turn queue the broker's user may not read.
+    var deniedTurnQueues: Set<Int> = []
     var isDraining = false
     /// Since when the broker has been unavailable while it keeps this worker's deliveries.
     var interruption: (start: MonotonicTime, error: BrokerError)?
@@ -110,7 +112,7 @@ final class ConsumerLoop: ReactorSource {
         parts.broker.isSettled.store(storing.isEmpty && again.isEmpty, ordering: .releasing)
         parts.broker.isConfirming.store(isConfirming, ordering: .releasing)
         deadline = min(deadline, watch.turn(now, self), autoscale.turn(now, parts.pool), lookForAbsent(now))
-        deadline = min(deadline, turns.turn(now, self))
+        deadline = min(deadline, parts.screening.look(), parts.prefetchWatch.look())
         return min(deadline, lookAfterRunners(now, isBusy: hasSent || ready.contains(.read)))
     }
 

@@ -44,7 +44,7 @@ extension ConsumerLoop {
     /// The first queue that holds messages although this worker gets none.
     fileprivate func neglectedQueue(on connection: any BrokerConnection) throws(BrokerError) -> String? {
         try connection.withQueues { (queues) throws(BrokerError) in
-            for lane in parts.pool.consumed where isServed(lane) && !parts.pool.isHeldUp(lane) {
+            for lane in parts.pool.consumed where isServed(lane) && parts.pool.takesMessages(lane) {
                 if try queues.status(of: lane.queue.name).messages > 0 { return lane.queue.name }
             }
             return nil

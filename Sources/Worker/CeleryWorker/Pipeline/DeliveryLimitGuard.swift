@@ -89,7 +89,7 @@ extension ConsumerLoop {
         let gone = renewed.epochs.indices.filter { lanes[$0].epoch.load(ordering: .relaxed) != renewed.epochs[$0] }
         guard isDraining else {
             let skipped = releases.skipped.union(gone)
-            parts.pool.runners.push(renewed.batch, lanes: lanes, without: skipped, except: renewed.renewed, at: .now)
+            parts.intake.receive(renewed.batch, lanes: lanes, without: skipped, except: renewed.renewed)
             return giveBackOfFullLanes(lanes)
         }
         for (index, delivery) in renewed.batch.deliveries.enumerated() where !renewed.renewed.contains(index) {

@@ -46,7 +46,7 @@ struct CurrentRun: Sendable, Hashable, Codable {
         case .sent: "was sent to queue \(queue)"
         case .queued: "is waiting in queue \(queue)"
         case .delayed: "is delayed by a countdown, a retry, a rate limit or debouncing"
-        case .parked: "is held by a pause or a concurrency limit"
+        case .parked: "is held by a pause or a limit"
         case .reserved: "is waiting for a slot on \(worker)"
         case .running: "is running on \(worker)"
         case .process: "is a durable process that has not ended"

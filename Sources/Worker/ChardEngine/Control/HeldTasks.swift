@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// The messages whose time has not come, for `inspect scheduled` (or `reserved`, where a rate limit holds them): those that are held here, and those that this worker
+/// The messages whose time has not come, for `inspect scheduled`: those that are held here, and those that this worker
 /// has put off into a queue of the broker.
 ///
 /// One that was put off is listed until the broker delivers it again, be it here or to another worker, which then lists
@@ -10,8 +10,7 @@ import Synchronization
 package final class HeldTasks: Sendable {
     package struct Entry: Sendable {
         package var id: String
-        /// Nil when the time is not the message's own: its rate is limited.
-        package var eta: Timestamp?
+        package var eta: Timestamp
         package var content: Content
 
         package enum Content: Sendable {
@@ -32,7 +31,7 @@ package final class HeldTasks: Sendable {
     private let state = Mutex(State())
 
     /// Returns a number for `remove`.
-    func hold(_ message: TaskMessage, eta: Timestamp?) -> Int {
+    func hold(_ message: TaskMessage, eta: Timestamp) -> Int {
         state.withLock { state in
             state.next += 1
             state.entries[state.next] = Entry(id: message.id, eta: eta, content: .held(message))

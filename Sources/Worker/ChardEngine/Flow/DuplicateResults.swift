@@ -91,7 +91,7 @@ final class DuplicateResults: WorkerComponent {
     }
 
     /// The members of a burst come back long after its end, while a duplicate has seen the claim a moment ago.
-    private static func memory(_ rules: FlowRules?) -> Duration {
+    static func memory(_ rules: FlowRules?) -> Duration {
         rules?.debounce.map { $0.wait * 2 + .seconds(3600) } ?? HoldLimits.lease * 3
     }
 

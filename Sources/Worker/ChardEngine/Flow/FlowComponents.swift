@@ -4,24 +4,18 @@ struct FlowComponents: Sendable {
     let keys: FlowKeys
     let slots: FlowSlots
     let parking: Parking
+    let lines: WaitingLines
     let followers: DuplicateResults
 
-    init(_ resources: EngineResources) {
+    init(_ resources: EngineResources, _ rates: RateLimits) {
         let context = resources.context
+        let table = LineTable(resources.pool, makesCalls: resources.embedding?.hasOneMessage != true)
         state = FlowState(context.celery)
         keys = FlowKeys(context, python: resources.pythonHost)
-        slots = FlowSlots(context, state, resources.pool, resources.broker, context.celery.troubles)
-        parking = Parking(resources, state, slots)
+        slots = FlowSlots(resources, state, table)
+        parking = Parking(resources, state, table)
+        let permits = Permits(flow: state, slots: slots, rates: rates, clock: context.clock)
+        lines = WaitingLines(resources, table, parking, permits)
         followers = DuplicateResults(context, state, python: resources.pythonHost)
-    }
-
-    func gates(_ revocations: Revocations, _ broker: ConsumerHandle, _ clock: any EngineClock) -> [any Gate] {
-        [
-            PauseGate(flow: state, keys: keys, clock: clock),
-            DebounceGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
-            UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
-            ConcurrencyGate(flow: state, keys: keys, broker: broker, clock: clock),
-            CrashWatchGate(flow: state),
-        ]
     }
 }

@@ -12,11 +12,7 @@ final class FlowState: Sendable {
         var texts: [String: String] = [:]
         /// Queues that were registered in Redis. If one is missing later, Redis has lost its data.
         var known: Set<String> = []
-        /// The scan cursor of each queue's lines.
-        var cursors: [String: Int] = [:]
         var drained: Set<FlowLine> = []
-        /// Lines that had no free slot, and until when that is assumed.
-        var full: [FlowLine: MonotonicTime] = [:]
         /// The messages to be parked, and whether a task is publishing them.
         var parking = ParkingOrder<Parking.Message>()
         var isParking = false
@@ -33,6 +29,8 @@ final class FlowState: Sendable {
 
     /// Nil without Redis.
     let store: (any HoldStore)?
+    let index: BrokerLineIndex
+    var lines: any LineStore { store ?? index }
     let holdingQueues: BrokerHoldingQueues
     private let clock: any EngineClock
     private let logger: Logger
@@ -43,7 +41,7 @@ final class FlowState: Sendable {
     private let hasOverrides = Atomic<Bool>(false)
 
     init(_ celery: Celery) {
-        store = celery.holdStore
+        (store, index) = (celery.holdStore, BrokerLineIndex(celery))
         holdingQueues = BrokerHoldingQueues(celery)
         (clock, logger) = (celery.clock, celery.logger)
     }
@@ -53,11 +51,12 @@ final class FlowState: Sendable {
     /// Nil if flow control does not apply to the message.
     @inline(__always)
     func holds(of delivery: Delivery, _ message: TaskMessage, _ known: KnownTask?) -> Holds? {
-        if let known, !concerns(known), !delivery.lane.takesTurns.load(ordering: .relaxed) { return nil }
+        if let known, !concerns(known), !delivery.isTurn { return nil }
         guard store != nil, delivery.lane.queue.broadcast == nil else { return nil }
         let overrides = overrides
         let rules = overrides.rules(of: message.task, known?.rules.flow)
-        return rules.isEmpty && overrides.pauses.isEmpty && !delivery.isTurn
+        let hasReservedSlot = delivery.isTurn && message.header(ParkedMessage.turnHeader)?.stringValue != nil
+        return rules.isEmpty && overrides.pauses.isEmpty && !hasReservedSlot
             ? nil : Holds(delivery, message, rules: rules)
     }
 
@@ -76,25 +75,6 @@ final class FlowState: Sendable {
     var known: Set<String> { state.withLock { $0.known } }
 
     func learn(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
-
-    /// How long a full line is not checked again. Its parked tasks are resumed when a slot becomes free.
-    private static let fullness = Duration.milliseconds(50)
-
-    func isFull(_ line: FlowLine) -> Bool {
-        state.withLock { state in
-            guard let end = state.full[line] else { return false }
-            if clock.now < end { return true }
-            state.full[line] = nil
-            return false
-        }
-    }
-
-    func noteFull(_ line: FlowLine) {
-        state.withLock { state in
-            if state.full.count >= 10_000 { state.full = [:] }
-            state.full[line] = clock.now.advanced(by: Self.fullness)
-        }
-    }
 
     /// Reserves a message's place in the parking order, until it is known whether it will be parked.
     func reservePlace() -> Int { state.withLock { $0.parking.reserve() } }
@@ -132,7 +112,7 @@ final class FlowState: Sendable {
         try await opening(queue, wasKnown: wasKnown) { [self] in
             let found = try await holdingQueues.survey(queue)
             if !found.filled.isEmpty {
-                logger.warning("Redis lost its record of the parked tasks of queue \(queue); requeuing them")
+                logger.warning("Redis lost its record of the parked tasks of queue \(queue); reading them again")
             }
             try await store?.open(queue, holdingQueues: found.count, filled: found.filled, hasLostData: wasKnown)
         }
@@ -155,9 +135,6 @@ final class FlowState: Sendable {
         }
         try await task?.value
     }
-
-    func cursor(_ queue: String) -> Int { state.withLock { $0.cursors[queue] ?? 0 } }
-    func setCursor(_ cursor: Int, _ queue: String) { state.withLock { $0.cursors[queue] = cursor } }
 
     /// False if this worker is already requeuing the line.
     func beginDraining(_ line: FlowLine) -> Bool { state.withLock { $0.drained.insert(line).inserted } }

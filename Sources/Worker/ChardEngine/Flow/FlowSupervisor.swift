@@ -11,9 +11,12 @@ package final class FlowSupervisor: EngineComponent {
     private let runs: Runs
     /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
-    private let nextCheck = Mutex(MonotonicTime(nanoseconds: 0))
+    private let finder: LineFinder
 
-    init(_ runs: Runs, _ parts: FlowComponents) { (resources, self.runs, self.parts) = (runs.resources, runs, parts) }
+    init(_ runs: Runs, _ parts: FlowComponents) {
+        (resources, self.runs, self.parts) = (runs.resources, runs, parts)
+        finder = LineFinder(parts.lines)
+    }
 
     private var state: FlowState { parts.state }
 
@@ -21,13 +24,21 @@ package final class FlowSupervisor: EngineComponent {
 
     package func close() { state.holdingQueues.close() }
 
-    /// After this time, another worker takes over requeuing a line's messages.
-    private static let drainingTime = Duration.seconds(30)
+    /// The lane has a consumer again.
+    package func didOpen(_ lane: Lane) {
+        parts.lines.lookAtAll(in: lane)
+        finder.lookSoon(at: lane)
+    }
+
+    package var waitingTasks: WaitingTaskReturn { WaitingTaskReturn(resources, state) }
+    package var lines: WaitingLines { parts.lines }
+    package var parked: ParkedTaskListing { parts.parking.listing }
 
     /// Loads the pauses before anything is consumed. If Redis does not respond, `run` loads them later.
     package func start() async {
         guard state.store != nil else { return warnOfMissingFlow() }
         keepOrderIfNeeded()
+        warnOfDroppedUpdates()
         _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {
             try await self.followPauses()
         }
@@ -35,7 +46,6 @@ package final class FlowSupervisor: EngineComponent {
 
     /// Runs until it is cancelled.
     package func run() async {
-        guard let store = state.store else { return }
         let stopsWork: @Sendable (any Error) -> Bool = { [self] in
             ErrorKind($0).needsOperator && pool.lanes.all.contains(where: isControlled)
         }
@@ -47,12 +57,19 @@ package final class FlowSupervisor: EngineComponent {
         ) {
             [self] _ in
             try await followPauses()
-            if !broker.isDraining.load(ordering: .relaxed) { try await checkLines(store) }
+            if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
             return nil
         }
+        // It needs no server, so a rate limit is followed during an outage too.
+        let calls = BackgroundLoop("calling parked tasks", every: .seconds(1), for: celery) { [self] _ in
+            parts.lines.lookAtAll()
+            return nil
+        }
+        guard let store = state.store else { return await BackgroundLoop.run([lines, calls]) }
         let holds = BackgroundLoop("renewing slots and claims", every: .seconds(3), for: celery, stopsWork: stopsWork) {
             [self] _ in
             try await renewHolds(store)
+            try await finder.keepOpen()
             try await notifyOrphans(store)
             return nil
         }
@@ -69,7 +86,7 @@ package final class FlowSupervisor: EngineComponent {
             }
             return pause
         }
-        await BackgroundLoop.run([lines, holds, duplicates])
+        await BackgroundLoop.run([lines, calls, holds, duplicates])
     }
 
     private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.overrides.isEmpty }
@@ -86,6 +103,17 @@ package final class FlowSupervisor: EngineComponent {
         )
     }
 
+    private func warnOfDroppedUpdates() {
+        let tasks = pool.lanes.all.flatMap(\.tasks.values).filter { known in
+            known.rules.flow?.debounce != nil && known.rules.flow?.unique.map { $0.stage != .waiting } == true
+        }
+        for name in Set(tasks.map(\.task.name)).sorted() {
+            logger.warning(
+                "task \(name) has debounce and unique, so an update during its run is dropped; set unique to while: waiting"
+            )
+        }
+    }
+
     // MARK: Pauses
 
     package func followPauses() async throws {
@@ -94,6 +122,7 @@ package final class FlowSupervisor: EngineComponent {
         if hasChanged {
             keepOrderIfNeeded()
             logger.notice("\(overrides.summary)")
+            parts.lines.lookAtAll()
         }
         for lane in pool.lanes.all {
             let isPaused = overrides.isPaused(queue: lane.queue.title, at: now)
@@ -178,82 +207,5 @@ package final class FlowSupervisor: EngineComponent {
             }
         }
         healthySince.withLock { $0 = since ?? began }
-    }
-
-    // MARK: Lines
-
-    private func checkLines(_ store: any HoldStore) async throws {
-        let lanes = pool.consumed.filter { $0.queue.broadcast == nil }
-        let known = state.known
-        // Some hosts bill each command, so a worker that parks nothing looks less often while nothing has been parked.
-        let isBusy = runs.running.count > 0
-        let mayPark = lanes.contains { $0.hasFlowRules && isBusy || $0.takesTurns.load(ordering: .relaxed) }
-        guard mayPark || !state.overrides.isEmpty || clock.now >= nextCheck.withLock(\.self) else { return }
-        let counts = try await store.holdingQueueCounts(of: lanes.map(\.queue.name))
-        nextCheck.withLock { $0 = clock.now.advanced(by: .seconds(counts.allSatisfy { $0 == 0 } ? 5 : 0)) }
-        for (lane, made) in zip(lanes, counts) {
-            guard let made else {
-                try await state.open(lane.queue.name, known: known)
-                continue
-            }
-            state.learn(lane.queue.name)
-            guard made > 0 else { continue }
-            if !lane.isPartition { parts.parking.takeTurns(lane) }
-            var cursor = state.cursor(lane.queue.name)
-            let lines = try await store.lines(of: lane.queue.name, from: &cursor, count: 200)
-            state.setCursor(cursor, lane.queue.name)
-            for (line, holdingQueue) in lines { await check(line, holdingQueue, lane, store) }
-        }
-    }
-
-    private func check(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane, _ store: any HoldStore) async {
-        switch line {
-        case .limit:
-            guard let limit = parts.slots.limit(of: line, in: lane.queue.name), !lane.isPartition else {
-                return drain(line, holdingQueue, lane, store)
-            }
-            // A reserved slot would be blocked until the queue is resumed.
-            guard !lane.isPaused.load(ordering: .relaxed) else { return }
-            // More than one when a worker has died, or the limit was raised.
-            for _ in 0..<min(limit, 20) {
-                guard await parts.slots.resumeNext(Holds.Slot(token: "", line: line), lane.queue) else {
-                    return
-                }
-            }
-        case .pause(let id):
-            if !state.overrides.holds(pause: id, at: clock.wallTime) { drain(line, holdingQueue, lane, store) }
-        case .stray: drain(line, holdingQueue, lane, store)
-        }
-    }
-
-    /// Requeues all messages of a line. Only one worker does it, to keep their order.
-    private func drain(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane, _ store: any HoldStore) {
-        guard state.beginDraining(line) else { return }
-        clock.spawn { [self] in
-            defer { state.endDraining(line) }
-            let (token, queue) = (nodename, lane.queue.name)
-            // A lock, not a slot: a running task that has a slot would block all parked ones.
-            let claim = "back\t\(queue)\t\(line.text)"
-            do {
-                var (count, wasEmpty) = (0, false)
-                while try await store.lock(claim, for: token, Self.drainingTime) {
-                    let moved = try await state.holdingQueues.empty(holdingQueue, of: queue)
-                    count += moved
-                    guard moved == 0 else {
-                        if wasEmpty { try await store.parked(in: holdingQueue, line, of: queue) }
-                        wasEmpty = false
-                        continue
-                    }
-                    // A message may have arrived before the holding queue was closed. An open one is checked again soon.
-                    guard !wasEmpty, try await store.left(holdingQueue, line, of: queue, token: token) else { break }
-                    wasEmpty = true
-                }
-                try await store.unlock(claim, of: token)
-                // Not their number: a worker that still sees the pause parks a task again, and it then moves twice.
-                if count > 0 { logger.notice("returned the parked tasks to queue \(queue)") }
-            } catch {
-                celery.troubles.note("returning parked tasks to queue \(queue)", error, isBypassed: true)
-            }
-        }
     }
 }

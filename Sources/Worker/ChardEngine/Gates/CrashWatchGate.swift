@@ -5,10 +5,17 @@ import CeleryProtocol
 struct CrashWatchGate: Gate {
     let flow: FlowState
 
-    func applies(to run: TaskRun) -> Bool { run.holds?.isShared == true && run.known.rules.delivery == .atMostOnce }
+    /// `UniqueGate` registers its runs together with their claims.
+    func applies(to run: TaskRun) -> Bool { run.holds?.isShared == true && run.holds?.current.watch == nil }
+
+    /// Nil for a run that needs none.
+    static func watch(for run: TaskRun) -> String? {
+        guard run.known.rules.delivery == .atMostOnce else { return nil }
+        return WatchedRun(task: run.message.task, id: run.message.id, token: TaskID.make()).text
+    }
 
     func check(_ run: TaskRun) async throws -> Verdict {
-        let watch = WatchedRun(task: run.message.task, id: run.message.id, token: TaskID.make()).text
+        guard let watch = Self.watch(for: run) else { return .pass }
         run.holds?.update { $0.watch = watch }
         try await flow.store?.watch(watch, in: run.delivery.lane.queue.name)
         return .pass

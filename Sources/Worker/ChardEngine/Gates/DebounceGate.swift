@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardIO
 import OrderedCollections
+import Synchronization
 
 /// Lets only the last task of a burst run.
 struct DebounceGate: Gate {
@@ -13,7 +14,9 @@ struct DebounceGate: Gate {
     let revocations: Revocations
     let clock: any EngineClock
 
-    func applies(to run: TaskRun) -> Bool { run.holds?.rules.debounce != nil && run.message.retries == 0 }
+    func applies(to run: TaskRun) -> Bool {
+        run.holds?.rules.debounce != nil && run.message.retries == 0 && !run.state.withLock(\.passed.isDebounced)
+    }
 
     func check(_ run: TaskRun) async throws -> Verdict {
         guard let store = flow.store, let rule = run.holds?.rules.debounce, let key = try await keys.burst(of: run)

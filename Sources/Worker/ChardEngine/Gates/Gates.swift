@@ -2,33 +2,46 @@
 final class Gates: Sendable {
     private let checksReplays: Bool
     private let attempt: AttemptGate
-    private let admission: AdmissionGate
-    private let rate: RateGate
+    let admission: AdmissionGate
+    let pause: PauseGate
+    let debounce: DebounceGate
+    private let rates: RateLimits
     private let token: TokenGate
     private let lastAttempt: LastAttemptGate
     /// Before the task counts as running.
     let entry: [any Gate]
     /// After that, so that it can be terminated, and its twin can find it.
     let start: [any Gate]
+    /// The first of the entry gates, if replays are checked, and those that need no slot.
+    let replay: [any Gate]
+    let withoutSlot: [any Gate]
 
     init(
         _ services: TaskServices,
         _ flow: FlowComponents,
         _ revocations: Revocations,
-        _ rateLimits: RateLimits,
-        _ held: HeldTasks,
         _ leases: TaskLeases
     ) {
-        let (broker, clock, replay) = (services.broker, services.clock, ReplayGate(services.context))
+        let (clock, replay) = (services.clock, ReplayGate(services.context))
         attempt = AttemptGate(results: services.celery.results, logger: services.logger)
         admission = AdmissionGate(revocations: revocations, clock: clock)
-        rate = RateGate(limits: rateLimits, broker: broker, held: held, clock: clock)
+        let (state, keys, followers) = (flow.state, flow.keys, flow.followers)
+        pause = PauseGate(flow: state, keys: keys, clock: clock)
+        debounce = DebounceGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock)
+        rates = flow.lines.permits.rates
         checksReplays = replay != nil
         token = TokenGate(tokens: services.resources.tokens, logger: services.logger)
         lastAttempt = LastAttemptGate(services.runs)
         let server = ServerGate(celery: services.celery, clock: clock)
-        let first: [(any Gate)?] = [replay, attempt, admission, lastAttempt, server]
-        entry = first.compactMap { $0 } + flow.gates(revocations, broker, clock) + [rate]
+        self.replay = replay.map { [$0] } ?? []
+        withoutSlot = self.replay + [admission, pause, debounce]
+        entry =
+            self.replay + [
+                attempt, admission, lastAttempt, server, pause, debounce,
+                UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
+                LineGate(lines: flow.lines, keys: keys),
+                CrashWatchGate(flow: state),
+            ]
         start = [
             token,
             LeaseGate(leases: leases),
@@ -45,7 +58,7 @@ final class Gates: Sendable {
     @inline(__always)
     func mayApply(to run: TaskRun) -> Bool {
         run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)
-            || rate.applies(to: run) || attempt.applies(to: run) || checksReplays || token.applies(to: run)
+            || rates.limit(of: run.known) != nil || attempt.applies(to: run) || checksReplays || token.applies(to: run)
             || lastAttempt.applies(to: run)
     }
 }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import Logging
+import Synchronization
 
 /// Starts only one of the copies that a repeated send or move has made. See `MessageToken`.
 struct TokenGate: Gate {
@@ -13,6 +14,9 @@ struct TokenGate: Gate {
     }
 
     func check(_ run: TaskRun) async -> Verdict {
+        // The fence identifies a lease's copy. A later copy of the stored message may hold the claim, and have been dropped.
+        if run.delivery.hold != nil, LeaseHeader(run.message) != nil { return .pass }
+        run.state.withLock { $0.passed.hasClaimedToken = true }
         if await tokens.claim(run) { return .pass }
         logger.info("Task \(run.message.label) was published twice; skipping the second message")
         return .discard

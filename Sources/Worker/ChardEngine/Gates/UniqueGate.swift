@@ -30,20 +30,16 @@ struct UniqueGate: Gate {
         var own = Claim(id: message.id, token: TaskID.make(), state: .running)
         (own.queue, own.ignoresResult) = (run.delivery.lane.queue.name, run.ignoresResult)
         let held = Holds.HeldClaim(key: key, claim: own, rule: rule)
-        holds.update { $0.claim = held }
+        let change = ClaimChange(key, to: own, lifetime: held.lifetime, listedFor: HoldLimits.lease)
+        let watch = CrashWatchGate.watch(for: run)
+        holds.update { ($0.claim, $0.watch) = (held, watch) }
         var expected: Claim?
         while true {
             let candidate = candidate(run)
-            let swap = try await store.swapClaim(
-                key,
-                from: expected,
-                to: own,
-                lifetime: held.lifetime,
-                listedFor: HoldLimits.lease
-            )
+            let swap = try await store.startClaim(change, from: expected, watching: watch)
             guard case .found(let found) = swap else { return .pass }
             if let found, let verdict = try await verdict(found.decide(candidate, rule), found, run, rule) {
-                holds.update { $0.claim = nil }
+                holds.update { ($0.claim, $0.watch) = (nil, nil) }
                 return verdict
             }
             expected = found

@@ -10,10 +10,17 @@ package final class Postponement: EngineComponent {
     package let resources: EngineResources
     /// The delayed tasks, for `inspect`.
     package let held = HeldTasks()
-    /// How many messages are held until their time comes.
-    package let heldCount = Atomic<Int>(0)
+    private let mover: MessageMover
+    /// Nil without Redis.
+    private let record: DelayedTaskRecord?
+    /// How many messages from a delay queue are held. They take no place of the prefetch.
+    private let heldFromDelayQueue = Atomic<Int>(0)
+    private static let mostFromDelayQueue = 500
 
-    init(_ resources: EngineResources) { self.resources = resources }
+    init(_ mover: MessageMover, _ revocations: Revocations) {
+        (resources, self.mover) = (mover.resources, mover)
+        record = DelayedTaskRecord(mover.resources, revocations)
+    }
 
     /// Delays a message until its ETA.
     func postpone(_ run: TaskRun, until eta: Timestamp) async {
@@ -21,10 +28,12 @@ package final class Postponement: EngineComponent {
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let number = held.hold(message, eta: eta)
         let isSoon = wait <= Celery.holdLimit
-        if isSoon, mayHold(in: delivery.lane) {
-            hold(delivery, for: wait) { [held] in held.remove(number) }
-            return
+        if isSoon, delivery.frame.origin == .delayQueue {
+            if await holdFromDelayQueue(run, for: wait, ended: { held.remove(number) }) { return }
+        } else if isSoon, pool.mayHold(in: delivery.lane) {
+            return hold(run, for: wait, rank: .due) { [held] in held.remove(number) }
         }
+        record?.add(message.id, dueIn: wait)
         // Monitors cannot see into delay queues, so they get the event now. They already know about a retry.
         var headers: CeleryMap = [:]
         if events.isEnabled, message.retries == 0, !message.isTold {
@@ -39,10 +48,32 @@ package final class Postponement: EngineComponent {
         }
     }
 
-    /// A held message takes a place of the prefetch. If held messages took all places, tasks that are due could not arrive.
-    private func mayHold(in lane: Lane) -> Bool {
-        let prefetch = Int(lane.prefetch)
-        return prefetch == 0 || heldCount.load(ordering: .relaxed) < prefetch / 2
+    /// False if too many are held.
+    private func holdFromDelayQueue(_ run: TaskRun, for wait: Duration, ended: () -> Void) async -> Bool {
+        defer { heldFromDelayQueue.subtract(1, ordering: .relaxed) }
+        guard heldFromDelayQueue.add(1, ordering: .relaxed).newValue <= Self.mostFromDelayQueue else { return false }
+        let end = clock.now.advanced(by: wait)
+        // A shutdown waits for this message.
+        while clock.now < end, !broker.isDraining.load(ordering: .relaxed) {
+            try? await clock.sleep(for: min(.nanoseconds(end.nanoseconds(since: clock.now)), .milliseconds(250)))
+        }
+        ended()
+        await passOn(run)
+        return true
+    }
+
+    /// Moves a message from a delay queue to the turn queue. If it is requeued instead, the broker moves it to its own queue.
+    func passOn(_ run: TaskRun) async {
+        if broker.isDraining.load(ordering: .relaxed) { return broker.giveBack(run.delivery) }
+        for run in await mover.move([run], toTurnQueue: true) { broker.giveBack(run.delivery) }
+    }
+
+    /// Call it for a delayed task that starts.
+    func noteStart(of message: TaskMessage) { record?.remove(message.id) }
+
+    private func noteDelay(in lane: Lane) {
+        guard lane.isShared, !celery.broker.capabilities.contains(.exactDelays) else { return }
+        if !lane.hasDelays.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
     }
 
     /// Moves a message to a delay queue. It needs no slot meanwhile.
@@ -67,7 +98,8 @@ package final class Postponement: EngineComponent {
             // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
             guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
             let copy =
-                try sent.withLock(\.self)?.repeated ?? delivery.copy(at: self.context, adding: headers, token: token)
+                try sent.withLock(\.self)?.repeated
+                ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
             sent.withLock { $0 = copy }
             let isThere = try await self.mayWaitThere {
                 try await self.celery.publish(copy, delay: wait, isFine: isFine)
@@ -76,8 +108,9 @@ package final class Postponement: EngineComponent {
         }
         guard isMoved else { return false }
         if isRefused.load(ordering: .relaxed) {
-            keep(delivery, for: wait)
+            keep(run, for: wait)
         } else {
+            noteDelay(in: delivery.lane)
             outbox.append(Outbox.Item(run, .acknowledge))
             outbox.flush()
         }
@@ -97,37 +130,35 @@ package final class Postponement: EngineComponent {
     }
 
     /// Keeps a message in memory until its ETA, as Celery does, if the delay queues are not permitted.
-    private func keep(_ delivery: Delivery, for wait: Duration) {
+    private func keep(_ run: TaskRun, for wait: Duration) {
+        let delivery = run.delivery
+        guard delivery.frame.origin != .delayQueue else { return broker.giveBack(delivery) }
         pool.keeps(1, delivery.lane)
-        hold(delivery, for: wait) { [pool] in pool.keeps(-1, delivery.lane) }
+        hold(run, for: wait, rank: .due) { [pool] in pool.keeps(-1, delivery.lane) }
     }
 
     /// - Parameters:
-    ///   - reservation: When the task may start, where its rate is limited.
-    ///   - keepsPlace: Whether it has kept its slot, and runs before the others.
+    ///   - rank: With `first`, it has kept its slot.
     ///   - ended: Called when the wait is over.
     func hold(
-        _ delivery: Delivery,
+        _ run: TaskRun,
         for wait: Duration,
-        reservation: RateReservation? = nil,
-        keepsPlace: Bool = false,
+        rank: PriorityDispatch.Entry.Rank = .queued,
         ended: @escaping @Sendable () -> Void = {}
     ) {
-        heldCount.add(1, ordering: .relaxed)
+        let delivery = run.delivery
+        pool.heldCount.add(1, ordering: .relaxed)
         clock.spawn { [self] in
-            defer { if keepsPlace { pool.runners.finished(lane: delivery.lane.index) } }
+            defer { if rank == .first { pool.runners.finished(lane: delivery.lane.index) } }
             try? await clock.sleep(for: max(wait, .zero))
-            heldCount.subtract(1, ordering: .relaxed)
+            pool.heldCount.subtract(1, ordering: .relaxed)
             ended()
             guard delivery.isCurrent else { return }
             if broker.isDraining.load(ordering: .relaxed) {
                 broker.giveBack(delivery)
             } else {
-                var entry = PriorityDispatch.Entry(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch)
-                entry.isAnnounced = delivery.isAnnounced
-                entry.reservation = reservation
-                entry.receivedAt = delivery.receivedAt
-                entry.goesFirst = keepsPlace
+                var entry = PriorityDispatch.Entry(run)
+                entry.rank = rank == .due && delivery.lane.isPartition ? .queued : rank
                 pool.runners.push(entry, lane: delivery.lane.index)
                 // It would wait behind tasks with leases, for hours perhaps, while others have slots.
                 if pool.isHeldUp(delivery.lane) { broker.submit(.adjust(delivery.lane)) }
@@ -140,6 +171,7 @@ package final class Postponement: EngineComponent {
     /// Publishes the next attempt. Returns false if the message went back to the broker meanwhile.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
         await celery.note(run.message, in: .delayQueue, for: delay)
+        record?.add(run.message.id, dueIn: delay)
         // Not the token of an earlier run's retry: that may have ended, and this run has replaced its state with RETRY.
         let token = MessageToken()
         return await retrier.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
@@ -169,6 +201,8 @@ package final class Postponement: EngineComponent {
             // Without the delay queues, it is delivered at once and waits in a worker's memory.
             if try await !mayWaitThere({ try await celery.publish(message, delay: delay) }) {
                 try await celery.publish([message])
+            } else if celery.broker.wait(for: delay) > .zero {
+                noteDelay(in: run.delivery.lane)
             }
         }
     }

@@ -2,10 +2,7 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// When tasks whose rate is limited may start.
-///
-/// Each message gets a slot in time. It is held until then if that is soon, else it waits in the broker, so that a
-/// limited task neither blocks the others of its queue nor fills the prefetch window.
+/// The tokens of tasks whose rate is limited. A task without one waits in a line.
 package final class RateLimits: Sendable {
     struct Limit: Sendable, Hashable {
         var task: String
@@ -17,8 +14,6 @@ package final class RateLimits: Sendable {
         /// What control commands have said; `off` for no limit.
         var overrides: [String: OptionalSetting<RateLimit>] = [:]
         var ledgers: [String: RateLedger] = [:]
-        /// How many messages are held for their slots, by lane.
-        var held: [Int: Int] = [:]
         var isRedisAway = false
     }
 
@@ -44,6 +39,8 @@ package final class RateLimits: Sendable {
         return Limit(task: known.task.name, rate: rate, scope: known.rules.rateLimitScope)
     }
 
+    var isOverridden: Bool { hasOverrides.load(ordering: .relaxed) }
+
     /// What holds for a task now.
     ///
     /// - Parameter configured: What its own options and queues.yaml say.
@@ -55,8 +52,7 @@ package final class RateLimits: Sendable {
         }
     }
 
-    /// Changes a task's limit from now on, until the worker ends; nil for no limit. What waits keeps its slot at the
-    /// latest: under a new limit it asks for another one when it comes back.
+    /// Changes a task's limit from now on, until the worker ends; nil for no limit.
     package func set(task: String, rateLimit: RateLimit?) {
         state.withLock { state in
             state.overrides[task] = rateLimit.map { .on($0) } ?? .off
@@ -73,28 +69,38 @@ package final class RateLimits: Sendable {
         }
     }
 
-    // MARK: Slots
+    // MARK: Tokens
 
-    /// Reserves the next free slot, in nanoseconds of `MonotonicTime`.
-    func reserve(_ limit: Limit) async -> Int64 {
-        if limit.scope == .cluster, let slot = await reserveInCluster(limit) { return slot }
-        return ledger(of: limit) { $0.reserve(now: clock.now.nanoseconds) }
+    /// Takes a token, or returns the time until there is one.
+    ///
+    /// - Parameter since: Since when a task has been waiting for it.
+    func take(_ limit: Limit, waitingSince since: MonotonicTime? = nil) async -> Duration? {
+        let now = clock.now
+        if limit.scope == .cluster, let cluster = cluster(for: limit) {
+            do {
+                let waited = now.nanoseconds(since: min(since ?? now, now))
+                let wait = try await cluster.take(limit.task, interval: limit.rate.interval, waited: waited)
+                state.withLock { $0.isRedisAway = false }
+                return wait.map { .nanoseconds($0) }
+            } catch {
+                warnOnce("checking the rate limit of \(limit.task): \(error)")
+            }
+        }
+        let wait = ledger(of: limit) { $0.take(now: clock.now.nanoseconds, waitingSince: since?.nanoseconds) }
+        return wait.map { .nanoseconds($0) }
     }
 
-    /// Nil while Redis is away: the limit then holds for each worker by itself.
-    private func reserveInCluster(_ limit: Limit) async -> Int64? {
-        guard let cluster else {
-            warnOnce("\(limit.task) has a cluster-wide rate limit, but Redis is not configured")
-            return nil
-        }
-        do {
-            let wait = try await cluster.reserve(limit.task, interval: limit.rate.interval)
-            state.withLock { $0.isRedisAway = false }
-            return clock.now.advanced(byNanoseconds: wait).nanoseconds
-        } catch {
-            warnOnce("checking the rate limit of \(limit.task): \(error)")
-            return nil
-        }
+    /// Gives back the token of a task that did not start.
+    func refund(_ limit: Limit) { ledger(of: limit) { $0.refund() } }
+
+    func refundInCluster(_ limit: Limit) async {
+        guard let cluster, !state.withLock(\.isRedisAway) else { return refund(limit) }
+        try? await cluster.refund(limit.task, interval: limit.rate.interval)
+    }
+
+    private func cluster(for limit: Limit) -> ClusterRate? {
+        if cluster == nil { warnOnce("\(limit.task) has a cluster-wide rate limit, but Redis is not configured") }
+        return cluster
     }
 
     private func warnOnce(_ what: String) {
@@ -105,18 +111,6 @@ package final class RateLimits: Sendable {
         if isNews { logger.warning("\(what); until Redis is available, cluster-wide rate limits apply per worker") }
     }
 
-    /// Counts a start now; if it would come too early, the time for another attempt.
-    ///
-    /// - Parameter slot: The time that was reserved for it.
-    func start(_ limit: Limit, slot: Int64, now: MonotonicTime) -> Int64? {
-        ledger(of: limit) { $0.start(slot: slot, now: now.nanoseconds) }
-    }
-
-    /// Counts a start now if one that should have been is missing. A limit of the cluster is not for this worker to fill.
-    func startForMissing(_ limit: Limit, now: MonotonicTime) -> Bool {
-        limit.scope == .worker && ledger(of: limit) { $0.startForMissing(now: now.nanoseconds) }
-    }
-
     private func ledger<Value>(of limit: Limit, _ body: (inout RateLedger) -> Value) -> Value {
         state.withLock { state in
             var ledger = state.ledgers[limit.task] ?? RateLedger(interval: limit.rate.interval)
@@ -125,23 +119,4 @@ package final class RateLimits: Sendable {
             return body(&ledger)
         }
     }
-
-    // MARK: Holding
-
-    /// Takes one of the places for held messages of a lane, which are half of its prefetch window.
-    ///
-    /// - Parameter wait: Until the slot. What would hold its place for longer than it takes the places to be used up
-    ///   at this rate waits in the broker, as does what waits longer than `Celery.holdLimit`.
-    func hold(_ wait: Duration, lane: Int, prefetch: Int, _ limit: Limit) -> Bool {
-        let places = prefetch == 0 ? 1000 : prefetch / 2
-        let (span, overflow) = limit.rate.interval.multipliedReportingOverflow(by: Int64(places))
-        guard wait <= Celery.holdLimit, overflow || wait.nanoseconds <= span else { return false }
-        return state.withLock { state in
-            guard state.held[lane, default: 0] < places else { return false }
-            state.held[lane, default: 0] += 1
-            return true
-        }
-    }
-
-    func release(lane: Int) { state.withLock { $0.held[lane, default: 1] -= 1 } }
 }

@@ -15,6 +15,10 @@ package final class Revocations: Sendable {
     private struct State {
         var ids: RevokedIDs
         var stamps: RevokedStamps
+        /// Revoked tasks that are delayed, and until when they stay revoked, in seconds since 1970.
+        var kept: [String: Double] = [:]
+        /// How many of those there were after the last cleanup.
+        var keptCount = 0
         var following: Task<Void, Never>?
         var isRead = false
     }
@@ -22,7 +26,7 @@ package final class Revocations: Sendable {
     private let state: Mutex<State>
     /// Whether anything is revoked at all: what a task pays while nothing is.
     private let hasAny = Atomic<Bool>(false)
-    private let store: RevocationStore?
+    let store: RevocationStore?
     private let running: RunningTasks
     private let logger: Logger
 
@@ -48,13 +52,13 @@ package final class Revocations: Sendable {
 
     package func contains(_ id: String) -> Bool {
         guard hasAny.load(ordering: .relaxed) else { return false }
-        return state.withLock { $0.ids.contains(id) }
+        return state.withLock { $0.ids.contains(id) || $0.kept[id] != nil }
     }
 
     /// Whether and why a message is revoked: one atomic read while nothing is.
     func revocation(of message: TaskMessage) -> Revocation? {
         guard hasAny.load(ordering: .relaxed) else { return nil }
-        let (isRevoked, hasStamps) = state.withLock { ($0.ids.contains(message.id), !$0.stamps.isEmpty) }
+        let (isRevoked, hasStamps) = state.withLock { ($0.ids.contains(message.id) || $0.kept[message.id] != nil, !$0.stamps.isEmpty) }
         if isRevoked { return .id }
         guard hasStamps, let names = message.stampedHeaders, !names.isEmpty else { return nil }
         return match(names: names, stamps: message.stamps).map(Revocation.stamp)
@@ -86,6 +90,7 @@ package final class Revocations: Sendable {
         let waiting = ids.filter { !runningIDs.contains($0) }
         keep("tasks \(ids.prefix(3).joined(separator: ", "))") {
             try await store.save(ids: ids, now: now)
+            try await self.keepIfDelayed(ids)
             try await store.markRevoked(waiting)
         }
     }
@@ -113,7 +118,30 @@ package final class Revocations: Sendable {
 
     /// Lets these tasks run on this worker again, as `celery.worker.state.revoked.discard` does.
     package func forget(_ ids: [String]) {
-        state.withLock { for id in ids { $0.ids.remove(id) } }
+        state.withLock { state in
+            for id in ids {
+                state.ids.remove(id)
+                state.kept[id] = nil
+            }
+        }
+    }
+
+    /// Makes the revocations of delayed tasks last until they are due.
+    func keepIfDelayed(_ ids: [String]) async throws {
+        guard let store, !ids.isEmpty else { return }
+        add(kept: try await store.keepIfDelayed(ids, now: WallClock.seconds))
+    }
+
+    private func add(kept: [String: Double]) {
+        guard !kept.isEmpty else { return }
+        state.withLock { state in
+            state.kept.merge(kept, uniquingKeysWith: max)
+            guard state.kept.count > 2 * state.keptCount else { return }
+            let now = WallClock.seconds
+            state.kept = state.kept.filter { $0.value > now }
+            state.keptCount = state.kept.count
+        }
+        hasAny.store(true, ordering: .relaxed)
     }
 
     private func add(_ ids: [RevokedIDs.Entry], _ stamps: [RevokedStamps.Stamp]) {
@@ -121,7 +149,7 @@ package final class Revocations: Sendable {
             for entry in ids { state.ids.insert(entry.id, at: entry.time) }
             for stamp in stamps { state.stamps.insert(stamp) }
             state.ids.purge(now: WallClock.seconds)
-            return state.ids.isEmpty && state.stamps.isEmpty
+            return state.ids.isEmpty && state.stamps.isEmpty && state.kept.isEmpty
         }
         hasAny.store(!isEmpty, ordering: .relaxed)
     }
@@ -186,6 +214,7 @@ package final class Revocations: Sendable {
                     case .message(let bytes):
                         let news = try await store.news(bytes)
                         add(news.ids, news.stamps)
+                        add(kept: news.kept)
                     case .matched: break
                     case .gap: try await load(store)
                     }
@@ -200,5 +229,6 @@ package final class Revocations: Sendable {
     private func load(_ store: RevocationStore) async throws {
         let (ids, stamps) = try await store.load(now: WallClock.seconds)
         add(ids, stamps)
+        add(kept: try await store.loadKept(now: WallClock.seconds))
     }
 }

@@ -18,6 +18,10 @@ package final class ConsumerHandle: Sendable {
         case setAside(lane: Int, epoch: Int)
         /// Consume or not, as the lane's slots allow.
         case adjust(Lane)
+        /// Cancel the lane's consumers, and start new ones unless it is yielding. Nothing is requeued.
+        case resubscribe(Lane)
+        /// Request one message of another queue, on the lane's channel.
+        case fetch(id: UInt32, queue: String, lane: Lane)
         /// Store a batch again whose states could not be compared with what was there.
         case store(UInt64)
         /// Start the deliveries that waited for others to be republished.
@@ -49,6 +53,7 @@ package final class ConsumerHandle: Sendable {
     package let movingCount = Atomic<Int>(0)
     /// Messages that were requeued without starting since the shutdown began.
     package let returnedCount = Atomic<Int>(0)
+    package let fetches = Fetches()
     private let probe = ThreadProbe()
     private let requests = Mutex<[Request]>([])
     private let state = Mutex(State())
@@ -57,6 +62,8 @@ package final class ConsumerHandle: Sendable {
         requests.withLock { $0.append(request) }
         waker.wake()
     }
+
+    var hasRequests: Bool { requests.withLock { !$0.isEmpty } }
 
     package func takeRequests() -> [Request] {
         requests.withLock { requests in
@@ -83,6 +90,12 @@ package final class ConsumerHandle: Sendable {
     /// Requeues a message that has not started.
     func giveBack(_ delivery: Delivery) {
         submit(.giveBack(lane: delivery.lane.index, epoch: delivery.epoch, tag: delivery.frame.deliveryTag))
+    }
+
+    func fetch(from queue: String, lane: Lane) async -> Fetches.Reply {
+        await withCheckedContinuation {
+            submit(.fetch(id: fetches.add(lane: lane.index, $0), queue: queue, lane: lane))
+        }
     }
 
     /// How long the thread has been unresponsive; nil if it responds.

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import OrderedCollections
+import Synchronization
 
 extension Delivery {
     /// The copy that replaces the message in its own queue, with more headers.
@@ -11,13 +12,15 @@ extension Delivery {
         at context: WorkerContext,
         adding headers: CeleryMap = [:],
         token: MessageToken? = nil,
+        claim: MessageToken.Claim = .unknown,
         mayExpire: Bool = true
     ) throws -> BrokerMessage {
         var properties = try BasicProperties(decoding: batch.bytes, range: frame.properties).forTheSameQueue
         var headers = headers
         var own = properties.headers ?? [:]
         if frame.redelivered { TaskMessage.markAsRedelivered(&own) }
-        MessageToken.renew(in: &own, orUse: token)
+        let isFromDelayQueue = frame.origin == .delayQueue
+        MessageToken.renew(in: &own, orUse: token, claim: isFromDelayQueue ? .notMadeAndUnmarked : claim)
         if !own.isEmpty { properties.headers = own }
         // A Python task sees its exchange and routing key, and its retries use them.
         if lane.hasPythonTasks, let route = PythonMessage.originalRoute(of: self) {
@@ -31,8 +34,22 @@ extension Delivery {
             properties: try properties.encoded(),
             body: Array(batch.bytes[frame.body])
         )
-        try context.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey))
+        // That one has not been checked for a replay, so its copy still has to be.
+        if !isFromDelayQueue { try context.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey)) }
         copy.cause = frame.moveCause
         return copy
+    }
+}
+
+extension TaskRun {
+    /// The copy of a message that has not started.
+    func copy(
+        at context: WorkerContext,
+        adding headers: CeleryMap,
+        token: MessageToken?,
+        mayExpire: Bool
+    ) throws -> BrokerMessage {
+        let claim: MessageToken.Claim = state.withLock(\.passed.hasClaimedToken) ? .made : .notMade
+        return try delivery.copy(at: context, adding: headers, token: token, claim: claim, mayExpire: mayExpire)
     }
 }

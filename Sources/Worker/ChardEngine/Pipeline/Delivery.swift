@@ -8,8 +8,11 @@ package struct Delivery: Sendable {
     let index: Int
     let epoch: Int
     let lane: Lane
-    /// When the task may start, if its rate is limited and it has waited here.
-    let reservation: RateReservation?
+    /// Set if its line has called it.
+    let turn: Turn?
+    let contest: PriorityDispatch.Entry.Contest?
+    /// False while it is sent to wait elsewhere from among the prefetched messages.
+    var hasSlot = true
     /// Whether monitors have been told that it is here.
     let isAnnounced: Bool
     /// Its place among those that may have to wait for their turn; see `ParkingOrder`.
@@ -22,7 +25,8 @@ package struct Delivery: Sendable {
         batch = entry.batch
         index = entry.index
         epoch = entry.epoch
-        reservation = entry.reservation
+        turn = entry.turn
+        contest = entry.contest
         isAnnounced = entry.isAnnounced
         ticket = entry.ticket
         receivedAt = entry.receivedAt
@@ -36,14 +40,15 @@ package struct Delivery: Sendable {
         index = delivery.index
         epoch = delivery.epoch
         lane = delivery.lane
-        reservation = delivery.reservation
+        turn = delivery.turn
+        contest = delivery.contest
         isAnnounced = delivery.isAnnounced
         ticket = delivery.ticket
         receivedAt = delivery.receivedAt
         self.hold = hold
     }
 
-    var frame: BrokerDelivery { batch.deliveries[index] }
+    package var frame: BrokerDelivery { batch.deliveries[index] }
 
     /// The same delivery once more, marked as the broker would mark it, to run before all that wait.
     var redelivery: PriorityDispatch.Entry {
@@ -51,21 +56,24 @@ package struct Delivery: Sendable {
         frame.redelivered = true
         let batch = DeliveryBatch(bytes: batch.bytes, deliveries: [frame])
         var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: receivedAt)
-        entry.goesFirst = true
+        entry.rank = .first
         return entry
     }
 
     /// Whether the message is ours: an acknowledgement would still reach the broker, or its lease holds.
-    var isCurrent: Bool {
+    package var isCurrent: Bool {
         if let hold, !hold.isWaiting { return hold.isHeld }
         return lane.epoch.load(ordering: .relaxed) == epoch
     }
 
-    /// Whether it came through the turn queue, with a reserved slot.
+    /// Whether it came through the turn queue.
     var isTurn: Bool { lane.isTurn(batch, index) }
 
-    /// One that has waited for its turn came by a queue of its own, which is nobody's business.
-    var routingKey: String { isTurn ? lane.queue.name : String(decoding: batch.bytes[frame.routingKey], as: UTF8.self) }
+    /// One that has waited came by a queue of its own, which is nobody's business.
+    var routingKey: String {
+        let hasWaited = frame.origin != .queue && frame.origin != .due || isTurn
+        return hasWaited ? lane.queue.name : String(decoding: batch.bytes[frame.routingKey], as: UTF8.self)
+    }
     var exchange: String { String(decoding: batch.bytes[frame.exchange], as: UTF8.self) }
 
     var info: DeliveryInfo {

@@ -30,11 +30,13 @@ final class HoldReleaser: EngineComponent {
     private let keys: FlowKeys
     private let slots: FlowSlots
     private let parking: Parking
+    private let lines: WaitingLines
     private let followers: DuplicateResults
 
     init(_ resources: EngineResources, _ flow: FlowComponents) {
         (self.resources, pool) = (resources, resources.pool)
         (self.flow, keys, slots, parking, followers) = (flow.state, flow.keys, flow.slots, flow.parking, flow.followers)
+        lines = flow.lines
     }
 
     @inline(__always)
@@ -42,13 +44,17 @@ final class HoldReleaser: EngineComponent {
         parking.releasePlace(of: delivery)
         if let lease = delivery.hold { pool.released(lease, delivery.lane) }
         if let holds { release(holds.takeAll(), delivery.lane) }
-        pool.runners.finished(lane: delivery.lane.index)
+        if let turn = delivery.turn { lines.finish(turn) }
+        if let contest = delivery.contest { pool.runners.charge(contest, lane: delivery.lane.index) }
+        if delivery.hasSlot { pool.runners.finished(lane: delivery.lane.index) }
     }
 
     /// Also for holds that a late renewal has brought back.
     func release(_ held: Holds.State, _ lane: Lane) {
-        if let turn = held.turn { slots.leave(turn, lane.queue) }
-        if let slot = held.slot { slots.leave(slot, lane.queue) }
+        for var slot in [held.turn, held.slot].compactMap(\.self) {
+            slot.wasUsed = true
+            slots.leave(slot, lane)
+        }
         guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
         broker.inBackground(clock) { [self] in
             let isDraining: @Sendable () -> Bool = { self.broker.isDraining.load(ordering: .relaxed) }
@@ -89,8 +95,13 @@ final class HoldReleaser: EngineComponent {
         if plan.answer == .requeue || delivery == .atLeastOnce && plan.answer == .none { return .waiting }
         // Its duplicates may want the result that it ignores.
         let full = SettlementPlan(outcome, delivery: delivery, ignoresResult: false, keepsRejected: false)
-        let document = report.record == nil ? ResultDocuments(context: context).document(full, run) : nil
+        var isHandedOver = false
+        if case .succeeded(let result) = outcome, report.record != nil { isHandedOver = !result.isEmpty }
+        let document =
+            report.record == nil || isHandedOver ? ResultDocuments(context: context).document(full, run) : nil
         let final = document.flatMap { $0.status.isReady ? $0 : nil }
+        // Python has left that result to this worker, which stores it later.
+        if isHandedOver, let final { return .finished(.document(final)) }
         return .finished(
             DuplicateResults.FinalState(of: run.message.id, run.known, final, succeeded: outcome.isSuccess)
         )
@@ -141,9 +152,13 @@ final class HoldReleaser: EngineComponent {
                 _ = try await store.swapClaim(key, from: waiting, to: waiting, lifetime: time, listedFor: time)
             }
         case .finished(let ending):
+            guard let held else { return try await followers.close(message.id, with: ending, holds.rules) }
             // First the claim: a caller that has the result must be able to start a new run.
-            if let held { try await end(held, succeeded: ending.succeeded, store) }
-            try await followers.close(message.id, with: ending, holds.rules)
+            if try await end(held, succeeded: ending.succeeded, holds, store) {
+                try await followers.answerFollowers(with: ending)
+            } else {
+                holds.update { $0.watch = nil }
+            }
         case .refused(let ending):
             if let held {
                 try await store.release(held.key, held.claim)
@@ -175,17 +190,19 @@ final class HoldReleaser: EngineComponent {
         _ = try await store.swapClaim(held.key, from: held.claim, to: waiting, lifetime: time, listedFor: time)
     }
 
-    private func end(_ held: Holds.HeldClaim, succeeded: Bool, _ store: any HoldStore) async throws {
+    /// Returns whether the task has followers.
+    private func end(
+        _ held: Holds.HeldClaim,
+        succeeded: Bool,
+        _ holds: Holds,
+        _ store: any HoldStore
+    ) async throws -> Bool {
         var ended = held.claim
         ended.state = succeeded ? .succeeded : .failed
-        let (time, isPeriod) = (held.rule.time, held.rule.stage == .period)
-        _ = try await store.swapClaim(
-            held.key,
-            from: held.claim,
-            to: ended,
-            lifetime: held.lifetime,
-            listedFor: isPeriod ? time : .zero
-        )
+        let listedFor = held.rule.stage == .period ? held.rule.time : .zero
+        let change = ClaimChange(held.key, to: ended, lifetime: held.lifetime, listedFor: listedFor)
+        let memory = DuplicateResults.memory(holds.rules)
+        return try await store.endClaim(change, from: held.claim, closingFor: memory, watched: holds.current.watch)
     }
 
     /// Releases what a message acquired before this delivery: from its producer, or before it waited.

@@ -1,11 +1,21 @@
 import CeleryProtocol
+import ChardIO
 import Synchronization
 
 /// What a message holds in the `HoldStore`. Gates add to it, and only `HoldReleaser` takes from it.
 final class Holds: Sendable {
-    struct Slot: Sendable, Hashable {
+    struct Slot: Sendable {
+        struct Acquisition: Sendable {
+            var time: MonotonicTime
+            var limit: Int
+        }
+
         var token: String
         var line: FlowLine
+        /// Nil if another worker has taken it.
+        var taken: Acquisition?
+        /// Whether a message has had it. Only then does freeing it let its line move on.
+        var wasUsed = false
     }
 
     struct HeldClaim: Sendable {
@@ -18,7 +28,7 @@ final class Holds: Sendable {
     }
 
     struct State {
-        /// The slot that was reserved for it when it left its holding queue.
+        /// The slot that a worker of 0.3.0 or earlier has reserved for it.
         var turn: Slot?
         var slot: Slot?
         var claim: HeldClaim?

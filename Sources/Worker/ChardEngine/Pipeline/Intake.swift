@@ -16,7 +16,9 @@ package final class Intake: WorkerComponent {
         let pool: WorkerPool
         let overrides: TaskOverrides
         let flow: FlowState
-        let parking: Parking
+        let broker: ConsumerHandle
+        let lines: WaitingLines
+        let mover: MessageMover
         let leases: TaskLeases
         let gates: Gates
         let verdicts: VerdictHandler
@@ -44,8 +46,9 @@ package final class Intake: WorkerComponent {
 
     /// Admits a delivery, runs it, settles it.
     private func handle(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
-        var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         task.current = nil
+        if entry.rank == .call { return await answer(entry, lane: index, in: task) }
+        var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         // The broker redelivers the messages of a closed connection.
         guard delivery.isCurrent else { return await parts.verdicts.handle(delivery, nil, refusal: nil) }
         let message: TaskMessage
@@ -63,6 +66,8 @@ package final class Intake: WorkerComponent {
         guard let known else { return await parts.verdicts.handle(delivery, holds, refusal: .unknownTask(message)) }
         if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
+        if entry.passed != GateRecord() { run.state.withLock { $0.passed = entry.passed } }
+        if let turn = entry.turn { parts.lines.noteCalled(message, turn) }
         if !parts.gates.mayApply(to: run) {
             enter(run, in: task)
         } else if await !passGates(run, in: task) {
@@ -72,10 +77,22 @@ package final class Intake: WorkerComponent {
         await process(run)
     }
 
+    /// A line's call has a slot. If the line can move, its first message is handled in that slot.
+    @inline(never)
+    private func answer(_ call: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
+        if let turn = call.turn, var entry = await parts.lines.answer(turn) {
+            entry.contest = call.contest
+            return await handle(entry, lane: lane, in: task)
+        }
+        if let contest = call.contest { parts.pool.runners.charge(contest, lane: lane) }
+        parts.pool.runners.finished(lane: lane)
+    }
+
     /// From now on the task counts as running, and can be stopped.
     @inline(__always)
     private func enter(_ run: TaskRun, in task: RunnerTask) {
-        parts.parking.releasePlace(of: run.delivery)
+        parts.lines.parking.releasePlace(of: run.delivery)
+        if let turn = run.delivery.turn { parts.lines.releaseUnused(turn) }
         task.adopt(run)
         parts.runs.running.insert(run)
     }
@@ -99,11 +116,12 @@ package final class Intake: WorkerComponent {
             }
             guard mayStart else { return false }
         }
+        if run.message.eta != nil { parts.verdicts.postponement.noteStart(of: run.message) }
         run.begin()
         return true
     }
 
-    private func verdict(of gates: [any Gate], _ run: TaskRun) async -> Verdict {
+    func verdict(of gates: [any Gate], _ run: TaskRun) async -> Verdict {
         for gate in gates where gate.applies(to: run) {
             do {
                 let verdict = try await gate.check(run)
@@ -137,14 +155,18 @@ package final class Intake: WorkerComponent {
         parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
             let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
             guard let message = try? context.decode(delivery) else { return }
-            // A decompressed body would stay in memory while the message waits.
-            if case .json(let bytes, _, _, _) = message.body, bytes.count == entry.batch.bytes.count {
-                entry.message = message
-            }
+            if message.sharesBytes(with: entry.batch) { entry.message = message }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
             // It is only checked, and stays a retry for monitors until its server is back.
             guard message.awaitedServer == nil else { return }
             parts.runs.events.received(message, from: delivery.lane.queue.name)
         }
+    }
+}
+
+extension TaskMessage {
+    /// If it does not, keeping it would keep a decompressed body in memory while the message waits.
+    func sharesBytes(with batch: DeliveryBatch) -> Bool {
+        if case .json(let bytes, _, _, _) = body { bytes.count == batch.bytes.count } else { false }
     }
 }

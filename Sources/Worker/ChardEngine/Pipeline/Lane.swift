@@ -28,6 +28,7 @@ package final class Lane: Sendable {
     let leased = Atomic<Int>(0)
     let hasPythonTasks: Bool
     let hasFlowRules: Bool
+    let hasRateLimits: Bool
     /// Whether a task of the queue may have a lease.
     let hasLeases: Bool
     /// Whether a task of the queue may be acknowledged before it runs, so that no prefetch bounds what is not stored yet.
@@ -40,8 +41,15 @@ package final class Lane: Sendable {
     package let isPaused = Atomic<Bool>(false)
     /// Whether its consumer was cancelled while it was paused, or about to be.
     package let wasCancelledByPause = Atomic<Bool>(false)
-    /// Whether the queue of those whose turn it is (``BrokerHoldingQueues``) is consumed beside its own.
+    /// Whether its turn queue (``BrokerHoldingQueues``) is consumed beside its own.
     package let takesTurns = Atomic<Bool>(false)
+    /// Whether any worker is known to have parked one of its messages.
+    let hasLines = Atomic<Bool>(false)
+    /// Whether this worker has put one of its messages into a delay queue.
+    package let hasDelays = Atomic<Bool>(false)
+    /// See `PrefetchWatch`. A narrow window of 0 stands for the prefetch.
+    let isYielding = Atomic<Bool>(false)
+    let narrowWindow = Atomic<Int>(0)
 
     /// Messages that wait here for long: until their time, or until somebody mends what they need. Others come beside them.
     let kept = Atomic<Int>(0)
@@ -68,7 +76,29 @@ package final class Lane: Sendable {
     /// Whether a message came through the turn queue.
     @inline(__always)
     func isTurn(_ batch: DeliveryBatch, _ index: Int) -> Bool {
-        takesTurns.load(ordering: .relaxed) && batch.bytes[batch.deliveries[index].routingKey].elementsEqual(turnQueue)
+        let key = batch.deliveries[index].routingKey
+        return key.count == turnQueue.count && batch.bytes[key].elementsEqual(turnQueue)
+    }
+
+    /// Whether a message goes before those that are queued.
+    @inline(__always)
+    func isDue(_ batch: DeliveryBatch, _ index: Int) -> Bool {
+        batch.deliveries[index].origin == .due && !isPartition || isTurn(batch, index)
+    }
+
+    /// Whether other workers may get its messages at any time, and it has a turn queue when it needs one.
+    package var isShared: Bool { !isPartition && queue.broadcast == nil && !queue.isForStartup }
+
+    /// Not if the queue would hand over to another consumer or be deleted, or could drop a message that returns.
+    var mayYield: Bool {
+        let arguments = ["x-single-active-consumer", "x-message-ttl", "x-max-length", "x-max-length-bytes"]
+        return isShared && !queue.isAutoDeleted && (queue.arguments.isEmpty || !arguments.contains { queue.arguments[$0] != nil })
+    }
+
+    /// The prefetch of its next consumer.
+    package var window: UInt16 {
+        let narrow = narrowWindow.load(ordering: .relaxed)
+        return narrow == 0 ? prefetch : UInt16(clamping: narrow + keptPlaces)
     }
 
     /// Whether the order of its messages is to be kept.
@@ -83,7 +113,7 @@ package final class Lane: Sendable {
     }
 
     /// In powers of two, as a consumer must begin anew for each change.
-    private var keptPlaces: Int {
+    var keptPlaces: Int {
         let kept = kept.load(ordering: .relaxed)
         return kept <= 0 ? 0 : 1 << (Int.bitWidth - (kept - 1).leadingZeroBitCount)
     }
@@ -122,6 +152,7 @@ package final class Lane: Sendable {
         asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
         hasPythonTasks = tasks.values.contains(where: \.rules.isPython)
         hasFlowRules = tasks.values.contains { $0.rules.flow != nil }
+        hasRateLimits = tasks.values.contains { $0.rules.rateLimit != nil }
         hasLeases = tasks.values.contains(where: \.rules.isLeased)
         hasEarlyAcknowledgements = tasks.values.contains { $0.rules.delivery == .atMostOnce }
     }

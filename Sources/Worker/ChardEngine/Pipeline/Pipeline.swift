@@ -28,6 +28,8 @@ package final class Pipeline: EngineComponent {
     package let flow: FlowSupervisor
     package let leases: TaskLeases
     package let services: TaskServices
+    package let screening: Screening
+    package let prefetchWatch: PrefetchWatch
 
     /// - Parameter embedding: Nil in a worker with connections.
     package init(
@@ -47,31 +49,36 @@ package final class Pipeline: EngineComponent {
             logger: logger
         )
         resources = EngineResources(context, observers, embedding: embedding)
-        let flowParts = FlowComponents(resources)
+        rateLimits = RateLimits(results: celery.results, logger: logger, clock: context.clock)
+        let flowParts = FlowComponents(resources, rateLimits)
         runs = Runs(resources, flowParts)
         flow = FlowSupervisor(runs, flowParts)
         services = TaskServices(runs, roster: observers.roster)
-        postponement = Postponement(resources)
         leases = TaskLeases(services)
         revocations = Revocations(configuration.worker, results: celery.results, running: runs.running, logger: logger)
-        rateLimits = RateLimits(results: celery.results, logger: logger, clock: context.clock)
+        let mover = MessageMover(resources: resources, holdingQueues: flowParts.state.holdingQueues)
+        postponement = Postponement(mover, revocations)
 
         let (runners, results) = (TaskRunners(services), ResultWriter(services, leases))
         settlement = Settlement(services, FollowUps(services, runners, postponement), results)
-        let (refusals, parking) = (RefusalHandler(runs: runs, results: results), flowParts.parking)
+        let (refusals, lines) = (RefusalHandler(runs: runs, results: results), flowParts.lines)
         let parts = Intake.Parts(
             pool: resources.pool,
             overrides: overrides,
             flow: flowParts.state,
-            parking: parking,
+            broker: resources.broker,
+            lines: lines,
+            mover: mover,
             leases: leases,
-            gates: Gates(services, flowParts, revocations, rateLimits, postponement.held, leases),
-            verdicts: VerdictHandler(runs: runs, refusals: refusals, postponement: postponement, parking: parking),
+            gates: Gates(services, flowParts, revocations, leases),
+            verdicts: VerdictHandler(runs: runs, refusals: refusals, postponement: postponement, lines: lines),
             runs: runs,
             runners: runners,
             settlement: settlement,
             embedding: embedding
         )
         intake = Intake(context, parts)
+        screening = Screening(resources, intake, flowParts.keys)
+        prefetchWatch = PrefetchWatch(resources, intake)
     }
 }

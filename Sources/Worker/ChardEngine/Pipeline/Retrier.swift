@@ -39,7 +39,7 @@ struct Retrier: Sendable {
                 return true
             } catch {
                 troubles.note(what, error)
-                if hasSlot, !isSlotLent, ErrorKind(error).needsOperator {
+                if hasSlot, delivery.hasSlot, !isSlotLent, ErrorKind(error).needsOperator {
                     isSlotLent = true
                     lendSlot(of: delivery)
                 }

@@ -34,6 +34,9 @@ package final class TaskRun: Sendable {
         /// Whether an earlier message has finished under its task ID.
         var isIDReused = false
         var hasTakenReceipt = false
+        var passed = GateRecord()
+        /// The token of its rate limit, which goes back if a later gate stops it.
+        var rateToken: RateLimits.Limit?
         /// Whether it has expired while it waited for the confirmation of its early acknowledgement.
         var hasExpired = false
         /// For a message that came without a token: the name that it had before, or has been given here.

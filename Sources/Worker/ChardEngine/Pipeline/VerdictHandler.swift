@@ -9,7 +9,8 @@ struct VerdictHandler: EngineComponent {
     let runs: Runs
     let refusals: RefusalHandler
     let postponement: Postponement
-    let parking: Parking
+    let lines: WaitingLines
+    private var parking: Parking { lines.parking }
     var resources: EngineResources { runs.resources }
     private var release: HoldReleaser { runs.release }
 
@@ -24,6 +25,7 @@ struct VerdictHandler: EngineComponent {
         // Shutdown waits for messages that have no slot any more and are not acknowledged yet.
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
+        if let token = run.state.withLock({ $0.rateToken.take() }) { lines.refund(token, in: run.delivery.lane) }
         await handleWithSlots(run, verdict)
         // A partition's next message must not start while this one waits.
         var keepsPlace = false
@@ -33,22 +35,21 @@ struct VerdictHandler: EngineComponent {
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }
         switch wait {
-        case .here(let time, let reservation, let ended):
-            postponement.hold(run.delivery, for: time, reservation: reservation, keepsPlace: keepsPlace, ended: ended)
+        case .here(let time) where run.delivery.turn == nil:
+            postponement.hold(run, for: time, rank: keepsPlace ? .first : .queued)
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
             await postponement.delayInBroker(run, adding: headers, for: time, isFine: true)
         case .until(let eta): await postponement.postpone(run, until: eta)
-        case .parked: break
+        case .here, .inLine: break
         }
     }
 
     /// The steps that must be done before the next task may have this one's slots.
     private func handleWithSlots(_ run: TaskRun, _ verdict: Verdict) async {
-        if case .wait(.parked(let line, let limit)) = verdict {
+        if case .wait(.inLine(let line)) = verdict {
             _ = await release.settle(run, as: .waiting)
-            await celery.note(run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
-            return parking.park(run, in: line, limit: limit)
+            return lines.join(run, line)
         }
         parking.releasePlace(of: run.delivery)
         switch verdict {
@@ -57,6 +58,7 @@ struct VerdictHandler: EngineComponent {
                 run,
                 as: .postponed(for: .microseconds(eta.microsecondsSince1970 - clock.wallTime))
             )
+        case .wait(.here(let time)): if let turn = run.delivery.turn { lines.putBack(run, turn.key, for: time) }
         case .pass, .abandon, .wait: break
         case .refuse(let refusal):
             await refusals.refuse(run.delivery, refusal, run: run)

@@ -21,6 +21,8 @@ package final class WorkerPool: WorkerComponent {
     package let python: PythonPool?
     /// How many runs continue without a slot.
     package let lentSlots = Atomic<Int>(0)
+    /// How many messages wait in memory, until their time or in a line.
+    package let heldCount = Atomic<Int>(0)
     /// Celery's `worker_disable_prefetch`, and the Python tasks that run while it is set.
     private let disablesPrefetch: Bool
     private let pythonTasks = Atomic<Int>(0)
@@ -49,13 +51,23 @@ package final class WorkerPool: WorkerComponent {
             lanes: lanes.map { ($0.queue.priority, $0.queue.concurrency) },
             totalSlots: initialSize,
             maxRunners: min(slots + 4, 1024),
-            hasThreads: hasThreads
+            hasThreads: hasThreads,
+            now: { [clock = context.clock] in clock.now }
         )
         processes = ProcessPool(configuration.worker, source: configuration.source, logger: context.logger) {
             events.passOn($0, $1)
         }
         python = PythonPool(configuration, size: initialSize ?? slots, logger: context.logger)
         disablesPrefetch = python?.app.manifest.disablesPrefetch ?? false
+        for lane in lanes { prepare(lane) }
+    }
+
+    private func prepare(_ lane: Lane) {
+        guard lane.isShared else { return runners.excludeFromScreening(lane: lane.index) }
+        // Any worker may move due messages to the turn queue, and then die.
+        if !celery.broker.capabilities.contains(.exactDelays), !lane.queue.isAutoDeleted {
+            lane.takesTurns.store(true, ordering: .relaxed)
+        }
     }
 
     // MARK: Queues
@@ -71,6 +83,7 @@ package final class WorkerPool: WorkerComponent {
             runners.addLane(priority: queue.priority, slots: queue.concurrency)
             return Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }
+        if isNew { prepare(lane) }
         if !isNew { lane.isConsumed.store(true, ordering: .relaxed) }
         lane.wasCancelledByPause.store(false, ordering: .relaxed)
         broker.submit(.consume(lane))
@@ -138,6 +151,37 @@ package final class WorkerPool: WorkerComponent {
         lane.isPaused.load(ordering: .relaxed) || isFull(lane) || areChildrenBusy
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
             || isSuspended && !lane.isPartition && !lane.queue.isForStartup
+    }
+
+    /// Whether the lane should have a consumer now.
+    package func takesMessages(_ lane: Lane) -> Bool { !isHeldUp(lane) && !lane.isYielding.load(ordering: .relaxed) }
+
+    /// As under Celery, a Python app's queues have one prefetch limit together, unless `queues.yaml` gives one its own.
+    package func sharesPrefetch(_ lane: Lane) -> Bool {
+        guard python != nil, lane.isShared, let multiplier = configuration.worker.prefetchMultiplier else {
+            return false
+        }
+        return lane.queue.concurrency == configuredSize
+            && lane.queue.prefetch == min(multiplier * configuredSize, 65_535)
+    }
+
+    package var sharedPrefetch: UInt16 {
+        let lanes = lanes.all.filter(sharesPrefetch)
+        guard let most = lanes.map({ Int($0.prefetch) - $0.keptPlaces }).max(), most > 0 else { return 0 }
+        return UInt16(clamping: lanes.reduce(most) { $0 + $1.keptPlaces })
+    }
+
+    /// A held message takes a place of the prefetch. If held messages took all places, other tasks could not arrive.
+    func mayHold(in lane: Lane) -> Bool {
+        let window = Int(lane.window)
+        return heldCount.load(ordering: .relaxed) < (window == 0 ? 1000 : window / 2)
+    }
+
+    /// Workers of 0.3.0 and earlier move parked messages to the turn queue, so that is consumed too.
+    func noteLines(in lane: Lane) {
+        guard lane.isShared else { return }
+        lane.hasLines.store(true, ordering: .relaxed)
+        if !lane.takesTurns.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
     }
 
     /// Whether prefetching is disabled and every Python child has a task, so that no message may wait here.

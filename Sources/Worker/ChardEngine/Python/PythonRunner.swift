@@ -37,8 +37,7 @@ final class PythonRunner: TaskRunner {
 
     private func flags(of run: TaskRun) -> PythonFrame.Flags {
         var flags: PythonFrame.Flags = []
-        // Duplicates get their copy of the result from the app's backend.
-        if sharesBackend, run.holds?.isShared != true { flags.insert(.mayHandOver) }
+        if sharesBackend { flags.insert(.mayHandOver) }
         if run.known.rules.delivery == .atLeastOnce { flags.insert(.isAcknowledgedLate) }
         if start.events.isEnabled, run.known.rules.sendsEvents { flags.insert(.hasEvents) }
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }

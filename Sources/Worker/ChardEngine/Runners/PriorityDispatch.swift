@@ -1,5 +1,6 @@
 import ChardIO
 import DequeModule
+import Synchronization
 
 /// Which delivery runs next: a pure decision over the queues that a worker consumes.
 ///
@@ -7,49 +8,134 @@ import DequeModule
 /// Among the lanes that have both a delivery and a free slot the one with the highest priority is served; but a lane
 /// that has waited for `patience` starts of others goes first, so that the lowest is slow and never starved.
 package struct PriorityDispatch {
-    /// A delivery in its batch.
-    package struct Entry {
+    /// A delivery in its batch, or the call of a line.
+    package struct Entry: Sendable {
+        enum Rank: Sendable {
+            case queued
+            /// Its delay has ended, so it is older than those that are queued.
+            case due
+            /// It starts again before the others of its partition.
+            case first
+            case call
+        }
+
+        /// The start of a task for which a due one and another were both waiting.
+        struct Contest: Sendable {
+            var start: MonotonicTime
+            var isDue: Bool
+        }
+
         package var batch: DeliveryBatch
         package var index: Int
         /// The connection that brought it; an acknowledgement is good on that one only.
         package var epoch: Int
         /// When this worker received it.
         var receivedAt: MonotonicTime?
-        /// When the task may start, if its rate is limited and it has waited here.
-        var reservation: RateReservation?
+        var rank = Rank.queued
         /// Whether monitors have been told that it is here.
         var isAnnounced = false
         /// Whether it waited already when somebody looked.
         var wasSeen = false
+        var passed = GateRecord()
         /// What it was given when a runner took it; see `RunnerPool.issueTickets`.
         var ticket: Int?
-        /// Whether it has a reserved slot of a concurrency limit, which others wait for.
-        var isTurn = false
-        /// Whether it starts again before the others of its partition.
-        var goesFirst = false
-        /// Kept if it was decoded to announce it.
+        /// Grows within its lane.
+        fileprivate var number = 0
+        var contest: Contest?
+        var turn: Turn?
+        /// Kept if it was decoded while it waited.
         var message: TaskMessage?
 
-        package init(batch: DeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil, reservation: RateReservation? = nil, isAnnounced: Bool = false, wasSeen: Bool = false, ticket: Int? = nil) {
+        private static let noBatch = DeliveryBatch(bytes: [], deliveries: [])
+
+        package init(batch: DeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil) {
             self.batch = batch
             self.index = index
             self.epoch = epoch
             self.receivedAt = receivedAt
-            self.reservation = reservation
-            self.isAnnounced = isAnnounced
-            self.wasSeen = wasSeen
-            self.ticket = ticket
         }
+
+        init(call turn: Turn) {
+            self.init(batch: Self.noBatch, index: 0, epoch: 0)
+            (rank, self.turn) = (.call, turn)
+        }
+
+        /// For a message that has waited elsewhere in this worker.
+        init(_ run: TaskRun) {
+            let delivery = run.delivery
+            self.init(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch, receivedAt: delivery.receivedAt)
+            (isAnnounced, passed) = (delivery.isAnnounced, run.state.withLock(\.passed))
+        }
+    }
+
+    typealias Candidate = (number: Int, entry: Entry)
+
+    struct LaneLoad {
+        /// Messages, and when the first of them was received.
+        var waiting: Int
+        var oldest: MonotonicTime?
+        /// Those that `Screening` has left here.
+        var screened: Int
+        var running: Int
+        var freeSlots: Int
+        var starts: Int
+        /// Changes whenever a slot that the lane could use is taken.
+        var progress: Int
     }
 
     private struct Lane {
         var priority: Int
         var slots: Int
         var waiting: Deque<Entry> = []
-        /// How many at the front monitors have been told of.
+        var due: Deque<Entry> = []
+        var calls: Deque<Entry> = []
+        /// Of all three.
+        var count = 0
+        /// How many at the front of `waiting` monitors have been told of, and `Screening` has seen.
         var announced = 0
+        var screened = 0
+        /// How many of those it is still looking at.
+        var inScreening = 0
+        var isScreened = true
         var running = 0
         var passedOver = 0
+        var added = 0
+        var starts = 0
+        var share = DueShare()
+        var isCallNext = true
+
+        /// Due messages go first. Calls alternate with queued messages, so that neither starves the other.
+        mutating func removeNext(now: () -> MonotonicTime, slots: Int) -> Entry {
+            count -= 1
+            guard !due.isEmpty else {
+                share.reset()
+                return removeOther()
+            }
+            guard due.count <= count else { return due.removeFirst() }
+            let isDue = !share.letsOtherPass(slots: slots)
+            var entry = isDue ? due.removeFirst() : removeOther()
+            entry.contest = Entry.Contest(start: now(), isDue: isDue)
+            return entry
+        }
+
+        @inline(__always)
+        private mutating func removeOther() -> Entry {
+            let isCall = !calls.isEmpty && (isCallNext || waiting.isEmpty)
+            isCallNext = !isCall
+            if isCall { return calls.removeFirst() }
+            (announced, screened) = (max(0, announced - 1), max(0, screened - 1))
+            return waiting.removeFirst()
+        }
+
+        /// The place in `waiting` of the first entry with at least this number.
+        func place(of number: Int) -> Int {
+            var (low, high) = (0, waiting.count)
+            while low < high {
+                let middle = (low + high) / 2
+                if waiting[middle].number < number { low = middle + 1 } else { high = middle }
+            }
+            return low
+        }
     }
 
     static let patience = 32
@@ -60,6 +146,7 @@ package struct PriorityDispatch {
     private(set) var totalSlots: Int
     private(set) var waitingCount = 0
     private(set) var runningCount = 0
+    private var startCount = 0
 
     /// - Parameters:
     ///   - lanes: Priority (larger is first) and number of slots of each lane.
@@ -80,49 +167,63 @@ package struct PriorityDispatch {
         order = lanes.indices.sorted { (lanes[$0].priority, -$0) > (lanes[$1].priority, -$1) }
     }
 
-    mutating func add(_ entry: Entry, lane: Int) {
+    mutating func add(_ entry: consuming Entry, lane: Int) {
         waitingCount += 1
-        guard entry.isTurn || entry.goesFirst else { return lanes[lane].waiting.append(entry) }
-        let place = turns(lane: lane)
-        lanes[lane].waiting.insert(entry, at: place)
-        lanes[lane].announced = min(lanes[lane].announced, place)
+        lanes[lane].count += 1
+        lanes[lane].added += 1
+        entry.number = lanes[lane].added
+        switch entry.rank {
+        case .queued: lanes[lane].waiting.append(entry)
+        case .due: lanes[lane].due.append(entry)
+        case .call: lanes[lane].calls.append(entry)
+        case .first:
+            lanes[lane].waiting.prepend(entry)
+            lanes[lane].announced = 0
+        }
     }
 
-    /// How many turns wait. They are at the front.
-    private func turns(lane: Int) -> Int { lanes[lane].waiting.prefix(while: \.isTurn).count }
+    /// Whether one more could start at once, besides all that wait, when a running task of the lane has ended.
+    func hasSlotsForAll(lane: Int) -> Bool { waitingCount <= freeSlots(lane) }
 
-    func firstTurn(lane: Int) -> Entry? { lanes[lane].waiting.first.flatMap { $0.isTurn ? $0 : nil } }
-
-    mutating func removeTurns(lane: Int) -> [Entry] {
-        let count = turns(lane: lane)
-        defer { lanes[lane].waiting.removeFirst(count) }
-        waitingCount -= count
-        lanes[lane].announced = max(0, lanes[lane].announced - count)
-        return Array(lanes[lane].waiting.prefix(count))
+    private func freeSlots(_ lane: Int) -> Int {
+        max(0, min(lanes[lane].slots - lanes[lane].running, totalSlots - runningCount))
     }
 
-    func hasFreeSlot(lane: Int) -> Bool {
-        lanes[lane].waiting.isEmpty && lanes[lane].running < lanes[lane].slots && runningCount < totalSlots
+    func load(lane index: Int) -> LaneLoad {
+        let lane = lanes[index]
+        return LaneLoad(
+            waiting: lane.count - lane.calls.count,
+            oldest: lane.waiting.first?.receivedAt,
+            screened: lane.screened - lane.inScreening,
+            running: lane.running,
+            freeSlots: freeSlots(index),
+            starts: lane.starts,
+            progress: lane.running >= lane.slots ? lane.starts : startCount
+        )
     }
 
     /// Whether `next` would return something.
     var hasNext: Bool {
-        waitingCount > 0 && runningCount < totalSlots
-            && lanes.contains { !$0.waiting.isEmpty && $0.running < $0.slots }
+        waitingCount > 0 && runningCount < totalSlots && lanes.contains { $0.count > 0 && $0.running < $0.slots }
     }
 
     /// Takes the delivery that is to start now, and a slot of its lane.
-    mutating func next() -> (entry: Entry, lane: Int)? {
+    mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
         guard waitingCount > 0, runningCount < totalSlots, let lane = choose() else { return nil }
-        for other in lanes.indices where other != lane && !lanes[other].waiting.isEmpty {
+        for other in lanes.indices where other != lane && lanes[other].count > 0 {
             lanes[other].passedOver += 1
         }
         lanes[lane].passedOver = 0
         lanes[lane].running += 1
+        lanes[lane].starts += 1
         waitingCount -= 1
         runningCount += 1
-        lanes[lane].announced = max(0, lanes[lane].announced - 1)
-        return (lanes[lane].waiting.removeFirst(), lane)
+        startCount += 1
+        return (lanes[lane].removeNext(now: now, slots: min(lanes[lane].slots, totalSlots)), lane)
+    }
+
+    mutating func charge(_ contest: Entry.Contest, lane: Int, now: MonotonicTime) {
+        lanes[lane].share.charge(now.nanoseconds(since: contest.start), isDue: contest.isDue)
     }
 
     /// Gives a slot back.
@@ -140,13 +241,15 @@ package struct PriorityDispatch {
     mutating func setSlots(_ slots: Int, lane: Int) { lanes[lane].slots = max(1, slots) }
     mutating func setTotalSlots(_ slots: Int) { totalSlots = max(1, slots) }
 
-    func waiting(lane: Int) -> Int { lanes[lane].waiting.count }
+    func waiting(lane: Int) -> Int { lanes[lane].count - lanes[lane].calls.count }
+    func calls(lane: Int) -> Int { lanes[lane].calls.count }
     func running(lane: Int) -> Int { lanes[lane].running }
 
     /// What has not started, in the order in which it came, of one lane after the other.
     func waitingEntries(limit: Int) -> [(entry: Entry, lane: Int)] {
         var entries: [(entry: Entry, lane: Int)] = []
         for lane in lanes.indices where entries.count < limit {
+            entries += lanes[lane].due.prefix(limit - entries.count).map { ($0, lane) }
             entries += lanes[lane].waiting.prefix(limit - entries.count).map { ($0, lane) }
         }
         return entries
@@ -173,21 +276,62 @@ package struct PriorityDispatch {
         }
     }
 
-    /// Takes out what has not started, of one lane or of all.
+    /// Takes out the messages that have not started, of one lane or of all.
     mutating func removeWaiting(lane only: Int?) -> [(entry: Entry, lane: Int)] {
         var removed: [(entry: Entry, lane: Int)] = []
         for lane in lanes.indices where only == nil || only == lane {
-            removed += lanes[lane].waiting.map { ($0, lane) }
-            lanes[lane].waiting = []
-            lanes[lane].announced = 0
+            removed += (lanes[lane].due + lanes[lane].waiting).map { ($0, lane) }
+            (lanes[lane].due, lanes[lane].waiting, lanes[lane].count) = ([], [], lanes[lane].calls.count)
+            (lanes[lane].announced, lanes[lane].screened) = (0, 0)
         }
         waitingCount -= removed.count
         return removed
     }
 
+    // MARK: Screening
+
+    /// When the first message was received that has no free slot, and that `Screening` has not seen.
+    private func firstUnscreened(_ lane: Int) -> MonotonicTime? {
+        guard lanes[lane].isScreened, lanes[lane].screened < lanes[lane].waiting.count, freeSlots(lane) == 0 else { return nil }
+        return lanes[lane].waiting[lanes[lane].screened].receivedAt ?? MonotonicTime(nanoseconds: 0)
+    }
+
+    var oldestUnscreened: MonotonicTime? { lanes.indices.lazy.compactMap(firstUnscreened).min() }
+
+    /// Some unscreened messages of one lane, and the number of its first message. They keep waiting meanwhile.
+    mutating func takeUnscreened(_ limit: Int, receivedBy time: MonotonicTime) -> (Int, first: Int, [Candidate])? {
+        guard let lane = order.first(where: { firstUnscreened($0).map { $0 <= time } ?? false }) else { return nil }
+        let entries = lanes[lane].waiting[lanes[lane].screened...].prefix(limit).prefix { $0.receivedAt ?? time <= time }
+        let candidates = entries.map { ($0.number, $0) }
+        lanes[lane].screened += candidates.count
+        lanes[lane].inScreening = candidates.count
+        return (lane, lanes[lane].waiting[0].number, candidates)
+    }
+
+    /// Removes the entries with these numbers, unless they have started. Returns those that it has removed.
+    mutating func finishScreening(lane: Int, removing numbers: Set<Int>, decoded: [Int: TaskMessage]) -> Set<Int> {
+        lanes[lane].inScreening = 0
+        guard let first = (Array(numbers) + decoded.keys).min() else { return [] }
+        let range = min(lanes[lane].place(of: first), lanes[lane].screened)..<lanes[lane].screened
+        var (kept, removed) = ([Entry](), Set<Int>())
+        for var entry in lanes[lane].waiting[range] {
+            entry.message = entry.message ?? decoded[entry.number]
+            if numbers.contains(entry.number) { removed.insert(entry.number) } else { kept.append(entry) }
+        }
+        lanes[lane].waiting.replaceSubrange(range, with: kept)
+        lanes[lane].screened -= removed.count
+        lanes[lane].count -= removed.count
+        if !removed.isEmpty { lanes[lane].announced = min(lanes[lane].announced, range.lowerBound) }
+        waitingCount -= removed.count
+        return removed
+    }
+
+    /// For a lane whose messages must leave it in their order.
+    mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
+
     private func choose() -> Int? {
         var best: Int?
-        for lane in order where !lanes[lane].waiting.isEmpty && lanes[lane].running < lanes[lane].slots {
+        for lane in order where lanes[lane].count > 0 && lanes[lane].running < lanes[lane].slots {
             if lanes[lane].passedOver >= Self.patience { return lane }
             if best == nil { best = lane }
         }

@@ -32,14 +32,15 @@ package final class RunnerPool: TaskExecutor, Sendable {
         var handedOut = 0
         var handedOutAtLastLook = 0
         var isStopped = false
+        let now: @Sendable () -> MonotonicTime
         var issueTicket: (@Sendable (_ lane: Int) -> Int?)?
 
         var hasWork: Bool { !jobs.isEmpty || dispatch.hasNext }
         var activeCount: Int { runnerCount - parked.count }
 
         mutating func nextDelivery() -> (entry: PriorityDispatch.Entry, lane: Int)? {
-            guard var next = dispatch.next() else { return nil }
-            next.entry.ticket = issueTicket?(next.lane)
+            guard var next = dispatch.next(now: now) else { return nil }
+            if next.entry.rank != .call { next.entry.ticket = issueTicket?(next.lane) }
             handedOut += 1
             return next
         }
@@ -62,9 +63,15 @@ package final class RunnerPool: TaskExecutor, Sendable {
     ///   - totalSlots: How many tasks may run at once in all; nil for as many as the lanes allow.
     ///   - maxRunners: How many threads there may be; beyond that, blocked bodies hold up the others.
     ///   - hasThreads: Without threads, work happens only in `step`.
-    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int?, maxRunners: Int, hasThreads: Bool = true) {
+    init(
+        lanes: [(priority: Int, slots: Int)],
+        totalSlots: Int?,
+        maxRunners: Int,
+        hasThreads: Bool = true,
+        now: @escaping @Sendable () -> MonotonicTime = { .now }
+    ) {
         self.hasThreads = hasThreads
-        state = Mutex(State(dispatch: PriorityDispatch(lanes: lanes, totalSlots: totalSlots)))
+        state = Mutex(State(dispatch: PriorityDispatch(lanes: lanes, totalSlots: totalSlots), now: now))
         self.maxRunners = Atomic(max(2, maxRunners))
     }
 
@@ -87,7 +94,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
     // MARK: From the connection
 
     /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
-    package func push(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
+    func push(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
         wakeOne { state in
             for index in batch.deliveries.indices where except.isEmpty || !except.contains(index) {
                 guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel), lane < lanes.count else {
@@ -96,7 +103,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
                 guard without.isEmpty || !without.contains(lane) else { continue }
                 let epoch = lanes[lane].epoch.load(ordering: .relaxed)
                 var entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: time)
-                entry.isTurn = lanes[lane].isTurn(batch, index)
+                if lanes[lane].isDue(batch, index) { entry.rank = .due }
                 state.dispatch.add(entry, lane: lane)
             }
         }
@@ -112,14 +119,25 @@ package final class RunnerPool: TaskExecutor, Sendable {
         state.withLock { $0.dispatch.removeWaiting(lane: lane) }
     }
 
-    /// The delivery tag of the first waiting message from the turn queue.
-    package func firstTurn(lane: Int) -> UInt64? {
-        state.withLock { $0.dispatch.firstTurn(lane: lane) }.map { $0.batch.deliveries[$0.index].deliveryTag }
+    func load(lane: Int) -> PriorityDispatch.LaneLoad { state.withLock { $0.dispatch.load(lane: lane) } }
+    func calls(lane: Int) -> Int { state.withLock { $0.dispatch.calls(lane: lane) } }
+    func hasSlotsForAll(lane: Int) -> Bool { state.withLock { $0.dispatch.hasSlotsForAll(lane: lane) } }
+
+    func charge(_ contest: PriorityDispatch.Entry.Contest, lane: Int) {
+        state.withLock { state in state.dispatch.charge(contest, lane: lane, now: state.now()) }
     }
 
-    package func removeTurns(lane: Int) -> [PriorityDispatch.Entry] { state.withLock { $0.dispatch.removeTurns(lane: lane) } }
+    var oldestUnscreened: MonotonicTime? { state.withLock(\.dispatch.oldestUnscreened) }
 
-    package func hasFreeSlot(lane: Int) -> Bool { state.withLock { $0.dispatch.hasFreeSlot(lane: lane) } }
+    func takeUnscreened(_ limit: Int, receivedBy time: MonotonicTime) -> (Int, first: Int, [PriorityDispatch.Candidate])? {
+        state.withLock { $0.dispatch.takeUnscreened(limit, receivedBy: time) }
+    }
+
+    func finishScreening(lane: Int, removing numbers: Set<Int>, decoded: [Int: TaskMessage]) -> Set<Int> {
+        state.withLock { $0.dispatch.finishScreening(lane: lane, removing: numbers, decoded: decoded) }
+    }
+
+    func excludeFromScreening(lane: Int) { state.withLock { $0.dispatch.excludeFromScreening(lane: lane) } }
 
     /// See `PriorityDispatch.announceWaiting`. No runner takes a delivery meanwhile, so `tell` has the first word.
     func announceWaiting(limit: Int, _ tell: (inout PriorityDispatch.Entry, _ lane: Int) -> Void) {

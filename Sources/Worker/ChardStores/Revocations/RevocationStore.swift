@@ -8,13 +8,18 @@ import ChardRedis
 ///
 /// `chard-revoked` holds ids, `chard-revoked-stamps` holds `["header", value]` as JSON; both with the global prefix.
 ///
+/// A delayed task can be due after its revocation has expired. So `chard-revoked.delayed` lists the delayed tasks, scored by
+/// the time until which a revocation must last, and `chard-revoked.kept` those of them that are revoked. Neither has a limit.
+///
 /// Pub/Sub ignores database numbers, so each message names its database. Earlier releases use the same channel without that.
 package struct RevocationStore: Sendable {
     let results: RedisResults
     private let limit: Int
-    private let lifetime: Double
-    private let idsKey: String
+    let lifetime: Double
+    let idsKey: String
     private let stampsKey: String
+    let delayedKey: String
+    let keptKey: String
 
     /// - Parameters:
     ///   - limit: How many ids are kept at most; the oldest go first.
@@ -25,11 +30,12 @@ package struct RevocationStore: Sendable {
         self.lifetime = lifetime
         idsKey = Self.idsKey(results)
         stampsKey = idsKey + "-stamps"
+        (delayedKey, keptKey) = (idsKey + ".delayed", idsKey + ".kept")
     }
 
     static func idsKey(_ results: RedisResults) -> String { results.commands.namespace.revocationChannel }
 
-    private var database: Int { results.client.url.database }
+    var database: Int { results.client.url.database }
 
     package func save(ids: [String], now: Double) async throws {
         try await save(
@@ -94,14 +100,16 @@ package struct RevocationStore: Sendable {
     }
 
     /// What a message on the channel revokes in this database; nothing if it is invalid.
-    package func news(_ bytes: [UInt8]) async throws -> (ids: [RevokedIDs.Entry], stamps: [RevokedStamps.Stamp]) {
-        guard let news = try? JSONParser.parse(bytes) else { return ([], []) }
+    package func news(
+        _ bytes: [UInt8]
+    ) async throws -> (ids: [RevokedIDs.Entry], stamps: [RevokedStamps.Stamp], kept: [String: Double]) {
+        guard let news = try? JSONParser.parse(bytes) else { return ([], [], [:]) }
         let now = WallClock.seconds
         let time = news["time"]?.doubleValue ?? now
         var ids = (news["ids"]?.arrayValue ?? []).compactMap(\.stringValue)
         var stamps = (news["stamps"]?.arrayValue ?? []).compactMap(Self.stamp)
         if let origin = news["db"]?.intValue {
-            guard origin == database else { return ([], []) }
+            guard origin == database else { return ([], [], [:]) }
         } else {
             // An earlier release has added them to its database's sets before it published.
             let scores = try await results.client.pipeline(ids.map { RedisCommand("ZSCORE", key: idsKey, $0) })
@@ -109,7 +117,8 @@ package struct RevocationStore: Sendable {
             ids = zip(ids, scores).filter { ($0.1.text.flatMap { Double($0) } ?? 0) > now }.map { $0.0 }
             if !stamps.isEmpty { stamps = try await load(now: now).stamps }
         }
-        return (ids.map { RevokedIDs.Entry(id: $0, time: time) }, stamps)
+        let kept = (news["kept"]?.mapValue ?? [:]).compactMap { id, end in end.doubleValue.map { (id, $0) } }
+        return (ids.map { RevokedIDs.Entry(id: $0, time: time) }, stamps, Dictionary(kept) { $1 })
     }
 
     private static func stamp(_ pair: CeleryValue) -> RevokedStamps.Stamp? {

@@ -8,13 +8,13 @@ import Testing
 struct HoldStoreTests {
     private static let hour = Duration.seconds(3600)
 
-    @Test(arguments: StoreUnderTest.available) func aFreeSlotIsReservedForTheNextInLine(
-        kind: StoreUnderTest
-    ) async throws {
+    @Test(arguments: StoreUnderTest.available) func aFreeSlotGoesToTheFirstInLine(kind: StoreUnderTest) async throws {
         try await kind.use { (store, _, queue) async throws in
             let line = FlowLine.limit(task: queue, key: "")
-            func take(_ token: String, turn: String? = nil) async throws -> SlotAcquisition {
-                try await store.take(token, line, of: queue, limit: 1, turn: turn)
+            func take(_ token: String, isFirst: Bool = false, reserved: String? = nil) async throws -> SlotAcquisition {
+                var request = SlotRequest(token: token, line: line, queue: queue, limit: 1)
+                (request.isFirst, request.reserved) = (isFirst, reserved)
+                return try await store.take(request)
             }
             #expect(try await take("a") == .unknown)
             try await store.open(queue, holdingQueues: 0, filled: [], hasLostData: false)
@@ -22,29 +22,50 @@ struct HoldStoreTests {
             #expect(try await take("b") == .full)
             let holdingQueue = try await store.holdingQueue(of: line, in: queue)
             #expect(try await store.queuesWithParkedTasks().contains(queue))
-            #expect(try await store.free("a", line, of: queue, limit: 1, next: "turn") == .holdingQueue(holdingQueue))
-            #expect(try await take("newcomer") == .full)
-            #expect(try await take("b", turn: "turn") == .taken)
-            #expect(try await take("copy of b", turn: "turn") == .full)
+            #expect(try await store.free("a", line, of: queue) == holdingQueue)
+            #expect(try await take("newcomer") == .behind(holdingQueue))
+            #expect(try await take("b", isFirst: true) == .taken)
+            // An earlier release reserves a slot under a token of its own.
+            #expect(try await take("c", isFirst: true, reserved: "b") == .taken)
+            #expect(try await take("copy of c", isFirst: true, reserved: "b") == .full)
         }
     }
 
     @Test(arguments: StoreUnderTest.available) func queuesTakeTurnsAtOneLimit(kind: StoreUnderTest) async throws {
         try await kind.use { (store, _, name) async throws in
             let (line, first, second) = (FlowLine.limit(task: name, key: ""), name + "1", name + "2")
-            func free(_ queue: String, limit: Int = 1) async throws -> NextInLine {
-                try await store.free("turn", line, of: queue, limit: limit, next: "turn")
+            func take(_ queue: String) async throws -> Bool {
+                var request = SlotRequest(token: queue, line: line, queue: queue, limit: 1)
+                request.isFirst = true
+                return try await store.take(request) == .taken
             }
             for queue in [first, second] {
-                _ = try await store.holdingQueue(of: line, in: queue)
-                #expect(try await free(queue, limit: 0) == .none)
+                try await store.open(queue, holdingQueues: 0, filled: [], hasLostData: false)
             }
-            #expect(try await free(first) == .holdingQueue(0))
-            #expect(try await free(first) == .queue(second))
-            #expect(try await free(second) == .holdingQueue(0))
-            #expect(try await free(first) == .holdingQueue(0))
-            try await store.skip(second, in: line)
-            #expect(try await free(first) == .holdingQueue(0))
+            let end = ContinuousClock.now + .seconds(60)
+            // The first queue always asks first.
+            while try await take(first), ContinuousClock.now < end {
+                #expect(try await !take(second))
+                try await Task.sleep(for: .milliseconds(100))
+                try await store.free(first, line, of: first)
+            }
+            #expect(try await take(second))
+            try await store.free(second, line, of: second)
+            #expect(try await take(first))
+        }
+    }
+
+    @Test(arguments: StoreUnderTest.available) func aLineStaysOpenWhileAWorkerHoldsItsMessage(
+        kind: StoreUnderTest
+    ) async throws {
+        try await kind.use { (store, _, queue) async throws in
+            let (held, done) = (FlowLine.rate(task: "held"), FlowLine.rate(task: "done"))
+            try await store.parked(in: 0, held, of: queue, isHeld: true)
+            #expect(try await !store.left(0, held, of: queue))
+            try await store.parked(in: 1, done, of: queue, isHeld: false)
+            #expect(try await store.left(1, done, of: queue))
+            #expect(try await store.closedHoldingQueues(of: queue) == [1])
+            #expect(try await store.closedHoldingQueues(of: queue) == nil)
         }
     }
 
@@ -214,10 +235,15 @@ struct HoldStoreTests {
             func claim() -> Claim { Claim(id: who, token: pick("1", "2"), state: pick(.waiting, .running, .succeeded)) }
             let reply: Any
             switch pick(0, 0, 1, 1, 2, 3, 4, 5, 5, 5, 6, 7, 8, 9) {
-            case 0: reply = try await store.take(who, line, of: queue, limit: limit, turn: pick(nil, other))
-            case 1: reply = try await store.free(who, line, of: queue, limit: limit, next: other)
-            case 2: reply = try await store.parked(in: holdingQueue, line, of: queue)
-            case 3: reply = try await store.left(holdingQueue, line, of: queue, token: who)
+            case 0:
+                var request = SlotRequest(token: who, line: line, queue: queue, limit: limit)
+                // The turns of two queues depend on the time.
+                (request.isFirst, request.reserved) = (pick(true, false), pick(nil, other))
+                request.queue = name + "q"
+                reply = try await store.take(request)
+            case 1: reply = try await store.free(who, line, of: queue) ?? -1
+            case 2: reply = try await store.parked(in: holdingQueue, line, of: queue, isHeld: false)
+            case 3: reply = try await store.left(holdingQueue, line, of: queue)
             case 4:
                 reply =
                     try await store.swapClaim(

@@ -64,10 +64,11 @@ import Testing
         #expect(Self.answer(core, "query_task", ["ids": ["id-1", "?"]])?["id-1"]?.arrayValue?.first == "scheduled")
         core.postponement.held.remove(number)
         #expect(core.postponement.held.all().map(\.id) == ["id-2"])
-        let limited = core.postponement.held.hold(message, eta: nil)
+        core.flow.parked.add("id-1", to: LineKey(lane: 0, line: .rate(task: "t"))) { ["id": "id-1"] }
         #expect(Self.answer(core, "reserved")?.arrayValue?.map { $0["id"] } == ["id-1"])
         #expect(Self.answer(core, "scheduled")?.arrayValue?.count == 1)
-        core.postponement.held.remove(limited)
+        core.flow.parked.keep(newest: 0, of: LineKey(lane: 0, line: .rate(task: "t")))
+        #expect(Self.answer(core, "reserved") == [])
         #expect(core.postponement.held.all(MonotonicTime.now.advanced(by: .seconds(61))).isEmpty)
         #expect(core.postponement.held.all().isEmpty)
     }

@@ -9,7 +9,7 @@ import Testing
 @testable import ChardConfig
 @testable import ChardEngine
 
-/// Which limit holds, and who is held.
+/// Which limit holds.
 struct RateLimitsTests {
     private let limits = RateLimits(results: nil, logger: .silent)
 
@@ -39,21 +39,6 @@ struct RateLimitsTests {
         #expect(limits.limit(of: known(own)) == nil)
     }
 
-    @Test func heldMessagesTakeHalfOfTheWindow() throws {
-        let limit = RateLimits.Limit(task: "t", rate: "10/s", scope: .worker)
-        func hold(_ wait: Duration, lane: Int = 0, prefetch: Int = 8) -> Bool {
-            limits.hold(wait, lane: lane, prefetch: prefetch, limit)
-        }
-        #expect((0..<6).map { _ in hold(.milliseconds(300)) } == [true, true, true, true, false, false])
-        #expect(hold(.milliseconds(300), lane: 1))
-        limits.release(lane: 0)
-        #expect(!hold(.milliseconds(500)), "four places are used up in 400 ms")
-        #expect(hold(.milliseconds(300)))
-        #expect(!hold(.seconds(3), lane: 2, prefetch: 1000), "more than two seconds wait in the broker")
-        #expect(!hold(.zero, lane: 2, prefetch: 1), "a window of one is not for waiting")
-        #expect(hold(.milliseconds(300), lane: 2, prefetch: 0), "a window without a limit")
-    }
-
     @Test(
         arguments: [
             (0.0, -5), (0.02, -5), (0.04, -5), (0.07, -4), (0.3, -2), (0.5, -1), (0.7, -1), (0.9, 0), (1.0, 0),
@@ -67,23 +52,23 @@ struct RateLimitsTests {
 /// The ledger that all workers share, on a real Redis.
 @Suite(.disabled(if: ServersUnderTest.redis == nil, ServersUnderTest.noRedis), .timeLimit(.minutes(5)))
 struct ClusterRateTests {
-    @Test func slotsAreHandedOutOnce() async throws {
+    @Test func tokensAreHandedOutOnce() async throws {
         let results = RedisResults(ResultBackendSettings(), url: try RedisURL(try #require(ServersUnderTest.redis)))
         defer { results.close() }
         let (first, second) = (ClusterRate(results: results), ClusterRate(results: results))
         let task = ServersUnderTest.name()
-        var waits: [Int64] = []
-        for number in 0..<6 {
-            let rate = number.isMultiple(of: 2) ? first : second
-            waits.append(try await rate.reserve(task, interval: 3_600_000_000_000))
+        let (key, hour) = (results.commands.globalPrefix + "chard-rate-\(task)", Int64(3_600_000_000_000))
+        // Some time passes between the calls, but no minute.
+        let almostAnHour = (hour - 60_000_000_000)...hour
+        #expect(try await first.take(task, interval: hour, waited: 0) == nil)
+        for rate in [second, first] {
+            #expect(almostAnHour.contains(try #require(await rate.take(task, interval: hour, waited: hour))))
         }
-        for (number, wait) in waits.enumerated() {
-            // Some time passes between the calls, but no minute.
-            let slot = Int64(number) * 3_600_000_000_000
-            #expect((max(0, slot - 60_000_000_000)...slot).contains(wait))
-        }
-        #expect(try await first.reserve(task, interval: 500_000_000) == 0, "another limit begins anew")
-        let key = results.commands.globalPrefix + "chard-rate-\(task)"
+        try await first.refund(task, interval: hour)
+        #expect(try await second.take(task, interval: hour, waited: 0) == nil)
+        _ = try await results.client.send(RedisCommand("SET", key: key, "9000000000000000.00 3600000000.0"))
+        #expect(try await first.take(task, interval: hour, waited: 0) == hour, "an earlier release has booked a backlog")
+        #expect(try await first.take(task, interval: 500_000_000, waited: 0) == nil, "another limit starts again")
         let lifetime = try await results.client.send(RedisCommand("PTTL", key: key)).integer ?? 0
         #expect((1...1500).contains(lifetime))
     }

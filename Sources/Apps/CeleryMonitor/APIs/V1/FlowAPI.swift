@@ -33,7 +33,7 @@ enum FlowAPI: API {
                 try await flow.lines().filter { $0.task != nil }.map { line in
                     [
                         "task": CeleryValue(line.task), "key": .string(monitor.redaction.flowKey(line.key)),
-                        "queue": .string(line.queue),
+                        "queue": .string(line.queue), "rate_limited": .bool(line.isRateLimited),
                         "running": .int(line.running), "waiting": .int(picture.queue(line.holdingQueue)?.ready ?? 0),
                     ]
                 }

@@ -21,6 +21,7 @@ enum QueuesAPI: API {
                 ("delivered", "number?"), ("acknowledged", "number?"), ("oldest", "number?"), ("leader", "string?"),
                 ("members", "array"), ("policy", "string?"), ("bytes", "integer?"), ("priority", "integer?"),
                 ("is_paused", "boolean"), ("paused", "integer"), ("waiting_for_slot", "integer"),
+                ("waiting_for_rate_limit", "integer"),
             ]),
             more: ["time": ["type": "number"], "problem": ["type": ["string", "null"]]]
         )
@@ -46,6 +47,7 @@ enum QueuesAPI: API {
             "bytes": CeleryValue(queue.bytes), "priority": CeleryValue(queue.priority),
             "is_paused": .bool(queue.isPaused), "paused": .int(held.paused),
             "waiting_for_slot": .int(held.waitingForSlot),
+            "waiting_for_rate_limit": .int(held.waitingForRate),
         ]
         fields["delayed"] = queue.delayed.map(CeleryValue.int)
         return .map(fields)

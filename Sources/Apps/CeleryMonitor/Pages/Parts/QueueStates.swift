@@ -79,7 +79,7 @@ struct QueueStates: Sendable {
             // Without Redis, only the monitor knows that a queue is paused.
             let isCounted = held.pauses.contains { $0.pause.isOf(queue: queue.name) }
             return counts.paused &+ (queue.isPaused && !isCounted ? queue.ready : 0)
-        case .waiting: return counts.waitingForSlot
+        case .waiting: return counts.waitingForLimit
         default: return activity.counts[queue.name]?[phase] ?? 0
         }
     }

@@ -2,7 +2,7 @@ import ChardHistory
 import ChardMonitorModel
 
 extension TaskPhase {
-    var title: String { self == .waiting ? "waiting for a slot" : rawValue }
+    var title: String { self == .waiting ? "waiting for a limit" : rawValue }
 
     /// For headings.
     var label: String { title.prefix(1).uppercased() + title.dropFirst() }

@@ -10,7 +10,7 @@ struct FlowCommand: AsyncParsableCommand {
             Flow control rules are concurrency limits, unique tasks and debouncing.
 
             EXAMPLES:
-              # Show what is paused, and which tasks are waiting for a slot
+              # Show what is paused, and which tasks are waiting for a limit
               chard -A shop flow
               # Change a limit on all workers, and restore the configured one
               chard -A shop flow set shop.charge_card 'concurrency: {limit: 3}'
@@ -51,6 +51,10 @@ struct FlowList: AsyncParsableCommand {
                 if waiting > 0 { held.add(line.key, "\(waiting)", line.queue) }
                 continue
             }
+            if line.isRateLimited {
+                if waiting > 0 { turns.add(task, "(rate limit)", "-", "\(waiting)", line.queue) }
+                continue
+            }
             turns.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(waiting)", line.queue)
         }
         broker.stop()
@@ -74,7 +78,7 @@ struct FlowList: AsyncParsableCommand {
         }
         let tables = [
             ("Paused", FlowTables.pauses(pauses)), ("Held by a pause", held), ("Set at run time", set),
-            ("Waiting for a slot", turns), ("Claims of unique tasks", claims),
+            ("Waiting for a limit", turns), ("Claims of unique tasks", claims),
         ]
         for (title, table) in tables where !table.isEmpty {
             print("\(title):")

@@ -1,0 +1,121 @@
+import CeleryProtocol
+import ChardIO
+import Synchronization
+
+/// Records lines in the broker, where there is no Redis for it. Only rate limits have lines then, so there are few.
+///
+/// The queue `chard.lines` has a message `QUEUE LINE` for each, separated by a tab. A line is never closed, and the number
+/// of its holding queue is a digest of its name.
+package final class BrokerLineIndex: LineStore {
+    private struct Entry: Hashable {
+        var queue: String
+        var line: FlowLine
+
+        var message: BrokerMessage {
+            // The properties say only that it is persistent.
+            let body = Array("\(queue)\t\(line.text)".utf8)
+            var message = BrokerMessage(exchange: "", routingKey: name, properties: [0x10, 0, 2], body: body)
+            message.cause = .task
+            return message
+        }
+    }
+
+    package static let name = "chard.lines"
+
+    private let celery: Celery
+    /// All that were ever read, and how many the index had at the last reading.
+    private let known = Mutex<(entries: Set<Entry>, count: Int)>(([], 0))
+
+    package init(_ celery: Celery) { self.celery = celery }
+
+    /// Asks on a connection of its own, which it closes again.
+    package func exists() async throws -> Bool {
+        let client = celery.broker.silentClient(name: "chard lines")
+        defer { client.stop() }
+        return try await client.status(of: Self.name) != nil
+    }
+
+    /// Reads the index if it has changed. Returns whether it exists.
+    ///
+    /// - Parameter creating: Whether to declare it. RabbitMQ logs an error for each look at a missing queue.
+    @discardableResult
+    package func refresh(creating: Bool = false) async throws -> Bool {
+        if creating { try await add([]) }
+        guard let count = try await celery.publisher.status(of: Self.name)?.messages else { return false }
+        // Another worker may be reading it, and then holds some of its messages. So it is never read as shorter.
+        guard count > 0, count != known.withLock(\.count) else { return true }
+        let entries = try await celery.publisher.perform { (queues) throws(BrokerError) in try Self.read(queues) }
+        known.withLock { $0 = ($0.entries.union(entries), entries.count) }
+        return true
+    }
+
+    /// Replaces the messages with copies, because a quorum queue would drop those that return too often.
+    private static func read(_ queues: any QueueAccess) throws(BrokerError) -> Set<Entry> {
+        let taken = try queues.take(10_000, from: name)
+        let entries = Set(
+            taken.compactMap { batch -> Entry? in
+                let text = String(decoding: batch.bytes[batch.deliveries[0].body], as: UTF8.self)
+                let parts = text.split(separator: "\t", maxSplits: 1).map(String.init)
+                return parts.count == 2 ? FlowLine(parts[1]).map { Entry(queue: parts[0], line: $0) } : nil
+            }
+        )
+        if let failure = try queues.publish(entries.map(\.message), timeout: .seconds(10)).values.first {
+            throw failure
+        }
+        try queues.acknowledge(taken.map { $0.deliveries[0].deliveryTag })
+        return entries
+    }
+
+    private func add(_ entries: [Entry]) async throws {
+        try await celery.publisher.perform { (queues) throws(BrokerError) in
+            try queues.declare(Self.name, like: nil)
+            if let error = try queues.publish(entries.map(\.message), timeout: .seconds(10)).values.first {
+                throw error
+            }
+        }
+    }
+
+    private static func holdingQueue(of line: FlowLine) -> Int {
+        var hash = FNV1a()
+        hash.add(line.text.utf8.span)
+        return Int(hash.value >> 24) + HoldLimits.holdingQueues
+    }
+
+    package func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
+        let entry = Entry(queue: queue, line: line)
+        if !known.withLock({ $0.entries.contains(entry) }) {
+            try await add([entry])
+            known.withLock { _ = $0.entries.insert(entry) }
+        }
+        return Self.holdingQueue(of: line)
+    }
+
+    package func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) {}
+    package func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) -> Bool { false }
+
+    package func allLines() async throws -> [FlowControl.Line] {
+        try await refresh()
+        return known.withLock(\.entries).compactMap { entry in
+            guard case .rate(let task) = entry.line else { return nil }
+            let name = ParkedMessage.holdingQueue(Self.holdingQueue(of: entry.line), of: entry.queue)
+            return FlowControl.Line(
+                queue: entry.queue,
+                holdingQueue: name,
+                task: task,
+                key: "",
+                running: 0,
+                isRateLimited: true
+            )
+        }
+    }
+
+    /// As of the last `refresh`.
+    package func queuesWithParkedTasks() -> [String] { known.withLock { Set($0.entries.map(\.queue)) }.sorted() }
+
+    /// As of the last `refresh`.
+    package func lines(of queue: String, from cursor: inout Int, count: Int) -> [(line: FlowLine, holdingQueue: Int)] {
+        cursor = 0
+        let lines = known.withLock(\.entries).filter { $0.queue == queue }.map(\.line).sorted { $0.text < $1.text }
+        return lines.map { ($0, Self.holdingQueue(of: $0)) }
+    }
+}

@@ -1,0 +1,83 @@
+import CeleryProtocol
+import ChardIO
+import Synchronization
+
+/// Takes a token of the task's rate limit and a slot of its concurrency limit, or sends the task to a line.
+struct LineGate: Gate {
+    let lines: WaitingLines
+    let keys: FlowKeys
+
+    private var rates: RateLimits { lines.permits.rates }
+
+    @inline(__always)
+    func applies(to run: TaskRun) -> Bool { run.holds?.rules.concurrency != nil || rates.limit(of: run.known) != nil }
+
+    func check(_ run: TaskRun) async throws -> Verdict {
+        let (lane, turn, rule) = (run.delivery.lane, run.delivery.turn, run.holds?.rules.concurrency)
+        var line: FlowLine?
+        if let rule { line = try await keys.line(of: run, rule) }
+        if lane.isPartition { return try await waitInOrder(run, line, limit: rule?.limit ?? 0) }
+        let reserved = run.holds?.current.turn.flatMap { $0.line == line ? $0.token : nil }
+        let isFirst = reserved != nil || turn?.key.line == line
+        if let line, !isFirst, lines.isWaiting(line, in: lane) { return .wait(.inLine(line)) }
+        if let rate = rates.limit(of: run.known) {
+            let own = FlowLine.rate(task: rate.task)
+            if turn?.takeToken(of: rate) != true {
+                let isBehind = turn?.key.line != own && lines.isWaiting(own, in: lane)
+                guard !isBehind, await rates.take(rate) == nil else { return .wait(.inLine(own)) }
+            }
+            run.state.withLock { $0.rateToken = rate }
+        }
+        guard let line, let rule else { return .pass }
+        if let slot = turn?.takeSlot(of: line) {
+            run.holds?.update { $0.slot = slot }
+            return .pass
+        }
+        switch try await takeSlot(run, line, limit: rule.limit, isFirst: isFirst, reserved: reserved) {
+        case .taken:
+            if reserved != nil { run.holds?.update { $0.turn = nil } }
+            return .pass
+        case .notNow: return .wait(.here(.milliseconds(500)))
+        case .full, .behind, .unknown: return .wait(.inLine(line))
+        }
+    }
+
+    private func takeSlot(
+        _ run: TaskRun,
+        _ line: FlowLine,
+        limit: Int,
+        isFirst: Bool,
+        reserved: String? = nil
+    ) async throws -> SlotAcquisition {
+        let slots = lines.permits.slots
+        return try await slots.take(line, in: run.delivery.lane, limit: limit, isFirst: isFirst, reserved: reserved) {
+            slot in
+            run.holds?.update { $0.slot = slot }
+        }
+    }
+
+    /// A partition's message waits in place, because later ones would pass it.
+    private func waitInOrder(_ run: TaskRun, _ line: FlowLine?, limit: Int) async throws -> Verdict {
+        let (delivery, lane, since) = (run.delivery, run.delivery.lane, lines.clock.now)
+        while delivery.isCurrent {
+            var pause = Duration.milliseconds(100)
+            if let line, run.holds?.current.slot == nil {
+                _ = try await takeSlot(run, line, limit: limit, isFirst: true)
+            }
+            if line == nil || run.holds?.current.slot != nil {
+                guard let rate = rates.limit(of: run.known), let wait = await rates.take(rate, waitingSince: since)
+                else {
+                    return .pass
+                }
+                pause = min(wait, .milliseconds(50))
+            }
+            if lane.isReleasing.load(ordering: .relaxed) || lines.broker.isDraining.load(ordering: .relaxed) {
+                guard line == nil else { return .wait(.here(.milliseconds(500))) }
+                lines.broker.submit(.setAside(lane: lane.index, epoch: delivery.epoch))
+                break
+            }
+            try? await lines.clock.sleep(for: pause)
+        }
+        return .abandon
+    }
+}

@@ -1,0 +1,60 @@
+import ChardIO
+import ChardStores
+import Logging
+import Synchronization
+
+/// Lists delayed tasks in Redis, in batches, so that their revocations last until they are due.
+final class DelayedTaskRecord: Sendable {
+    private struct State {
+        /// By task ID: its due time in seconds since 1970, or nil if it is due now.
+        var changes: [String: Double?] = [:]
+        var isWriting = false
+    }
+
+    /// A shorter delay needs no entry: the revocations cannot turn over that fast.
+    private static let shortest = Celery.holdLimit
+
+    private let store: RevocationStore
+    private let revocations: Revocations
+    private let resources: EngineResources
+    private let state = Mutex(State())
+
+    init?(_ resources: EngineResources, _ revocations: Revocations) {
+        guard let store = revocations.store else { return nil }
+        (self.store, self.revocations, self.resources) = (store, revocations, resources)
+    }
+
+    func add(_ id: String, dueIn delay: Duration) {
+        if delay > Self.shortest { note(id, due: WallClock.seconds + delay.secondsValue) }
+    }
+
+    func remove(_ id: String) { note(id, due: nil) }
+
+    private func note(_ id: String, due: Double?) {
+        let starts = state.withLock { state in
+            state.changes[id] = .some(due)
+            return !exchange(&state.isWriting, with: true)
+        }
+        if starts { resources.broker.inBackground(resources.context.clock) { await self.write() } }
+    }
+
+    private func write() async {
+        while let changes = takeChanges() {
+            let isDraining: @Sendable () -> Bool = { self.resources.broker.isDraining.load(ordering: .relaxed) }
+            await resources.retrier.briefly("listing delayed tasks", until: isDraining) { [self] in
+                let added = changes.compactMapValues { $0 }
+                try await store.noteDelays(added, now: WallClock.seconds)
+                try await store.forgetDelays(changes.filter { $0.value == nil }.map(\.key))
+                // A revocation may have come before the entry.
+                try await revocations.keepIfDelayed(added.keys.filter(revocations.contains))
+            }
+        }
+    }
+
+    private func takeChanges() -> [String: Double?]? {
+        state.withLock { state in
+            state.isWriting = !state.changes.isEmpty
+            return state.isWriting ? exchange(&state.changes, with: [:]) : nil
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import ChardIO
+import Synchronization
+
+/// A worker's lines. Every change queues a call if the line may now be able to move.
+final class LineTable: Sendable {
+    private let lines = Mutex<[LineKey: WaitingLine]>([:])
+    private let pool: WorkerPool
+    private let count = Atomic(0)
+    private let parkedCount = Atomic(0)
+    /// Until then, lines wait in memory, because a holding queue could not be had. In nanoseconds.
+    private let parksAgainAt = Atomic<Int64>(.min)
+
+    private let makesCalls: Bool
+
+    /// - Parameter makesCalls: False for an engine that gets a single message.
+    init(_ pool: WorkerPool, makesCalls: Bool) { (self.pool, self.makesCalls) = (pool, makesCalls) }
+
+    var isEmpty: Bool { count.load(ordering: .relaxed) == 0 }
+    var hasParked: Bool { parkedCount.load(ordering: .relaxed) > 0 }
+    var keys: [LineKey] {
+        isEmpty ? [] : lines.withLock { $0.keys }.sorted { ($0.lane, $0.line.text) < ($1.lane, $1.line.text) }
+    }
+
+    var mayPark: Bool { pool.clock.now.nanoseconds >= parksAgainAt.load(ordering: .relaxed) }
+
+    func stopParking(for time: Duration) {
+        parksAgainAt.store(pool.clock.now.advanced(by: time).nanoseconds, ordering: .relaxed)
+    }
+
+    /// Nil if this worker does not know the line.
+    func read<Value: Sendable>(_ key: LineKey, _ value: (WaitingLine) -> Value) -> Value? {
+        isEmpty ? nil : lines.withLock { $0[key].map(value) }
+    }
+
+    /// `change` must not call the runner pool.
+    @discardableResult
+    func update<Value: Sendable>(_ key: LineKey, _ change: (inout WaitingLine) -> Value) -> Value {
+        let now = pool.clock.now
+        let (value, calls) = lines.withLock { lines in
+            var line = lines.removeValue(forKey: key) ?? WaitingLine()
+            let (wasParked, held) = (line.isParked, line.held.count)
+            let (value, calls) = (change(&line), makesCalls && line.beginCall(at: now))
+            if line.isParked != wasParked { parkedCount.add(wasParked ? -1 : 1, ordering: .relaxed) }
+            pool.heldCount.add(line.held.count - held, ordering: .relaxed)
+            if !line.isUnused(at: now) { lines[key] = line }
+            count.store(lines.count, ordering: .relaxed)
+            return (value, calls)
+        }
+        if calls { pool.runners.push(PriorityDispatch.Entry(call: Turn(key)), lane: key.lane) }
+        return value
+    }
+}

@@ -1,0 +1,46 @@
+import Logging
+
+/// A partition's messages start only from its own queue. So those that a pause has parked go back there when it ends.
+struct PartitionLines: EngineComponent {
+    /// After this time, another worker takes over.
+    private static let lockTime = Duration.seconds(30)
+
+    let resources: EngineResources
+    private let flow: FlowState
+
+    init(_ resources: EngineResources, _ flow: FlowState) { (self.resources, self.flow) = (resources, flow) }
+
+    func returnIfOpen(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane) {
+        if case .pause(let id) = line, flow.overrides.holds(pause: id, at: clock.wallTime) { return }
+        guard let store = flow.store, flow.beginDraining(line) else { return }
+        clock.spawn {
+            defer { flow.endDraining(line) }
+            do {
+                try await drain(line, holdingQueue, of: lane.queue.name, store)
+            } catch {
+                troubles.note("returning parked tasks to queue \(lane.queue.name)", error, isBypassed: true)
+            }
+        }
+    }
+
+    /// Only one worker does it, to keep their order.
+    private func drain(_ line: FlowLine, _ holdingQueue: Int, of queue: String, _ store: any HoldStore) async throws {
+        let lock = "back\t\(queue)\t\(line.text)"
+        var (count, wasEmpty) = (0, false)
+        while try await store.lock(lock, for: nodename, Self.lockTime) {
+            let moved = try await flow.holdingQueues.empty(holdingQueue, of: queue)
+            count += moved
+            guard moved == 0 else {
+                if wasEmpty { try await store.parked(in: holdingQueue, line, of: queue, isHeld: false) }
+                wasEmpty = false
+                continue
+            }
+            // A message may have arrived before the holding queue was closed. An open one is checked again soon.
+            guard !wasEmpty, try await store.left(holdingQueue, line, of: queue) else { break }
+            wasEmpty = true
+        }
+        try await store.unlock(lock, of: nodename)
+        // Not their number: a worker that still sees the pause parks a task again, and it then moves twice.
+        if count > 0 { logger.notice("returned the parked tasks to queue \(queue)") }
+    }
+}

@@ -1,0 +1,80 @@
+import ChardIO
+import DequeModule
+
+struct LineKey: Sendable, Hashable {
+    var lane: Int
+    var line: FlowLine
+}
+
+/// What one worker knows about a line. It is pure.
+///
+/// A few messages wait briefly in memory. If there are more, or they wait longer, all of them are parked, which keeps their
+/// order. While the line may be able to move, it has a *call* among the worker's deliveries. A call that gets a slot asks
+/// for a permit, and then takes the first message.
+struct WaitingLine {
+    /// The messages in memory, and when they are to be parked.
+    var held: Deque<TaskRun> = []
+    var heldUntil = MonotonicTime.distantFuture
+    /// Set while it may have parked messages.
+    var holdingQueue: Int?
+    /// The messages on their way there, and the number of batches that have arrived.
+    var parkingCount = 0
+    var arrivals = 0
+    /// The messages from its holding queue that this worker has not finished, and where they would return to.
+    var fetched: (count: Int, holdingQueue: Int) = (0, 0)
+    /// How many messages of other lines its calls have fetched in a row.
+    var strangers = 0
+    /// Until then, it is assumed to have no parked messages, although it is still open.
+    var emptyUntil = MonotonicTime(nanoseconds: 0)
+
+    /// The tokens of the concurrency slots that this worker has, and their limit when the last was taken.
+    var slots: Set<String> = []
+    var limit = Int.max
+    /// The slot of a task that has just ended, kept for the next call.
+    var spare: Holds.Slot?
+
+    var isCalled = false
+    private(set) var isBlocked = false
+    /// Nothing unblocks it before this time.
+    var notBefore = MonotonicTime(nanoseconds: 0)
+    /// Counts the events that may have let it move, so that a call that was under way does not block it again.
+    private(set) var wakeUps = 0
+    /// The calls in a row that got no permit.
+    var misses = 0
+    /// Since when it has had messages that could have started with a permit.
+    var since: MonotonicTime?
+    var timer = MonotonicTime.distantFuture
+
+    var hasMessages: Bool { !held.isEmpty || holdingQueue != nil }
+    var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
+    /// Whether a new message has to wait behind others.
+    var isWaiting: Bool { !held.isEmpty || isParked }
+
+    func isUnused(at now: MonotonicTime) -> Bool {
+        !isWaiting && !isCalled && slots.isEmpty && spare == nil && fetched.count == 0 && now >= emptyUntil
+    }
+
+    /// Returns whether the caller must queue a call.
+    mutating func beginCall(at now: MonotonicTime) -> Bool {
+        since = isWaiting ? since ?? now : nil
+        guard !isCalled, spare != nil || hasMessages && !isBlocked && now >= notBefore && slots.count < limit else {
+            return false
+        }
+        isCalled = true
+        return true
+    }
+
+    /// - Parameter wakeUps: From the start of the call.
+    mutating func block(unlessWokenSince wakeUps: Int) {
+        (isCalled, isBlocked) = (false, wakeUps == self.wakeUps)
+    }
+
+    mutating func unblock() { (isBlocked, wakeUps) = (false, wakeUps + 1) }
+
+    /// Gates finish out of order, so it sorts the message in.
+    mutating func hold(_ run: TaskRun, until end: MonotonicTime) {
+        if held.isEmpty { heldUntil = end }
+        let before = held.lastIndex { $0.delivery.frame.deliveryTag < run.delivery.frame.deliveryTag }
+        held.insert(run, at: before.map { $0 + 1 } ?? 0)
+    }
+}

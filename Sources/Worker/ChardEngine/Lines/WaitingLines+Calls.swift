@@ -1,0 +1,152 @@
+import CeleryProtocol
+import ChardIO
+import DequeModule
+import Synchronization
+
+extension WaitingLines {
+    /// A line that keeps losing its permit to others asks no more often than this.
+    private static let shortestRetry = Duration.milliseconds(50)
+    /// A longer wait is left to `lookAtAll`.
+    private static let longestTimer = Duration.seconds(2)
+
+    /// Runs a call, which has a slot of the worker. Returns the message that may start in that slot.
+    func answer(_ turn: Turn) async -> PriorityDispatch.Entry? {
+        let (key, lane) = (turn.key, pool.lanes[turn.key.lane])
+        let (spare, wakeUps, since) = table.update(key) { ($0.spare.take(), $0.wakeUps, $0.since) }
+        turn.state.withLock { $0.slot = spare }
+        var entry: PriorityDispatch.Entry?
+        switch await decide(turn, lane, since: since) {
+        case .blocked(let time): block(key, for: time, unlessWokenSince: wakeUps)
+        case .granted:
+            // Freeing the slot then calls the line again, which may have been blocked by it.
+            turn.state.withLock { $0.slot?.wasUsed = true }
+            entry = await takeFirst(turn, lane)
+        }
+        if entry == nil { finish(turn) }
+        entry?.turn = turn
+        return entry
+    }
+
+    private func decide(_ turn: Turn, _ lane: Lane, since: MonotonicTime?) async -> Permits.Decision {
+        guard lane.isConsumed.load(ordering: .relaxed), !pool.isHeldUp(lane),
+            !broker.isDraining.load(ordering: .relaxed),
+            table.read(turn.key, \.hasMessages) == true
+        else {
+            // Starts that were missed for these reasons are not made up for.
+            table.update(turn.key) { $0.since = .distantFuture }
+            return .blocked(nil)
+        }
+        if since == .distantFuture { table.update(turn.key) { $0.since = nil } }
+        do {
+            return try await permits.acquire(turn, in: lane, since: since)
+        } catch {
+            troubles.note("checking whether a parked task can start", error)
+            return .blocked(.milliseconds(500))
+        }
+    }
+
+    private func block(_ key: LineKey, for time: Duration?, unlessWokenSince wakeUps: Int) {
+        let misses = table.update(key) { line in
+            line.block(unlessWokenSince: wakeUps)
+            line.misses += 1
+            return line.misses
+        }
+        guard let time, time <= Self.longestTimer else { return }
+        setTimer(of: key, to: clock.now.advanced(by: misses > 2 ? max(time, Self.shortestRetry) : time))
+    }
+
+    private func takeFirst(_ turn: Turn, _ lane: Lane) async -> PriorityDispatch.Entry? {
+        let key = turn.key
+        // The next call need not wait for this fetch.
+        let (held, holdingQueue, arrivals) = table.update(key) { line in
+            (line.isCalled, line.misses) = (false, 0)
+            return (line.held.popFirst(), line.holdingQueue, line.arrivals)
+        }
+        if let held { return PriorityDispatch.Entry(held) }
+        guard let holdingQueue else { return nil }
+        switch await parking.fetch(from: holdingQueue, of: lane) {
+        case .message(let entry):
+            turn.state.withLock { $0.hasFetched = true }
+            table.update(key) { $0.fetched = ($0.fetched.count + 1, holdingQueue) }
+            return entry
+        case .nothing: close(key, holdingQueue, unlessArrivalsChanged: arrivals, isShared: false)
+        case .unavailable:
+            table.update(key) { $0.notBefore = clock.now.advanced(by: .milliseconds(250)) }
+            setTimer(of: key, to: clock.now.advanced(by: .milliseconds(250)))
+        }
+        return nil
+    }
+
+    // MARK: Empty lines
+
+    /// Call it for each message of a turn. A line that shares its holding queue is empty once it has seen all of that.
+    func noteCalled(_ message: TaskMessage, _ turn: Turn) {
+        guard turn.state.withLock(\.hasFetched) else { return }
+        let (key, queue) = (turn.key, pool.lanes[turn.key.lane].queue.name)
+        parking.listing.remove(message.id)
+        let isOwn = message.header(ParkedMessage.lineHeader)?.stringValue == key.line.text
+        let (strangers, holdingQueue, arrivals) = table.update(key) { line in
+            line.strangers = isOwn ? 0 : line.strangers + 1
+            return (line.strangers, line.fetched.holdingQueue, line.arrivals)
+        }
+        guard strangers.nonzeroBitCount == 1 else { return }
+        broker.inBackground(clock) { [self] in
+            guard let count = try? await permits.flow.holdingQueues.count(holdingQueue, of: queue), strangers > count
+            else { return }
+            close(key, holdingQueue, unlessArrivalsChanged: arrivals, isShared: true)
+        }
+    }
+
+    private func close(_ key: LineKey, _ holdingQueue: Int, unlessArrivalsChanged arrivals: Int, isShared: Bool) {
+        let mayClose = table.update(key) { line in
+            guard line.arrivals == arrivals, line.holdingQueue == holdingQueue else { return false }
+            (line.holdingQueue, line.strangers) = (nil, 0)
+            line.emptyUntil = clock.now.advanced(by: HoldLimits.openAfterArrival)
+            return line.parkingCount == 0 && (isShared || line.fetched.count == 0)
+        }
+        guard mayClose else { return }
+        parking.listing.keep(newest: 0, of: key)
+        let (flow, queue) = (permits.flow, pool.lanes[key.lane].queue.name)
+        broker.inBackground(clock) { [self] in
+            do {
+                // A message may have arrived before the line was closed. A later one opens it again itself.
+                guard try await flow.lines.left(holdingQueue, key.line, of: queue), !isShared,
+                    try await flow.holdingQueues.count(holdingQueue, of: queue) ?? 0 > 0
+                else { return }
+                try await flow.lines.parked(in: holdingQueue, key.line, of: queue, isHeld: false)
+            } catch {
+                troubles.note("closing a holding queue", error, isBypassed: true)
+            }
+        }
+    }
+
+    // MARK: The end of a turn
+
+    /// Gives back the parts of the permit that no gate has taken.
+    func releaseUnused(_ turn: Turn) {
+        let (slot, token) = turn.state.withLock { ($0.slot.take(), $0.token.take()) }
+        if let token { refund(token, in: pool.lanes[turn.key.lane]) }
+        if let slot { permits.slots.free(slot, pool.lanes[turn.key.lane]) }
+    }
+
+    /// The turn's message has left the worker, or there was none.
+    func finish(_ turn: Turn) {
+        releaseUnused(turn)
+        if turn.state.withLock({ exchange(&$0.hasFetched, with: false) }) {
+            table.update(turn.key) { $0.fetched.count -= 1 }
+        }
+    }
+
+    /// Gives back the token of a task that did not start.
+    func refund(_ token: RateLimits.Limit, in lane: Lane) {
+        let key = LineKey(lane: lane.index, line: .rate(task: token.task))
+        guard token.scope == .cluster else {
+            permits.rates.refund(token)
+            return table.update(key) { $0.unblock() }
+        }
+        broker.inBackground(clock) { [self] in
+            await permits.rates.refundInCluster(token)
+            table.update(key) { $0.unblock() }
+        }
+    }
+}

@@ -1,0 +1,107 @@
+import CeleryProtocol
+import ChardIO
+import DequeModule
+import Synchronization
+
+/// The one way to wait for a concurrency limit, a rate limit or a pause. `WaitingLine` describes it, and `Permits` has the
+/// policies. No future time is booked, so new workers, new limits and purges simply take effect.
+package final class WaitingLines: EngineComponent {
+    package let resources: EngineResources
+    let table: LineTable
+    let parking: Parking
+    let permits: Permits
+
+    init(_ resources: EngineResources, _ table: LineTable, _ parking: Parking, _ permits: Permits) {
+        (self.resources, self.table, self.parking, self.permits) = (resources, table, parking, permits)
+    }
+
+    func isWaiting(_ line: FlowLine, in lane: Lane) -> Bool {
+        table.read(LineKey(lane: lane.index, line: line), \.isWaiting) == true
+    }
+
+    // MARK: Joining
+
+    func join(_ run: TaskRun, _ line: FlowLine) {
+        let lane = run.delivery.lane
+        guard !broker.isDraining.load(ordering: .relaxed) || lane.isPartition else {
+            return broker.giveBack(run.delivery)
+        }
+        let (key, patience) = (LineKey(lane: lane.index, line: line), permits.patience(of: line, in: lane))
+        let (hasRoom, mayPark) = (pool.mayHold(in: lane) && resources.embedding?.hasOneMessage != true, mayPark(lane))
+        let end = clock.now.advanced(by: patience.time)
+        let leaving = table.update(key) { line -> [TaskRun] in
+            line.hold(run, until: end)
+            let stays = !line.isParked && hasRoom && line.held.count <= patience.count
+            return stays || !mayPark ? [] : takeHeld(&line)
+        }
+        if leaving.isEmpty { setTimer(of: key, to: end) } else { parking.park(leaving, in: line) }
+    }
+
+    /// For a message that was called, and that a gate wants to see again. It stays first, so that its line is not fetched
+    /// into memory meanwhile.
+    func putBack(_ run: TaskRun, _ key: LineKey, for time: Duration) {
+        guard !broker.isDraining.load(ordering: .relaxed) else { return broker.giveBack(run.delivery) }
+        let end = clock.now.advanced(by: time)
+        table.update(key) { line in
+            line.held.prepend(run)
+            (line.notBefore, line.heldUntil) = (end, end.advanced(by: Celery.holdLimit))
+        }
+        setTimer(of: key, to: end)
+    }
+
+    /// A worker's own queue expires soon after the worker, so its messages stay in memory.
+    private func mayPark(_ lane: Lane) -> Bool { lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) }
+
+    private func takeHeld(_ line: inout WaitingLine) -> [TaskRun] {
+        line.parkingCount += line.held.count
+        return Array(exchange(&line.held, with: []))
+    }
+
+    // MARK: Time
+
+    func setTimer(of key: LineKey, to time: MonotonicTime) {
+        let isEarlier = table.update(key) { line in
+            defer { line.timer = min(line.timer, time) }
+            return time < line.timer
+        }
+        guard isEarlier else { return }
+        clock.spawn { [self] in
+            try? await clock.sleep(for: .nanoseconds(max(0, time.nanoseconds(since: clock.now))))
+            guard table.read(key, { $0.timer == time }) == true else { return }
+            table.update(key) { $0.timer = .distantFuture }
+            look(at: key)
+        }
+    }
+
+    /// Calls every line again, because a limit may have changed or another worker may have freed a slot.
+    func lookAtAll(in lane: Lane? = nil) {
+        for key in table.keys where key.lane == lane?.index ?? key.lane { look(at: key) }
+    }
+
+    private func look(at key: LineKey) {
+        let (lane, now) = (pool.lanes[key.lane], clock.now)
+        let mayPark = mayPark(lane)
+        let (leaving, spare, next) = table.update(key) { line in
+            line.limit = .max
+            line.unblock()
+            // Its call waits behind a long task.
+            let spare = line.spare.map(permits.slots.isFresh) == false ? line.spare.take() : nil
+            let leaving = mayPark && now >= line.heldUntil ? takeHeld(&line) : []
+            let next = line.held.isEmpty ? nil : [line.notBefore, line.heldUntil].first { $0 > now }
+            return (leaving, spare, next)
+        }
+        if let spare { permits.slots.free(spare, lane) }
+        parking.park(leaving, in: key.line)
+        if let next { setTimer(of: key, to: next) }
+    }
+
+    // MARK: Messages in memory
+
+    package var heldMessages: [TaskMessage] { table.keys.flatMap { table.read($0) { $0.held.map(\.message) } ?? [] } }
+
+    /// Takes out the messages of one lane or of all, which the caller requeues.
+    func removeHeld(lane: Int?) -> [Delivery] {
+        table.keys.filter { $0.lane == lane ?? $0.lane }
+            .flatMap { key in table.update(key) { exchange(&$0.held, with: []).map(\.delivery) } }
+    }
+}

@@ -1,0 +1,96 @@
+import CeleryProtocol
+import ChardIO
+import Synchronization
+
+/// Messages that have no slot: they arrive, leave again, or are sent to wait elsewhere.
+extension Intake {
+    /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
+    package func receive(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = []) {
+        var except = except
+        for (index, frame) in batch.deliveries.enumerated() where frame.origin != .queue && frame.origin != .due {
+            guard let lane = Lane.index(ofChannel: frame.channel), lane < lanes.count else { continue }
+            let epoch = lanes[lane].epoch.load(ordering: .relaxed)
+            let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: clock.now)
+            let isSkipped = without.contains(lane) || except.contains(index)
+            if case .fetch(let id) = frame.origin {
+                guard parts.broker.fetches.answer(id, isSkipped ? .unavailable : .message(entry)) else { continue }
+            } else if !isSkipped {
+                parts.broker.inBackground(clock) { await self.passOnDelayed(entry, lane: lane) }
+            }
+            except.insert(index)
+        }
+        parts.pool.runners.push(batch, lanes: lanes, without: without, except: except, at: clock.now)
+    }
+
+    /// Takes out what has not started, of one lane or of all. The caller requeues it, unless the broker has.
+    package func removeWaiting(lane: Int?) -> [Delivery] {
+        let waiting = parts.pool.runners.removeWaiting(lane: lane).map {
+            Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
+        }
+        return parts.lines.removeHeld(lane: lane) + waiting
+    }
+
+    /// Nil if the message cannot be decoded, or names no task of this worker. A slot deals with those.
+    func slotlessRun(of entry: PriorityDispatch.Entry, lane: Int) -> TaskRun? {
+        var delivery = Delivery(entry, lane: parts.pool.lanes[lane])
+        delivery.hasSlot = false
+        guard let message = entry.message ?? (try? context.decode(delivery)),
+            let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
+        else { return nil }
+        let holds = parts.flow.holds(of: delivery, message, known)
+        let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
+        run.state.withLock { $0.passed = entry.passed }
+        return run
+    }
+
+    /// Applies the gates that acquire nothing. If they pass the message, it joins `line`, or waits for a slot again.
+    func handleWithoutSlot(_ run: TaskRun, line: FlowLine?) async {
+        var verdict = await verdict(of: parts.gates.withoutSlot, run)
+        if case .pass = verdict {
+            run.state.withLock { $0.passed.isDebounced = true }
+            guard let line else { return putBack([run]) }
+            verdict = .wait(.inLine(line))
+        }
+        await parts.verdicts.handle(run, verdict)
+    }
+
+    /// Moves messages to the end of their queue, for other workers.
+    func giveAway(_ entries: [PriorityDispatch.Entry], lane: Int) async {
+        var runs: [TaskRun] = []
+        for entry in entries {
+            guard let run = slotlessRun(of: entry, lane: lane) else {
+                parts.pool.runners.push(entry, lane: lane)
+                continue
+            }
+            // A copy is signed again, so a replay must not get one.
+            let verdict = await verdict(of: parts.gates.replay, run)
+            if case .pass = verdict { runs.append(run) } else { await parts.verdicts.handle(run, verdict) }
+        }
+        // A slot that an earlier release has reserved for one of them is not passed on.
+        for run in runs { parts.runs.release.release(run.delivery, run.holds) }
+        putBack(await parts.mover.move(runs, toTurnQueue: false))
+    }
+
+    private func putBack(_ runs: [TaskRun]) {
+        for run in runs {
+            guard !parts.broker.isDraining.load(ordering: .relaxed) else {
+                parts.broker.giveBack(run.delivery)
+                continue
+            }
+            var entry = PriorityDispatch.Entry(run)
+            entry.rank = .due
+            parts.pool.runners.push(entry, lane: run.delivery.lane.index)
+        }
+    }
+
+    /// A message from a delay queue is delayed again, or moved to the turn queue, where it passes all gates.
+    private func passOnDelayed(_ entry: PriorityDispatch.Entry, lane: Int) async {
+        guard let run = slotlessRun(of: entry, lane: lane) else {
+            return parts.broker.giveBack(Delivery(entry, lane: parts.pool.lanes[lane]))
+        }
+        if case .wait(.until(let eta)) = parts.gates.admission.check(run) {
+            return await parts.verdicts.handle(run, .wait(.until(eta)))
+        }
+        await parts.verdicts.postponement.passOn(run)
+    }
+}

@@ -1,0 +1,196 @@
+import CeleryProtocol
+import ChardIO
+import Logging
+import Synchronization
+
+/// Keeps prefetched messages from waiting behind long tasks while another worker is idle.
+///
+/// A lane is *stalled* if none of its slots has become free for a while. If its queue is empty then, and has another consumer,
+/// the lane *yields*: it cancels its consumer, and moves its messages back. While the queue has messages, every worker is busy,
+/// and nothing moves. After yielding, it takes only what it can start, until its tasks are quick again or a backlog forms.
+package final class PrefetchWatch: EngineComponent {
+    private struct LaneState {
+        /// `LaneLoad.progress` at the last look, and since when it has had that value without a free slot.
+        var progress = 0
+        var since = MonotonicTime.distantFuture
+        var isChecking = false
+        /// Whether the queue was checked during this stall.
+        var wasChecked = false
+        var nextCheck = MonotonicTime(nanoseconds: 0)
+        var nextSlowYield = MonotonicTime(nanoseconds: 0)
+        /// While its window is narrow: its starts at the last stall and the last subscription, and since when a slot is idle.
+        var startsAtStall = 0
+        var startsAtSubscription = 0
+        var idleSince: MonotonicTime?
+    }
+
+    private static let stall = Duration.milliseconds(100)
+    /// A lane that makes progress yields when a message has waited this long, and then not again for a while.
+    private static let (slowWait, slowPause) = (Duration.seconds(2), Duration.seconds(10))
+    /// Between two checks, if the lane is the only consumer or the queue has a backlog.
+    private static let quietInterval = Duration.milliseconds(750)
+    private static let interval = Duration.milliseconds(25)
+    /// This many starts without a stall end a narrow window.
+    private static let quickStarts = 8
+
+    package let resources: EngineResources
+    private let intake: Intake
+    private let states = Mutex<[Int: LaneState]>([:])
+    private let nextLook = Atomic<Int64>(.min)
+    private let isAnyYielding = Atomic(false)
+
+    init(_ resources: EngineResources, _ intake: Intake) { (self.resources, self.intake) = (resources, intake) }
+
+    /// Call it after any change of the slots, and while tasks run. Returns when it wants to be called again.
+    package func look() -> MonotonicTime {
+        let now = clock.now
+        guard now.nanoseconds >= nextLook.load(ordering: .relaxed) || isAnyYielding.load(ordering: .relaxed) else {
+            return MonotonicTime(nanoseconds: nextLook.load(ordering: .relaxed))
+        }
+        guard !broker.isDraining.load(ordering: .relaxed) else { return .distantFuture }
+        var (next, yields) = (MonotonicTime.distantFuture, false)
+        for lane in pool.consumed where lane.mayYield {
+            var state = states.withLock { $0[lane.index] } ?? LaneState()
+            let wasChecking = state.isChecking
+            next = min(next, look(at: lane, &state, now))
+            yields = yields || lane.isYielding.load(ordering: .relaxed)
+            states.withLock { states in
+                // A check changes these when it ends.
+                if let current = states[lane.index], wasChecking {
+                    (state.isChecking, state.nextCheck) = (current.isChecking, current.nextCheck)
+                }
+                states[lane.index] = state
+            }
+            if state.isChecking, !wasChecking { clock.spawn { await self.check(lane) } }
+        }
+        isAnyYielding.store(yields, ordering: .relaxed)
+        if next != .distantFuture { nextLook.store(now.advanced(by: Self.interval).nanoseconds, ordering: .relaxed) }
+        return next
+    }
+
+    private func look(at lane: Lane, _ state: inout LaneState, _ now: MonotonicTime) -> MonotonicTime {
+        let load = pool.runners.load(lane: lane.index)
+        if load.freeSlots > 0 || load.progress != state.progress {
+            (state.progress, state.since, state.wasChecked) = (load.progress, .distantFuture, false)
+        }
+        guard load.freeSlots == 0 else { return lookAtFree(lane, load, &state, now) }
+        (state.since, state.idleSince) = (min(state.since, now), nil)
+        let stallTime = state.since.advanced(by: Self.stall)
+        if now >= stallTime { state.startsAtStall = load.starts } else { widenIfQuick(lane, load, state) }
+        guard !state.isChecking, !pool.isHeldUp(lane) else { return .distantFuture }
+        let isSlow = now >= state.nextSlowYield && load.oldest.map { now >= $0.advanced(by: Self.slowWait) } == true
+        // A stalled lane without messages yields too. Otherwise it would get those that others return.
+        let mayReceive =
+            !state.wasChecked && load.running > 0 && (lane.hasEarlyAcknowledgements || lane.prefetch > lane.slots)
+        guard load.waiting > 0 || mayReceive || lane.isYielding.load(ordering: .relaxed) else { return .distantFuture }
+        let due = max(state.nextCheck, isSlow ? now : stallTime)
+        guard now >= due else { return due }
+        if now < stallTime { state.nextSlowYield = now.advanced(by: Self.slowPause) }
+        (state.isChecking, state.wasChecked) = (true, true)
+        return .distantFuture
+    }
+
+    // MARK: The narrow window
+
+    private func lookAtFree(
+        _ lane: Lane,
+        _ load: PriorityDispatch.LaneLoad,
+        _ state: inout LaneState,
+        _ now: MonotonicTime
+    ) -> MonotonicTime {
+        if lane.isYielding.exchange(false, ordering: .relaxed) {
+            (state.startsAtStall, state.startsAtSubscription, state.idleSince) = (load.starts, load.starts, nil)
+            subscribe(lane, window: load.freeSlots)
+            return .distantFuture
+        }
+        widenIfQuick(lane, load, state)
+        // The window may be full of messages that are running, while other slots have become free.
+        let window = lane.narrowWindow.load(ordering: .relaxed)
+        guard window > 0, load.waiting == 0, load.starts != state.startsAtSubscription, load.running >= window else {
+            state.idleSince = nil
+            return .distantFuture
+        }
+        let end = (state.idleSince ?? now).advanced(by: Self.interval)
+        state.idleSince = state.idleSince ?? now
+        guard now >= end else { return end }
+        (state.startsAtSubscription, state.idleSince) = (load.starts, nil)
+        subscribe(lane, window: load.freeSlots)
+        return .distantFuture
+    }
+
+    private func widenIfQuick(_ lane: Lane, _ load: PriorityDispatch.LaneLoad, _ state: LaneState) {
+        if load.starts - state.startsAtStall > Self.quickStarts { widen(lane) }
+    }
+
+    private func widen(_ lane: Lane) {
+        if lane.narrowWindow.load(ordering: .relaxed) > 0 { subscribe(lane, window: 0) }
+    }
+
+    private func subscribe(_ lane: Lane, window: Int) {
+        lane.narrowWindow.store(window, ordering: .relaxed)
+        broker.submit(.resubscribe(lane))
+    }
+
+    // MARK: Yielding
+
+    private func check(_ lane: Lane) async {
+        var pause = Duration.seconds(5)
+        do throws(BrokerError) {
+            pause = try await decide(lane)
+        } catch {
+            logger.debug("checking whether other workers can take the tasks of \(lane.queue.name): \(error)")
+            if error.kind == .denied { pause = .seconds(3600) }
+            resume(lane)
+        }
+        states.withLock { states in
+            states[lane.index]?.isChecking = false
+            states[lane.index]?.nextCheck = clock.now.advanced(by: pause)
+        }
+        nextLook.store(.min, ordering: .relaxed)
+        broker.waker.wake()
+    }
+
+    /// Returns the time until the next check.
+    private func decide(_ lane: Lane) async throws(BrokerError) -> Duration {
+        guard let status = try await celery.publisher.status(of: lane.queue.name, timeout: .seconds(3)) else {
+            return Self.quietInterval
+        }
+        if lane.isYielding.load(ordering: .relaxed) {
+            // A queue must keep a consumer, or it may expire, and monitors raise an alarm.
+            if status.consumers == 0 { resume(lane) } else { try await giveAwayWaiting(lane) }
+            return Self.quietInterval
+        }
+        if status.messages > Int(lane.prefetch) { widen(lane) }
+        guard status.consumers > 1, status.messages == 0 else { return Self.quietInterval }
+        guard pool.runners.load(lane: lane.index).freeSlots == 0 else { return .zero }
+        lane.isYielding.store(true, ordering: .relaxed)
+        isAnyYielding.store(true, ordering: .relaxed)
+        broker.submit(.resubscribe(lane))
+        await withCheckedContinuation { done in broker.submit(.answer { done.resume() }) }
+        try await giveAwayWaiting(lane)
+        // For messages that were on their way, and for two workers that have yielded to each other.
+        return Self.interval * 2
+    }
+
+    private func resume(_ lane: Lane) {
+        if lane.isYielding.exchange(false, ordering: .relaxed) { subscribe(lane, window: 1) }
+    }
+
+    private func giveAwayWaiting(_ lane: Lane) async throws(BrokerError) {
+        guard pool.runners.load(lane: lane.index).waiting > 0 else { return }
+        // A message that is being moved cannot start. So first see that the broker accepts messages, and from this user.
+        if !celery.broker.capabilities.contains(.deduplication) {
+            let probe = BrokerMessage(
+                exchange: "",
+                routingKey: "chard.nowhere",
+                mandatory: false,
+                properties: [0, 0],
+                body: []
+            )
+            try await celery.publisher.publish([probe], timeout: .seconds(2))
+        }
+        broker.movingCount.add(1, ordering: .relaxed)
+        defer { broker.movingCount.subtract(1, ordering: .releasing) }
+        await intake.giveAway(pool.runners.removeWaiting(lane: lane.index).map(\.entry), lane: lane.index)
+    }
+}

@@ -1,0 +1,97 @@
+import ChardBroker
+import Testing
+
+/// What brokers must do for tasks that wait: single fetches, and due messages.
+@Suite(.timeLimit(.minutes(5)))
+struct WaitingConformanceTests {
+    private static let channel = TestSession.channel
+
+    @Test(arguments: BrokerUnderTest.available) func aFetchPassesAFullPrefetch(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill("a", "b")
+            try await broker.park("p")
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue, prefetch: 1)
+            #expect(await session.next() == ["1:a"])
+            for (id, reply) in [(UInt32(7), "2:p"), (8, "nothing for 8")] {
+                try await session.run { [name = broker.holdingQueue] (connection) throws(BrokerError) in
+                    try connection.fetch(from: name, id: id, channel: Self.channel)
+                }
+                #expect(await session.next() == [reply])
+            }
+            #expect(session.deliveries.map(\.origin) == [.queue, .fetch(id: 7)])
+            try await session.run { (connection) throws(BrokerError) in try connection.requeue(2, channel: Self.channel)
+            }
+            #expect(try await session.settle() == [])
+            #expect(try await broker.client.status(of: broker.holdingQueue)?.messages == 1)
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.servers) func aDueMessagePassesABacklog(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill("a", "b", "c")
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue, prefetch: 1)
+            #expect(await session.next() == ["1:a"])
+            try await broker.delay("late", by: .seconds(600))
+            try await session.run { [name = broker.queue.name] (connection) throws(BrokerError) in
+                _ = try connection.consumeDelayed(of: name, consumerTag: "delays", channel: Self.channel)
+            }
+            try await broker.delay("due", by: .seconds(1))
+            #expect(await session.next() == ["2:due"])
+            #expect(session.deliveries.last?.origin == (kind == .redis ? .due : .delayQueue))
+            #expect(try await broker.purgeDelayed() == 1)
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available) func delayedMessagesArePurgedByQueue(kind: BrokerUnderTest) async throws
+    {
+        try await kind.use { first in
+            try await kind.use { second in
+                var sessions: [TestSession] = []
+                for broker in [first, second] {
+                    // Redis delays only the messages of a queue that Chard consumes.
+                    sessions.append(TestSession(broker.broker))
+                    try await sessions.last?.consume(broker.queue)
+                    for body in ["a", "b"] { try await broker.delay(body, by: .seconds(20_000)) }
+                }
+                #expect(try await first.purgeDelayed() == 2)
+                #expect(try await first.purgeDelayed() == 0)
+                #expect(try await second.purgeDelayed() == 2)
+                for session in sessions { session.stop() }
+            }
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available) func severalMessagesAreTakenInOrder(kind: BrokerUnderTest) async throws
+    {
+        try await kind.use { broker in
+            try await broker.fill("a", "b", "c")
+            let taken = try await broker.client.perform { [name = broker.queue.name] (queues) throws(BrokerError) in
+                [try queues.take(2, from: name), try queues.take(5, from: name), try queues.take(5, from: name)]
+            }
+            #expect(taken.map { $0.flatMap(\.bodies) } == [["a", "b"], ["c"], []])
+        }
+    }
+}
+
+extension BrokerFixture {
+    fileprivate func message(_ body: String, to queue: String) -> BrokerMessage {
+        BrokerMessage(exchange: "", routingKey: queue, properties: [0, 0], body: Array(body.utf8))
+    }
+
+    fileprivate func park(_ body: String) async throws {
+        try await client.perform { [holdingQueue] (queues) throws(BrokerError) in
+            try queues.declare(holdingQueue, like: nil)
+        }
+        try await client.publish([message(body, to: holdingQueue)])
+    }
+
+    fileprivate func delay(_ body: String, by delay: Duration) async throws {
+        try await client.publish(message(body, to: queue.name), delay: delay, isFine: false)
+    }
+
+    fileprivate func purgeDelayed() async throws -> Int {
+        try await client.perform { [queue] (queues) throws(BrokerError) in try queues.purgeDelayed(of: queue) }
+    }
+}

@@ -1,0 +1,59 @@
+/// No slot stays free while a task could start, and no task is moved again and again.
+struct WaitingInvariants {
+    /// Workers look for other workers' lines once a second, and return prefetched tasks after a stall. In milliseconds.
+    private static let longestIdleWait = 1250.0
+    private static let step = 50.0
+    /// Two for a delay, two for lines, and three for stalled workers.
+    private static let mostMoves = 7
+
+    private let scenario: Scenario
+    private let ledger: Ledger.State
+    private let losesConfirms: Bool
+
+    init(_ scenario: Scenario, _ ledger: Ledger.State, losesConfirms: Bool) {
+        (self.scenario, self.ledger, self.losesConfirms) = (scenario, ledger, losesConfirms)
+    }
+
+    var problems: [String] {
+        guard scenario.focus == .waiting, !losesConfirms else { return [] }
+        return scenario.calls.flatMap { call in [idleWait(of: call), moves(of: call)].compactMap(\.self) }
+    }
+
+    private func moves(of call: Scenario.Call) -> String? {
+        let count = ledger.published[Ledger.Attempt(id: call.id, retries: 0)] ?? 0
+        return count > Self.mostMoves ? "task \(call.number) was moved \(count) times" : nil
+    }
+
+    private func idleWait(of call: Scenario.Call) -> String? {
+        guard let submission = ledger.submissions[call.number],
+            let start = ledger.runs.first(where: { $0.call.number == call.number })?.start
+        else { return nil }
+        var waited = 0.0
+        for time in stride(from: submission.time + Double(submission.single?.countdown ?? 0), to: start, by: Self.step)
+        {
+            waited = couldStart(call, at: time) ? waited + Self.step : 0
+            if waited > Self.longestIdleWait {
+                return "task \(call.number) waits beside a free slot at \(Int(time)) ms"
+            }
+        }
+        return nil
+    }
+
+    private func couldStart(_ call: Scenario.Call, at time: Double) -> Bool {
+        let rules = scenario.rules[call.kind]
+        // A task that starts between two samples has used the slot too.
+        let active = ledger.runs.filter { $0.start <= time + Self.step && time < $0.end ?? .infinity }
+        if let limit = rules.limit,
+            active.count(where: { $0.call.kind == call.kind && $0.call.key == call.key }) >= limit
+        {
+            return false
+        }
+        let added = scenario.events.count { if case .addWorker = $0.event { Double($0.time) < time } else { false } }
+        return (0..<scenario.workers + added).contains { worker in
+            let isThrottled = ledger.runs.contains { run in
+                rules.isRateLimited && run.worker == worker && run.call.kind == call.kind && abs(time - run.start) < 200
+            }
+            return !isThrottled && active.count { $0.worker == worker } < scenario.slots
+        }
+    }
+}
