@@ -241,7 +241,9 @@ def test_only_the_prefetch_window_survives_a_purge(survivors, rule):
     assert broken(history, [purged], [purged, *(run(f"0.{n}", 10) for n in range(survivors))]) == {rule} - {None}
 
 
-def test_a_known_fault_needs_its_rule_and_its_situation():
+def test_a_known_fault_needs_its_rule_and_its_situation(monkeypatch):
+    known = expected.Fault("a purge misses a rate-limited backlog", ("purged",), lambda _, task: task.batch.limited)
+    monkeypatch.setattr(expected, "FAULTS", (known,))
     history = history_of(Batch(0, "backlog", 1, limited=True), Batch(1, "backlog", 1))
 
     def fault(rule, tag):

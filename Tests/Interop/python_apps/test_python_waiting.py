@@ -1,0 +1,105 @@
+"""Which task starts next, and what operations do to waiting tasks. The simulation has the timing rules."""
+
+import sys
+import time
+
+import pytest
+from support import messages
+from support.python_apps import ended
+from support.waiting import eventually, stays
+
+pytestmark = [pytest.mark.chard, pytest.mark.both_brokers]
+
+TASKS = """
+@app.task(name="quick", bind=True)
+def quick(self, label):
+    note("ran", label, self.request.hostname, bool(self.request.delivery_info.get("redelivered")))
+
+@app.task(name="limited", bind=True, rate_limit=os.environ.get("RATE"))
+def limited(self, label):
+    note("ran", label, self.request.hostname, False)
+"""
+
+
+def labels(proj, count):
+    return [fact[0] for fact in proj.noted("ran", count)]
+
+
+def send_all(proj, name, count, **options):
+    for number in range(count):
+        proj.send(name, number, **options)
+
+
+def test_a_busy_worker_holds_as_much_as_celery_and_returns_it_to_an_idle_one(proj):
+    queues = ("a", "b", "c")
+    proj.write(TASKS)
+    proj.start("-c", "1", "-Q", ",".join(queues))
+    proj.send("held", queue="a")
+    proj.noted("held")
+    for queue in queues:
+        for number in range(6):
+            proj.send("quick", [queue, number], queue=queue)
+
+    def queued():
+        return sum(map(proj.bare.ready, queues))
+
+    eventually(lambda: queued() <= 14, what="the prefetch")
+    stays(lambda: queued() == 14, 0.5, what="one prefetch limit for all queues")
+    proj.start("-c", "1", "-Q", ",".join(queues))
+    facts = proj.noted("ran", 18)
+    assert sorted(fact[0] for fact in facts) == [[queue, number] for queue in queues for number in range(6)]
+    assert not any(fact[2] for fact in facts)
+
+
+def test_a_due_countdown_passes_the_backlog(proj):
+    proj.write(TASKS).start("-c", "1")
+    due = time.time() + 3
+    proj.send("quick", "due", countdown=3)
+    proj.send("held")
+    proj.noted("held")
+    send_all(proj, "quick", 30)
+    stays(lambda: not proj.notes("ran"), due + 1.5 - time.time(), what="a busy slot")
+    proj.open()
+    assert labels(proj, 31) == ["due", *range(30)]
+
+
+def test_the_revocation_of_a_delayed_task_outlasts_the_others(proj):
+    proj.write(TASKS).start("-c", "1", CELERY_WORKER_REVOKES_MAX="2", CELERY_WORKER_REVOKE_EXPIRES="2")
+    result = proj.send("quick", "revoked", countdown=7)
+    eventually(lambda: result.id in proj.run("inspect", "scheduled").stdout, what="the delay")
+    for task_id in (result.id, "other-1", "other-2", "other-3"):
+        proj.client.control.revoke(task_id, reply=True, limit=1, timeout=30)
+    assert ended(result).state == "REVOKED" and not proj.notes("ran")
+
+
+def test_a_purge_deletes_rate_limited_tasks_and_on_request_delayed_ones(proj):
+    proj.write(TASKS).start("-c", "1", RATE="1/h")
+    proj.send("quick", "delayed", countdown=3600)
+    send_all(proj, "limited", 21)
+    eventually(lambda: " 20 " in proj.run("flow").stdout, what="20 parked tasks")
+    assert proj.run("inspect", "reserved").stdout.count("limited") == 20
+    assert "20 messages" in proj.run("purge", "-f").stdout
+    assert "1 message" in proj.run("purge", "-f", "--delayed").stdout
+
+
+@pytest.mark.parametrize("backend", [..., None], ids=["redis", "no backend"])
+def test_celery_finishes_what_the_last_worker_had_parked(proj, backend):
+    worker = proj.write(TASKS, backend=backend).start("-c", "1", RATE="1/h")
+    send_all(proj, "limited", 20)
+    proj.send("quick", "other")
+    assert labels(proj, 2) == [0, "other"]
+    eventually(lambda: proj.bare.ready("celery") == 0, what="an empty queue")
+    worker.stop(30)
+    eventually(lambda: proj.bare.ready("celery") == 19, what="the parked tasks in their queue")
+    proj.start("-P", "solo", command=[sys.executable, "-m", "celery", "-A", "proj", "worker"])
+    assert sorted(labels(proj, 21)[2:]) == list(range(1, 20))
+
+
+def test_tasks_with_the_booked_times_of_an_earlier_release_run_once(proj):
+    proj.write(TASKS).bare.declare("celery")
+    for number in range(10):
+        slot = f"{int((time.time() + 3600) * 1e6)} 60000000000"
+        headers = {**messages.headers(f"booked-{number}", "limited"), "x-chard-slot": slot}
+        proj.bare.publish("celery", messages.body((number,)), headers)
+    proj.start("-c", "1", RATE="50/s")
+    assert labels(proj, 10) == list(range(10))
