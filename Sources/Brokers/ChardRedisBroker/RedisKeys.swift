@@ -43,11 +43,7 @@ struct RedisKeys: Sendable {
         "\(settings.keyPrefix)_kombu.binding_permanent.\(exchange)"
     }
 
-    /// kombu limits a priority to 9 and rounds it down. One below all steps gets the last step.
-    func step(of priority: UInt8) -> Int {
-        let steps = settings.prioritySteps
-        return steps.last { $0 <= min(priority, 9) } ?? steps.last ?? 0
-    }
+    func step(of priority: UInt8) -> Int { settings.step(of: priority) }
 
     func suffix(ofStep step: Int) -> String { step == 0 ? "" : settings.separator + String(step) }
     func list(_ queue: String, step: Int) -> String { settings.keyPrefix + queue + suffix(ofStep: step) }

@@ -4,7 +4,6 @@ import sys
 import time
 
 import pytest
-from support import messages
 from support.python_apps import ended
 from support.waiting import eventually, stays
 
@@ -32,7 +31,7 @@ def send_all(proj, name, count, **options):
 
 def test_a_busy_worker_holds_as_much_as_celery_and_returns_it_to_an_idle_one(proj):
     queues = ("a", "b", "c")
-    proj.write(TASKS)
+    proj.write(TASKS, broker_transport_options={"confirm_publish": True})
     proj.start("-c", "1", "-Q", ",".join(queues))
     proj.send("held", queue="a")
     proj.noted("held")
@@ -77,29 +76,31 @@ def test_a_purge_deletes_rate_limited_tasks_and_on_request_delayed_ones(proj):
     proj.send("quick", "delayed", countdown=3600)
     send_all(proj, "limited", 21)
     eventually(lambda: " 20 " in proj.run("flow").stdout, what="20 parked tasks")
-    assert proj.run("inspect", "reserved").stdout.count("limited") == 20
+    assert proj.run("inspect", "reserved").stdout.count("'name': 'limited'") == 20
     assert "20 messages" in proj.run("purge", "-f").stdout
     assert "1 message" in proj.run("purge", "-f", "--delayed").stdout
 
 
-@pytest.mark.parametrize("backend", [..., None], ids=["redis", "no backend"])
-def test_celery_finishes_what_the_last_worker_had_parked(proj, backend):
+@pytest.mark.parametrize(("backend", "end"), [(..., "cancel_consumer"), (None, "shutdown")], ids=["redis", "none"])
+def test_celery_finishes_what_the_last_worker_had_parked(proj, backend, end):
     worker = proj.write(TASKS, backend=backend).start("-c", "1", RATE="1/h")
     send_all(proj, "limited", 20)
     proj.send("quick", "other")
     assert labels(proj, 2) == [0, "other"]
     eventually(lambda: proj.bare.ready("celery") == 0, what="an empty queue")
-    worker.stop(30)
+    if end == "shutdown":
+        worker.stop(30)
+    else:
+        proj.client.control.cancel_consumer("celery")
     eventually(lambda: proj.bare.ready("celery") == 19, what="the parked tasks in their queue")
     proj.start("-P", "solo", command=[sys.executable, "-m", "celery", "-A", "proj", "worker"])
     assert sorted(labels(proj, 21)[2:]) == list(range(1, 20))
 
 
 def test_tasks_with_the_booked_times_of_an_earlier_release_run_once(proj):
-    proj.write(TASKS).bare.declare("celery")
+    proj.write(TASKS)
     for number in range(10):
         slot = f"{int((time.time() + 3600) * 1e6)} 60000000000"
-        headers = {**messages.headers(f"booked-{number}", "limited"), "x-chard-slot": slot}
-        proj.bare.publish("celery", messages.body((number,)), headers)
+        proj.send("limited", number, headers={"x-chard-slot": slot})
     proj.start("-c", "1", RATE="50/s")
     assert labels(proj, 10) == list(range(10))

@@ -38,6 +38,52 @@ struct LineTimingTests {
         #expect(starts == [0, 1000, 2000, 10_000])
     }
 
+    @Test(arguments: [1, 2]) func slowTasksBehindARateLimitedBacklogDelayItOnlyOnce(slots: Int) async throws {
+        let (starts, labels) = try await VirtualClock.onThread {
+            let world = try Self.limited(to: "5/s", slots: slots)
+            for _ in 0..<30 { world.send() }
+            for _ in 0..<40 { world.send(plain: PlainTask(work: 3)) }
+            world.run(until: 30_000)
+            return (world.starts, world.labels)
+        }
+        #expect(starts.count == 30)
+        #expect(try #require(starts.last) <= 12_000)
+        // The starts that it has missed do not follow in a burst.
+        #expect(zip(starts, starts.dropFirst(6)).allSatisfy { $1 - $0 > 1000 })
+        #expect(labels.count >= 7 * slots)
+    }
+
+    @Test(arguments: [true, false]) func aDueTaskPassesItsRateLimitedBacklog(hasRedis: Bool) async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try Self.limited(to: "2/s", hasRedis: hasRedis)
+            var options = SendOptions()
+            options.countdown = .milliseconds(3200)
+            for _ in 0..<5 { world.send(TimedTask(x: "due"), options) }
+            for _ in 0..<30 { world.send(TimedTask(x: "backlog")) }
+            world.run(until: 17_100)
+            return world.labels
+        }
+        #expect(labels.count == 35)
+        #expect(labels.indices.filter { labels[$0] == "due" } == Array(7..<12))
+    }
+
+    @Test(arguments: [true, false]) func theHigherPriorityGoesFirst(isParkedHigher: Bool) async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try TimedWorld(slots: 1, maxPriority: 9) { task, _ in
+                task.flow.concurrency = .on(ConcurrencyLimit(1))
+            }
+            var (parked, queued) = (SendOptions(), SendOptions())
+            (parked.priority, queued.priority) = isParkedHigher ? (9, 1) : (1, 9)
+            for _ in 0..<5 { world.send(TimedTask(work: 1, x: "parked"), parked) }
+            world.run(until: 500)
+            for _ in 0..<4 { world.send(plain: PlainTask(work: 1), queued) }
+            world.run(until: 20_000)
+            return world.labels
+        }
+        #expect(labels.count == 9)
+        #expect(labels[1...4].allSatisfy { $0 == (isParkedHigher ? "parked" : "plain") })
+    }
+
     @Test func revokedTasksUseNoTokens() async throws {
         let starts = try await VirtualClock.onThread {
             let world = try Self.limited(to: "6/m")

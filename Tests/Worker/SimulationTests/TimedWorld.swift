@@ -19,6 +19,13 @@ struct TimedTask: CeleryTask {
     var x: CeleryValue?
 }
 
+/// Has no rules.
+struct PlainTask: CeleryTask {
+    typealias Output = Int
+    static let name = "plain"
+    var work = 0
+}
+
 /// Real engines without faults or random choices, on which nothing takes time but a sleep. Times are milliseconds.
 final class TimedWorld {
     private struct Worker {
@@ -64,6 +71,7 @@ final class TimedWorld {
     ///   - hasLeases: Whether early acknowledgements must be confirmed, which the test then does.
     init(
         slots: Int? = nil,
+        maxPriority: Int? = nil,
         hasRedis: Bool = true,
         latency: Dice? = nil,
         hasLeases: Bool = false,
@@ -73,7 +81,7 @@ final class TimedWorld {
         var (task, queue, configuration) = (
             TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
         )
-        queue.retry.jitter = false
+        (queue.retry.jitter, queue.maxPriority) = (false, maxPriority)
         queue.concurrency = slots ?? queue.concurrency
         change(&task, &configuration)
         configuration.catalogue = QueueCatalogue(queues: [queue], tasks: [task], defaultQueue: queue)
@@ -109,6 +117,11 @@ final class TimedWorld {
             }
             return 0
         }
+        celery.register(PlainTask.self) { [clock, record] task, _ in
+            record.labels.withLock { $0.append("plain") }
+            if task.work > 0 { try await clock.sleep(for: .seconds(task.work)) }
+            return 0
+        }
         var options = Engine.Options()
         options.isStepped = true
         let engine = try Engine(celery, queues: configuration.consumedQueues, nodename: "w@\(tag)", options: options)
@@ -131,6 +144,10 @@ final class TimedWorld {
     }
 
     func send(_ task: TimedTask = TimedTask(), _ options: SendOptions = SendOptions()) {
+        perform { try await $0.send(task, options) }
+    }
+
+    func send(plain task: PlainTask, _ options: SendOptions = SendOptions()) {
         perform { try await $0.send(task, options) }
     }
 

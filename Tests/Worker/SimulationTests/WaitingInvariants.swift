@@ -53,7 +53,17 @@ struct WaitingInvariants {
             let isThrottled = ledger.runs.contains { run in
                 rules.isRateLimited && run.worker == worker && run.call.kind == call.kind && abs(time - run.start) < 200
             }
-            return !isThrottled && active.count { $0.worker == worker } < scenario.slots
+            return !isThrottled && active.count { $0.worker == worker } + keptSlots(call, at: time) < scenario.slots
         }
+    }
+
+    /// Another task's rate-limited line may keep a slot between its tokens.
+    private func keptSlots(_ call: Scenario.Call, at time: Double) -> Int {
+        let isWaiting = ledger.runs.contains { run in
+            let sent = ledger.submissions[run.call.number]?.time ?? 0
+            return run.call.kind != call.kind && scenario.rules[run.call.kind].isRateLimited
+                && (sent..<max(sent, run.start + 200)).contains(time)
+        }
+        return isWaiting ? 1 : 0
     }
 }

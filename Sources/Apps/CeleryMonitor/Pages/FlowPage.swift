@@ -93,7 +93,8 @@ struct FlowPage: Page {
                         + (line.isRateLimited ? " rate" : ""),
                     taskName: line.task,
                     tasksPath: TaskNamePage.link(line.task),
-                    key: line.isRateLimited ? "(rate limit)" : line.key.isEmpty ? "(all)" : line.key,
+                    key: line.isRateLimited
+                        ? "(rate limit\(line.key.isEmpty ? "" : ", due"))" : line.key.isEmpty ? "(all)" : line.key,
                     queueName: line.queue,
                     queuePath: "/queues/\(Format.path(line.queue))",
                     running: line.isRateLimited ? "–" : Format.count(line.running),

@@ -96,13 +96,13 @@ package final class BrokerLineIndex: LineStore {
     package func allLines() async throws -> [FlowControl.Line] {
         try await refresh()
         return known.withLock(\.entries).compactMap { entry in
-            guard case .rate(let task) = entry.line else { return nil }
+            guard case .rate(let task, let isDue) = entry.line else { return nil }
             let name = ParkedMessage.holdingQueue(Self.holdingQueue(of: entry.line), of: entry.queue)
             return FlowControl.Line(
                 queue: entry.queue,
                 holdingQueue: name,
                 task: task,
-                key: "",
+                key: isDue ? "due" : "",
                 running: 0,
                 isRateLimited: true
             )

@@ -123,9 +123,10 @@ public struct FlowControl: Sendable {
                 case .limit(let task, let key):
                     let running = try await store.taken(line)
                     all.append(Line(queue: queue, holdingQueue: place, task: task, key: key, running: running))
-                case .rate(let task):
+                case .rate(let task, let isDue):
+                    let key = isDue ? "due" : ""
                     all.append(
-                        Line(queue: queue, holdingQueue: place, task: task, key: "", running: 0, isRateLimited: true)
+                        Line(queue: queue, holdingQueue: place, task: task, key: key, running: 0, isRateLimited: true)
                     )
                 case .pause(let id): all.append(Line(queue: queue, holdingQueue: place, task: nil, key: id, running: 0))
                 case .stray: break

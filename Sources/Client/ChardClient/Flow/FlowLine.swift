@@ -1,7 +1,8 @@
 /// A line of parked tasks: those that wait for the same concurrency limit and key, rate limit or pause.
 package enum FlowLine: Sendable, Hashable {
     case limit(task: String, key: String)
-    case rate(task: String)
+    /// Delayed tasks that are due have a line of their own, which goes first.
+    case rate(task: String, isDue: Bool = false)
     case pause(String)
     /// The messages of a holding queue that no line is recorded for. They pass the gates again.
     case stray(Int)
@@ -10,13 +11,15 @@ package enum FlowLine: Sendable, Hashable {
     package var text: String {
         switch self {
         case .limit(let task, let key): "limit\t\(task)\t\(key)"
-        case .rate(let task): "rate\t\(task)"
+        case .rate(let task, let isDue): "rate\t\(task)\(isDue ? "\tdue" : "")"
         case .pause(let id): "pause\t\(id)"
         case .stray(let holdingQueue): "stray\t\(holdingQueue)"
         }
     }
 
     package var isLimit: Bool { if case .limit = self { true } else { false } }
+
+    package var isRate: Bool { if case .rate = self { true } else { false } }
 
     /// With more holding queues than this, it shares one.
     package var mostHoldingQueues: Int { isLimit ? HoldLimits.holdingQueuesOfLimits : HoldLimits.holdingQueues }
@@ -25,7 +28,7 @@ package enum FlowLine: Sendable, Hashable {
         let parts = text.split(separator: "\t", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
         switch (parts.first, parts.count) {
         case ("limit", 3): self = .limit(task: parts[1], key: parts[2])
-        case ("rate", 2): self = .rate(task: parts[1])
+        case ("rate", 2...3): self = .rate(task: parts[1], isDue: parts.count == 3)
         case ("pause", 2): self = .pause(parts[1])
         case ("stray", 2):
             guard let holdingQueue = Int(parts[1]) else { return nil }

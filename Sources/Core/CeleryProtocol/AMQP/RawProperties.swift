@@ -102,3 +102,11 @@ struct RawProperties {
         return value
     }
 }
+
+extension BasicProperties {
+    /// Reads only the priority, which is much cheaper than decoding the headers.
+    package static func priority(in bytes: [UInt8], range: Range<Int>) -> UInt8? {
+        var failure: AMQPFormatError?
+        return RawProperties(bytes, range: range, failure: &failure).priority
+    }
+}

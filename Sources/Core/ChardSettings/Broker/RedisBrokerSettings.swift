@@ -57,3 +57,10 @@ package struct RedisBrokerSettings: Sendable, Hashable {
         return self == other
     }
 }
+
+extension RedisBrokerSettings {
+    /// kombu limits a priority to 9 and rounds it down. One below all steps gets the last step.
+    package func step(of priority: UInt8) -> Int {
+        prioritySteps.last { $0 <= min(priority, 9) } ?? prioritySteps.last ?? 0
+    }
+}

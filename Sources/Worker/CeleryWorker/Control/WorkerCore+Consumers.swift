@@ -19,7 +19,11 @@ extension WorkerCore {
         Task {
             // This worker may not have loaded the pause yet.
             try? await flow.followPauses()
-            if lane.isPaused.load(ordering: .relaxed) { lane.wasCancelledByPause.store(true, ordering: .relaxed) }
+            if lane.isPaused.load(ordering: .relaxed) {
+                return lane.wasCancelledByPause.store(true, ordering: .relaxed)
+            }
+            await withCheckedContinuation { done in broker.submit(.answer { done.resume() }) }
+            await flow.waitingTasks.run(in: [lane])
         }
     }
 

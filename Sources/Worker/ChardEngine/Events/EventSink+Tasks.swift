@@ -23,7 +23,7 @@ extension EventSink {
         guard isEnabled, run.known.rules.sendsEvents else { return }
         let (message, queue) = (run.message, run.delivery.lane.queue.name)
         // Received when it was put off, perhaps by another worker and long ago: who has not heard that learns here what it is.
-        let wasPutOff = (message.eta != nil || run.holds != nil && message.retries == 0) && message.isTold
+        let wasPutOff = message.isTold && (message.eta != nil || message.retries == 0)
         if !run.delivery.isAnnounced || message.awaitedServer != nil, !wasPutOff { received(message, from: queue) }
         let waited = QueueTime.seconds(of: message, now: WallClock.microseconds)
         add(

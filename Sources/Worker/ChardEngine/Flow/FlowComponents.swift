@@ -14,7 +14,7 @@ struct FlowComponents: Sendable {
         keys = FlowKeys(context, python: resources.pythonHost)
         slots = FlowSlots(resources, state, table)
         parking = Parking(resources, state, table)
-        let permits = Permits(flow: state, slots: slots, rates: rates, clock: context.clock)
+        let permits = Permits(flow: state, table: table, slots: slots, rates: rates, clock: context.clock)
         lines = WaitingLines(resources, table, parking, permits)
         followers = DuplicateResults(context, state, python: resources.pythonHost)
     }

@@ -21,9 +21,9 @@ struct LineGate: Gate {
         let isFirst = reserved != nil || turn?.key.line == line
         if let line, !isFirst, lines.isWaiting(line, in: lane) { return .wait(.inLine(line)) }
         if let rate = rates.limit(of: run.known) {
-            let own = FlowLine.rate(task: rate.task)
             if turn?.takeToken(of: rate) != true {
-                let isBehind = turn?.key.line != own && lines.isWaiting(own, in: lane)
+                let (own, due) = (run.line(of: rate), FlowLine.rate(task: rate.task, isDue: true))
+                let isBehind = turn?.key.line != own && [own, due].contains { lines.isWaiting($0, in: lane) }
                 guard !isBehind, await rates.take(rate) == nil else { return .wait(.inLine(own)) }
             }
             run.state.withLock { $0.rateToken = rate }
@@ -80,4 +80,8 @@ struct LineGate: Gate {
         }
         return .abandon
     }
+}
+
+extension TaskRun {
+    func line(of rate: RateLimits.Limit) -> FlowLine { .rate(task: rate.task, isDue: message.eta != nil) }
 }

@@ -74,13 +74,23 @@ final class FlowSlots: EngineComponent {
                 troubles.note("freeing a concurrency slot", error, isBypassed: true)
             }
             // The other queues first, so that they take turns.
-            for other in otherQueues(in: slot.line, besides: lane) { table.update(other) { $0.unblock() } }
+            for other in otherQueues(in: slot.line, besides: lane) { await call(other) }
             table.update(LineKey(lane: lane.index, line: slot.line)) { line in
                 // A slot that was not used has found the line empty, or could not be used here.
                 let isKnownEmpty = clock.now < line.emptyUntil
                 if !isKnownEmpty, !lane.isPartition { line.holdingQueue = line.holdingQueue ?? holdingQueue }
                 if line.slots.remove(slot.token) != nil, slot.wasUsed { line.unblock() }
             }
+        }
+    }
+
+    /// Returns when the line has asked for a slot of its limit, unless the worker has none for it.
+    private func call(_ key: LineKey) async {
+        table.update(key) { $0.unblock() }
+        for _ in 0..<250 {
+            let canAsk = pool.runners.calls(lane: key.lane) == 0 || pool.runners.load(lane: key.lane).freeSlots > 0
+            guard canAsk, table.read(key, \.isCalled) == true else { return }
+            try? await clock.sleep(for: .milliseconds(1))
         }
     }
 

@@ -36,7 +36,7 @@ final class LineTable: Sendable {
     @discardableResult
     func update<Value: Sendable>(_ key: LineKey, _ change: (inout WaitingLine) -> Value) -> Value {
         let now = pool.clock.now
-        let (value, calls) = lines.withLock { lines in
+        let (value, turn) = lines.withLock { lines in
             var line = lines.removeValue(forKey: key) ?? WaitingLine()
             let (wasParked, held) = (line.isParked, line.held.count)
             let (value, calls) = (change(&line), makesCalls && line.beginCall(at: now))
@@ -44,9 +44,13 @@ final class LineTable: Sendable {
             pool.heldCount.add(line.held.count - held, ordering: .relaxed)
             if !line.isUnused(at: now) { lines[key] = line }
             count.store(lines.count, ordering: .relaxed)
-            return (value, calls)
+            return (value, calls ? Turn(key, line, scale(of: key), at: now) : nil)
         }
-        if calls { pool.runners.push(PriorityDispatch.Entry(call: Turn(key)), lane: key.lane) }
+        if let turn { pool.runners.push(PriorityDispatch.Entry(call: turn), lane: key.lane) }
         return value
+    }
+
+    func scale(of key: LineKey) -> PriorityScale {
+        PriorityScale(pool.lanes[key.lane].queue, pool.configuration.broker)
     }
 }

@@ -18,6 +18,7 @@ struct Permits: Sendable {
     }
 
     let flow: FlowState
+    let table: LineTable
     let slots: FlowSlots
     let rates: RateLimits
     let clock: any EngineClock
@@ -29,7 +30,10 @@ struct Permits: Sendable {
         switch turn.key.line {
         case .stray: return .granted
         case .pause(let id): return flow.overrides.holds(pause: id, at: clock.wallTime) ? .blocked(nil) : .granted
-        case .rate(let task): return await takeToken(of: task, turn, lane, since)
+        case .rate(let task, let isDue):
+            let due = LineKey(lane: lane.index, line: .rate(task: task, isDue: true))
+            if !isDue, table.read(due, \.hasMessages) == true { return .blocked(nil) }
+            return await takeToken(of: task, turn, lane, since)
         case .limit(let task, _):
             // Its tasks need both, or they would move between two lines without end.
             if case .blocked(let time) = await takeToken(of: task, turn, lane, since) { return .blocked(time) }
@@ -47,7 +51,7 @@ struct Permits: Sendable {
         switch line {
         case .stray, .pause: return Patience(count: 0, time: .zero)
         case .limit: return Patience(count: .max, time: .milliseconds(100))
-        case .rate(let task):
+        case .rate(let task, _):
             // What starts within a second is not worth a move.
             let interval = rate(of: task, in: lane)?.rate.interval ?? 1
             return Patience(count: Int(1_000_000_000 / max(1, interval)), time: Celery.holdLimit)

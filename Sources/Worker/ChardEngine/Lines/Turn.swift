@@ -1,3 +1,4 @@
+import ChardIO
 import Synchronization
 
 /// One call of a line, with the permit that it has got for the line's first message. What no task uses is given back.
@@ -7,12 +8,27 @@ final class Turn: Sendable {
         var token: RateLimits.Limit?
         /// Whether its message has come from a holding queue.
         var hasFetched = false
+        /// Whether a queued message has passed it because of its priority.
+        var wasOutranked = false
     }
 
     let key: LineKey
+    let time: MonotonicTime
+    /// Whether it passes the queued messages of its priority.
+    let goesFirst: Bool
+    private let rank: Int?
+    private let scale: PriorityScale
     let state = Mutex(State())
 
-    init(_ key: LineKey) { self.key = key }
+    init(_ key: LineKey, _ line: WaitingLine, _ scale: PriorityScale, at time: MonotonicTime) {
+        (self.key, self.time, self.scale) = (key, time, scale)
+        (rank, goesFirst) = (line.rank, time < line.keepsSlotUntil)
+    }
+
+    /// Positive if the line has the higher priority, and negative if the message has.
+    func lead(over entry: PriorityDispatch.Entry) -> Int {
+        rank.map { $0 - (scale.rank(entry.batch, entry.index) ?? $0) } ?? 0
+    }
 
     func takeSlot(of line: FlowLine) -> Holds.Slot? { state.withLock { $0.slot?.line == line ? $0.slot.take() : nil } }
 

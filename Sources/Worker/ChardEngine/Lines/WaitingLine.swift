@@ -1,5 +1,6 @@
 import ChardIO
 import DequeModule
+import Synchronization
 
 struct LineKey: Sendable, Hashable {
     var lane: Int
@@ -44,6 +45,15 @@ struct WaitingLine {
     /// Since when it has had messages that could have started with a permit.
     var since: MonotonicTime?
     var timer = MonotonicTime.distantFuture
+    /// The priority of its first message, as far as this worker knows. See `PriorityScale`.
+    var rank: Int?
+    /// When a call or a task of it last gave up a slot.
+    var lastSlot = MonotonicTime(nanoseconds: 0)
+    /// Until then, its calls go first, and wait for a token in their slot.
+    var keepsSlotUntil = MonotonicTime(nanoseconds: 0)
+
+    /// A shorter wait for a slot is the machine's delay.
+    private static let slowCall = Duration.milliseconds(100)
 
     var hasMessages: Bool { !held.isEmpty || holdingQueue != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
@@ -67,6 +77,16 @@ struct WaitingLine {
     /// - Parameter wakeUps: From the start of the call.
     mutating func block(unlessWokenSince wakeUps: Int) {
         (isCalled, isBlocked) = (false, wakeUps == self.wakeUps)
+    }
+
+    /// A call has got a slot. A rate limit allows no burst, so starts that slow tasks have kept it from are lost. It then keeps
+    /// a slot for three times as long, because its tasks are older than those in the queue.
+    mutating func noteAnswer(to turn: Turn, at now: MonotonicTime) {
+        guard now > turn.time.advanced(by: Self.slowCall) else { return }
+        since = since.map { max($0, now) }
+        let lost = Duration.nanoseconds(now.nanoseconds(since: max(turn.time, lastSlot)))
+        guard turn.key.line.isRate, lost > Self.slowCall, !turn.state.withLock(\.wasOutranked) else { return }
+        if now >= keepsSlotUntil { keepsSlotUntil = now.advanced(by: lost * 3) }
     }
 
     mutating func unblock() { (isBlocked, wakeUps) = (false, wakeUps + 1) }

@@ -8,14 +8,28 @@ extension WaitingLines {
     private static let shortestRetry = Duration.milliseconds(50)
     /// A longer wait is left to `lookAtAll`.
     private static let longestTimer = Duration.seconds(2)
+    /// No slot is kept for a token that is further away.
+    private static let longestKeep = Duration.seconds(10)
 
     /// Runs a call, which has a slot of the worker. Returns the message that may start in that slot.
     func answer(_ turn: Turn) async -> PriorityDispatch.Entry? {
         let (key, lane) = (turn.key, pool.lanes[turn.key.lane])
-        let (spare, wakeUps, since) = table.update(key) { ($0.spare.take(), $0.wakeUps, $0.since) }
+        let (spare, wakeUps, since, keepsUntil) = table.update(key) { line in
+            line.noteAnswer(to: turn, at: clock.now)
+            return (line.spare.take(), line.wakeUps, line.since, line.keepsSlotUntil)
+        }
         turn.state.withLock { $0.slot = spare }
         var entry: PriorityDispatch.Entry?
-        switch await decide(turn, lane, since: since) {
+        var decision = await decide(turn, lane, since: since)
+        while case .blocked(let time?) = decision, time <= Self.longestKeep, clock.now.advanced(by: time) < keepsUntil {
+            let end = clock.now.advanced(by: time)
+            guard await keepSlot(of: turn, until: end) else {
+                decision = .blocked(.nanoseconds(max(0, end.nanoseconds(since: clock.now))))
+                break
+            }
+            decision = await decide(turn, lane, since: since)
+        }
+        switch decision {
         case .blocked(let time): block(key, for: time, unlessWokenSince: wakeUps)
         case .granted:
             // Freeing the slot then calls the line again, which may have been blocked by it.
@@ -25,6 +39,15 @@ extension WaitingLines {
         if entry == nil { finish(turn) }
         entry?.turn = turn
         return entry
+    }
+
+    /// False if the slot is needed earlier.
+    private func keepSlot(of turn: Turn, until end: MonotonicTime) async -> Bool {
+        while pool.runners.mayKeepSlot(for: turn), !broker.isDraining.load(ordering: .relaxed) {
+            guard clock.now < end else { return true }
+            try? await clock.sleep(for: min(.nanoseconds(end.nanoseconds(since: clock.now)), .milliseconds(25)))
+        }
+        return false
     }
 
     private func decide(_ turn: Turn, _ lane: Lane, since: MonotonicTime?) async -> Permits.Decision {
@@ -67,7 +90,8 @@ extension WaitingLines {
         switch await parking.fetch(from: holdingQueue, of: lane) {
         case .message(let entry):
             turn.state.withLock { $0.hasFetched = true }
-            table.update(key) { $0.fetched = ($0.fetched.count + 1, holdingQueue) }
+            let rank = table.scale(of: key).rank(entry.batch, entry.index)
+            table.update(key) { ($0.fetched, $0.rank) = (($0.fetched.count + 1, holdingQueue), rank) }
             return entry
         case .nothing: close(key, holdingQueue, unlessArrivalsChanged: arrivals, isShared: false)
         case .unavailable:
@@ -132,21 +156,30 @@ extension WaitingLines {
     /// The turn's message has left the worker, or there was none.
     func finish(_ turn: Turn) {
         releaseUnused(turn)
-        if turn.state.withLock({ exchange(&$0.hasFetched, with: false) }) {
-            table.update(turn.key) { $0.fetched.count -= 1 }
+        let hasFetched = turn.state.withLock { exchange(&$0.hasFetched, with: false) }
+        table.update(turn.key) { line in
+            line.fetched.count -= hasFetched ? 1 : 0
+            line.lastSlot = clock.now
+        }
+        if case .rate(let task, true) = turn.key.line {
+            table.update(LineKey(lane: turn.key.lane, line: .rate(task: task))) { $0.unblock() }
         }
     }
 
     /// Gives back the token of a task that did not start.
     func refund(_ token: RateLimits.Limit, in lane: Lane) {
-        let key = LineKey(lane: lane.index, line: .rate(task: token.task))
+        let unblock: @Sendable () -> Void = { [table] in
+            for isDue in [true, false] {
+                table.update(LineKey(lane: lane.index, line: .rate(task: token.task, isDue: isDue))) { $0.unblock() }
+            }
+        }
         guard token.scope == .cluster else {
             permits.rates.refund(token)
-            return table.update(key) { $0.unblock() }
+            return unblock()
         }
         broker.inBackground(clock) { [self] in
             await permits.rates.refundInCluster(token)
-            table.update(key) { $0.unblock() }
+            unblock()
         }
     }
 }

@@ -27,9 +27,13 @@ package final class WaitingLines: EngineComponent {
             return broker.giveBack(run.delivery)
         }
         let (key, patience) = (LineKey(lane: lane.index, line: line), permits.patience(of: line, in: lane))
-        let (hasRoom, mayPark) = (pool.mayHold(in: lane) && resources.embedding?.hasOneMessage != true, mayPark(lane))
+        let (hasRoom, mayPark) = (
+            pool.mayHold(in: lane) && resources.embedding?.hasOneMessage != true, mayPark(line, lane)
+        )
         let end = clock.now.advanced(by: patience.time)
+        let rank = table.scale(of: key).rank(run.delivery.batch, run.delivery.index)
         let leaving = table.update(key) { line -> [TaskRun] in
+            line.rank = rank.map { line.isWaiting ? max($0, line.rank ?? $0) : $0 }
             line.hold(run, until: end)
             let stays = !line.isParked && hasRoom && line.held.count <= patience.count
             return stays || !mayPark ? [] : takeHeld(&line)
@@ -49,8 +53,11 @@ package final class WaitingLines: EngineComponent {
         setTimer(of: key, to: end)
     }
 
-    /// A worker's own queue expires soon after the worker, so its messages stay in memory.
-    private func mayPark(_ lane: Lane) -> Bool { lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) }
+    /// A worker's own queue expires soon after the worker, so its messages stay in memory. So do those that Celery would leave
+    /// to their queue's TTL or maximum length.
+    private func mayPark(_ line: FlowLine, _ lane: Lane) -> Bool {
+        lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(line.isRate && lane.dropsMessages)
+    }
 
     private func takeHeld(_ line: inout WaitingLine) -> [TaskRun] {
         line.parkingCount += line.held.count
@@ -80,7 +87,7 @@ package final class WaitingLines: EngineComponent {
 
     private func look(at key: LineKey) {
         let (lane, now) = (pool.lanes[key.lane], clock.now)
-        let mayPark = mayPark(lane)
+        let mayPark = mayPark(key.line, lane)
         let (leaving, spare, next) = table.update(key) { line in
             line.limit = .max
             line.unblock()

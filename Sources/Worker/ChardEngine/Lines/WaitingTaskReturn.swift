@@ -10,8 +10,8 @@ package struct WaitingTaskReturn: EngineComponent {
     init(_ resources: EngineResources, _ flow: FlowState) { (self.resources, self.flow) = (resources, flow) }
 
     /// Call it after the consumers were cancelled. It can be repeated, and cancelled between two steps.
-    package func run() async {
-        for lane in pool.consumed where lane.queue.broadcast == nil && !lane.isPartition {
+    package func run(in lanes: [Lane]? = nil) async {
+        for lane in lanes ?? pool.lanes.all where lane.queue.broadcast == nil && !lane.isPartition {
             var count = 0
             do {
                 try await restore(lane, &count)

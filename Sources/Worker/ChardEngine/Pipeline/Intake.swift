@@ -158,7 +158,7 @@ package final class Intake: WorkerComponent {
             if message.sharesBytes(with: entry.batch) { entry.message = message }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
             // It is only checked, and stays a retry for monitors until its server is back.
-            guard message.awaitedServer == nil else { return }
+            guard message.awaitedServer == nil, !message.isTold || message.retries > 0 else { return }
             parts.runs.events.received(message, from: delivery.lane.queue.name)
         }
     }

@@ -91,9 +91,10 @@ package final class Lane: Sendable {
 
     /// Not if the queue would hand over to another consumer or be deleted, or could drop a message that returns.
     var mayYield: Bool {
-        let arguments = ["x-single-active-consumer", "x-message-ttl", "x-max-length", "x-max-length-bytes"]
-        return isShared && !queue.isAutoDeleted && (queue.arguments.isEmpty || !arguments.contains { queue.arguments[$0] != nil })
+        isShared && !queue.isAutoDeleted && (queue.arguments.isEmpty || !dropsMessages && queue.arguments["x-single-active-consumer"] == nil)
     }
+
+    var dropsMessages: Bool { ["x-message-ttl", "x-max-length", "x-max-length-bytes"].contains { queue.arguments[$0] != nil } }
 
     /// The prefetch of its next consumer.
     package var window: UInt16 {

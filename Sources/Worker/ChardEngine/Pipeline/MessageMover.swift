@@ -16,6 +16,7 @@ struct MessageMover: EngineComponent {
         for (run, token) in zip(runs, await resources.tokens.tokens(ofMoved: runs)) where run.delivery.isCurrent {
             var headers = run.waitingHeaders(clock)
             if run.message.header(ParkedMessage.turnHeader) != nil { headers[ParkedMessage.turnHeader] = .null }
+            if run.delivery.isAnnounced, run.message.retries == 0 { headers[TaskMessage.toldHeader] = true }
             guard var copy = try? run.copy(at: context, adding: headers, token: token, mayExpire: false) else {
                 refused.append(run)
                 continue

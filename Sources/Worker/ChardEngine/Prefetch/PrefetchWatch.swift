@@ -7,30 +7,36 @@ import Synchronization
 ///
 /// A lane is *stalled* if none of its slots has become free for a while. If its queue is empty then, and has another consumer,
 /// the lane *yields*: it cancels its consumer, and moves its messages back. While the queue has messages, every worker is busy,
-/// and nothing moves. After yielding, it takes only what it can start, until its tasks are quick again or a backlog forms.
+/// and nothing moves. A lane that has been stalled for long then only cancels its consumer, so that due messages go to others.
+///
+/// After yielding, it takes only what it can start, until its tasks are quick again or a backlog forms. That lasts for at least
+/// as many starts as it has moved messages, so a task is moved only a few times, however large the prefetch is.
 package final class PrefetchWatch: EngineComponent {
     private struct LaneState {
         /// `LaneLoad.progress` at the last look, and since when it has had that value without a free slot.
         var progress = 0
         var since = MonotonicTime.distantFuture
         var isChecking = false
-        /// Whether the queue was checked during this stall.
-        var wasChecked = false
+        /// When the queue was last checked during this stall.
+        var lastCheck: MonotonicTime?
         var nextCheck = MonotonicTime(nanoseconds: 0)
         var nextSlowYield = MonotonicTime(nanoseconds: 0)
         /// While its window is narrow: its starts at the last stall and the last subscription, and since when a slot is idle.
         var startsAtStall = 0
         var startsAtSubscription = 0
         var idleSince: MonotonicTime?
+        /// The number of starts from which its window may be wide again.
+        var widensAt = 0
     }
 
     private static let stall = Duration.milliseconds(100)
+    private static let longStall = Duration.seconds(1)
     /// A lane that makes progress yields when a message has waited this long, and then not again for a while.
     private static let (slowWait, slowPause) = (Duration.seconds(2), Duration.seconds(10))
     /// Between two checks, if the lane is the only consumer or the queue has a backlog.
     private static let quietInterval = Duration.milliseconds(750)
     private static let interval = Duration.milliseconds(25)
-    /// This many starts without a stall end a narrow window.
+    /// This many starts without a stall, besides two for each slot, end a narrow window.
     private static let quickStarts = 8
 
     package let resources: EngineResources
@@ -58,6 +64,7 @@ package final class PrefetchWatch: EngineComponent {
                 // A check changes these when it ends.
                 if let current = states[lane.index], wasChecking {
                     (state.isChecking, state.nextCheck) = (current.isChecking, current.nextCheck)
+                    state.widensAt = current.widensAt
                 }
                 states[lane.index] = state
             }
@@ -71,7 +78,8 @@ package final class PrefetchWatch: EngineComponent {
     private func look(at lane: Lane, _ state: inout LaneState, _ now: MonotonicTime) -> MonotonicTime {
         let load = pool.runners.load(lane: lane.index)
         if load.freeSlots > 0 || load.progress != state.progress {
-            (state.progress, state.since, state.wasChecked) = (load.progress, .distantFuture, false)
+            (state.progress, state.since, state.lastCheck) = (load.progress, .distantFuture, nil)
+            if load.freeSlots == 0 { resume(lane) }
         }
         guard load.freeSlots == 0 else { return lookAtFree(lane, load, &state, now) }
         (state.since, state.idleSince) = (min(state.since, now), nil)
@@ -80,13 +88,20 @@ package final class PrefetchWatch: EngineComponent {
         guard !state.isChecking, !pool.isHeldUp(lane) else { return .distantFuture }
         let isSlow = now >= state.nextSlowYield && load.oldest.map { now >= $0.advanced(by: Self.slowWait) } == true
         // A stalled lane without messages yields too. Otherwise it would get those that others return.
-        let mayReceive =
-            !state.wasChecked && load.running > 0 && (lane.hasEarlyAcknowledgements || lane.prefetch > lane.slots)
-        guard load.waiting > 0 || mayReceive || lane.isYielding.load(ordering: .relaxed) else { return .distantFuture }
-        let due = max(state.nextCheck, isSlow ? now : stallTime)
+        let hasRoom =
+            load.running > 0 && (lane.hasEarlyAcknowledgements || lane.prefetch > lane.slots)
+        guard load.running > 0 || load.waiting > 0 || lane.isYielding.load(ordering: .relaxed) else {
+            return .distantFuture
+        }
+        var due = max(state.nextCheck, isSlow ? now : stallTime)
+        if load.waiting == 0, !lane.isYielding.load(ordering: .relaxed), !hasRoom || state.lastCheck != nil {
+            // It may still get due messages.
+            let longStall = state.since.advanced(by: Self.longStall)
+            due = max(due, longStall, state.lastCheck.map { $0 < longStall ? $0 : $0.advanced(by: .seconds(5)) } ?? due)
+        }
         guard now >= due else { return due }
         if now < stallTime { state.nextSlowYield = now.advanced(by: Self.slowPause) }
-        (state.isChecking, state.wasChecked) = (true, true)
+        (state.isChecking, state.lastCheck) = (true, now)
         return .distantFuture
     }
 
@@ -119,7 +134,8 @@ package final class PrefetchWatch: EngineComponent {
     }
 
     private func widenIfQuick(_ lane: Lane, _ load: PriorityDispatch.LaneLoad, _ state: LaneState) {
-        if load.starts - state.startsAtStall > Self.quickStarts { widen(lane) }
+        let isQuick = load.starts - state.startsAtStall > Self.quickStarts + 2 * load.running
+        if isQuick, load.starts >= state.widensAt { widen(lane) }
     }
 
     private func widen(_ lane: Lane) {
@@ -157,19 +173,37 @@ package final class PrefetchWatch: EngineComponent {
         }
         if lane.isYielding.load(ordering: .relaxed) {
             // A queue must keep a consumer, or it may expire, and monitors raise an alarm.
-            if status.consumers == 0 { resume(lane) } else { try await giveAwayWaiting(lane) }
+            if status.consumers == 0 { resume(lane) } else if status.messages == 0 { try await giveAwayWaiting(lane) }
             return Self.quietInterval
         }
-        if status.messages > Int(lane.prefetch) { widen(lane) }
-        guard status.consumers > 1, status.messages == 0 else { return Self.quietInterval }
+        let (state, load) = (states.withLock { $0[lane.index] } ?? LaneState(), pool.runners.load(lane: lane.index))
+        let isStalledForLong = state.since <= clock.now.advanced(by: .zero - Self.longStall)
+        let hasBacklog = lane.prefetch > 0 && status.messages > Int(lane.prefetch) * status.consumers
+        guard status.consumers > 1, status.messages == 0 || isStalledForLong, try await !hasCelery(lane, status) else {
+            if hasBacklog, load.starts >= state.widensAt { widen(lane) }
+            return Self.quietInterval
+        }
         guard pool.runners.load(lane: lane.index).freeSlots == 0 else { return .zero }
         lane.isYielding.store(true, ordering: .relaxed)
         isAnyYielding.store(true, ordering: .relaxed)
         broker.submit(.resubscribe(lane))
         await withCheckedContinuation { done in broker.submit(.answer { done.resume() }) }
-        try await giveAwayWaiting(lane)
+        if status.messages == 0 { try await giveAwayWaiting(lane) }
         // For messages that were on their way, and for two workers that have yielded to each other.
         return Self.interval * 2
+    }
+
+    /// A Celery worker takes messages while its slots are busy, and never returns them. It does not consume the turn queue.
+    private func hasCelery(_ lane: Lane, _ status: QueueStatus) async throws(BrokerError) -> Bool {
+        guard celery.broker.capabilities.contains(.celeryConsumers) else { return false }
+        let turns = try await celery.publisher.status(
+            of: ParkedMessage.turns(of: lane.queue.name),
+            timeout: .seconds(3)
+        )
+        guard let chard = turns?.consumers else { return true }
+        guard chard < status.consumers else { return false }
+        // A worker may have yielded in between.
+        return try await chard < celery.publisher.status(of: lane.queue.name, timeout: .seconds(3))?.consumers ?? 0
     }
 
     private func resume(_ lane: Lane) {
@@ -191,6 +225,13 @@ package final class PrefetchWatch: EngineComponent {
         }
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
-        await intake.giveAway(pool.runners.removeWaiting(lane: lane.index).map(\.entry), lane: lane.index)
+        let (entries, starts) = (
+            pool.runners.removeWaiting(lane: lane.index), pool.runners.load(lane: lane.index).starts
+        )
+        states.withLock { states in
+            let first = max(starts, states[lane.index]?.widensAt ?? 0)
+            states[lane.index]?.widensAt = first + entries.count
+        }
+        await intake.giveAway(entries.map(\.entry), lane: lane.index)
     }
 }

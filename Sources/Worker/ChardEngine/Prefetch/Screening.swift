@@ -130,7 +130,7 @@ package final class Screening: EngineComponent {
         let lane = run.delivery.lane
         var rate: (FlowLine, room: Int)?
         if let limit = lines.permits.rates.limit(of: run.known) {
-            let line = FlowLine.rate(task: limit.task)
+            let line = run.line(of: limit)
             rate = (line, lines.permits.patience(of: line, in: lane).count + 1)
         }
         guard let rule = run.holds?.rules.concurrency, let line = try? await keys.line(of: run, rule) else {

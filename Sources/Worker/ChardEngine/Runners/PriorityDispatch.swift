@@ -103,8 +103,9 @@ package struct PriorityDispatch {
         var starts = 0
         var share = DueShare()
         var isCallNext = true
+        var outrankedCalls = 0
 
-        /// Due messages go first. Calls alternate with queued messages, so that neither starves the other.
+        /// Due messages go first. Calls alternate with queued messages of their priority, so that neither starves the other.
         mutating func removeNext(now: () -> MonotonicTime, slots: Int) -> Entry {
             count -= 1
             guard !due.isEmpty else {
@@ -120,11 +121,22 @@ package struct PriorityDispatch {
 
         @inline(__always)
         private mutating func removeOther() -> Entry {
-            let isCall = !calls.isEmpty && (isCallNext || waiting.isEmpty)
+            let isCall = !calls.isEmpty && (waiting.isEmpty || isCallFirst())
             isCallNext = !isCall
             if isCall { return calls.removeFirst() }
             (announced, screened) = (max(0, announced - 1), max(0, screened - 1))
             return waiting.removeFirst()
+        }
+
+        /// A line may hold a higher priority than this worker knows of, so it is not passed over for ever.
+        private mutating func isCallFirst() -> Bool {
+            guard let turn = calls.first?.turn, let next = waiting.first else { return true }
+            let lead = turn.lead(over: next)
+            guard lead < 0 else { return lead > 0 || turn.goesFirst || isCallNext }
+            turn.state.withLock { $0.wasOutranked = true }
+            outrankedCalls = (outrankedCalls + 1) % PriorityDispatch.patience
+            if outrankedCalls > 0 { calls.append(calls.removeFirst()) }
+            return outrankedCalls == 0
         }
 
         /// The place in `waiting` of the first entry with at least this number.
@@ -184,6 +196,13 @@ package struct PriorityDispatch {
 
     /// Whether one more could start at once, besides all that wait, when a running task of the lane has ended.
     func hasSlotsForAll(lane: Int) -> Bool { waitingCount <= freeSlots(lane) }
+
+    /// Whether only queued messages wait that the call may pass.
+    func mayKeepSlot(for turn: Turn) -> Bool {
+        let own = lanes[turn.key.lane]
+        return own.waiting.first.map(turn.lead) ?? 0 >= 0
+            && lanes.allSatisfy { $0.count == ($0.priority > own.priority ? 0 : $0.waiting.count) }
+    }
 
     private func freeSlots(_ lane: Int) -> Int {
         max(0, min(lanes[lane].slots - lanes[lane].running, totalSlots - runningCount))

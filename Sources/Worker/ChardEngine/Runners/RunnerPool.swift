@@ -120,6 +120,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
     }
 
     func load(lane: Int) -> PriorityDispatch.LaneLoad { state.withLock { $0.dispatch.load(lane: lane) } }
+    func mayKeepSlot(for turn: Turn) -> Bool { state.withLock { $0.dispatch.mayKeepSlot(for: turn) } }
     func calls(lane: Int) -> Int { state.withLock { $0.dispatch.calls(lane: lane) } }
     func hasSlotsForAll(lane: Int) -> Bool { state.withLock { $0.dispatch.hasSlotsForAll(lane: lane) } }
 

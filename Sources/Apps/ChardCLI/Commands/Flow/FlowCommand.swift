@@ -52,7 +52,9 @@ struct FlowList: AsyncParsableCommand {
                 continue
             }
             if line.isRateLimited {
-                if waiting > 0 { turns.add(task, "(rate limit)", "-", "\(waiting)", line.queue) }
+                if waiting > 0 {
+                    turns.add(task, "(rate limit\(line.key.isEmpty ? "" : ", due"))", "-", "\(waiting)", line.queue)
+                }
                 continue
             }
             turns.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(waiting)", line.queue)
