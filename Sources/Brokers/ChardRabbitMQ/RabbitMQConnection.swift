@@ -102,7 +102,10 @@ final class RabbitMQConnection: BrokerConnection {
     }
 
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {
-        if topology.broker.mayShareChannel { shared.add(channel, queue: queue, limit: count) }
+        // RabbitMQ 4 has deprecated shared limits, and Celery sets none there.
+        if topology.broker.mayShareChannel, amqp.brokerVersion.hasPrefix("3.") {
+            shared.add(channel, queue: queue, limit: count)
+        }
     }
 
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {

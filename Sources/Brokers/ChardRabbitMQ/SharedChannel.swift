@@ -1,7 +1,7 @@
 import ChardAMQP
 import DequeModule
 
-/// Gives the consumers of several queues one prefetch limit, as Celery does. RabbitMQ has such a limit only for one channel.
+/// Gives the consumers of several queues one prefetch limit, as Celery does on RabbitMQ 3. Such a limit is for one channel.
 ///
 /// So these consumers are all on this channel, while each *member*, a channel of the contract, keeps its own for
 /// everything else. A member's deliveries from both channels get one sequence of tags.
@@ -25,6 +25,8 @@ final class SharedChannel {
     /// Nil while the channel is closed.
     private var appliedLimit: UInt16?
     private var limit: UInt16 = 0
+    /// What the channel gives to its next consumer.
+    private var consumerLimit: UInt16 = 0
     /// The members whose pings wait for a reply on this channel.
     private var pings: Deque<UInt16> = []
 
@@ -51,7 +53,7 @@ final class SharedChannel {
 
     /// The broker has closed the channel. Returns the members, which the delegate must open again.
     func noteClosed() -> [UInt16] {
-        (appliedLimit, pings) = (nil, [])
+        (appliedLimit, consumerLimit, pings) = (nil, 0, [])
         for (channel, member) in members {
             members[channel]?.consumerTags = []
             members[channel]?.unanswered = member.unanswered.filter { $0.value.channel != Self.number }
@@ -67,10 +69,13 @@ final class SharedChannel {
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool {
         guard let member = members[channel], member.queue == queue else { return false }
         if appliedLimit == nil { try amqp.openChannel(Self.number) }
-        // First, because RabbitMQ 4.3 takes a global limit for one of each consumer.
-        if appliedLimit != limit { try amqp.limitPrefetch(limit, isGlobal: true, channel: Self.number) }
-        try amqp.limitPrefetch(member.prefetch, channel: Self.number)
-        appliedLimit = limit
+        // A limit for each consumer cancels the shared one, which must therefore follow it.
+        let own = member.prefetch == limit ? 0 : member.prefetch
+        if own != consumerLimit { try amqp.limitPrefetch(own, channel: Self.number) }
+        if own != consumerLimit || appliedLimit != limit {
+            try amqp.limitPrefetch(limit, isGlobal: true, channel: Self.number)
+        }
+        (appliedLimit, consumerLimit) = (limit, own)
         let tag = NumberedConsumer.tag(consumerTag, number: channel)
         try amqp.consume(queue, consumerTag: tag, channel: Self.number)
         members[channel]?.consumerTags.insert(tag)

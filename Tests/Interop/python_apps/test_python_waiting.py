@@ -32,7 +32,9 @@ def send_all(proj, name, count, **options):
 def test_a_busy_worker_holds_as_much_as_celery_and_returns_it_to_an_idle_one(proj):
     queues = ("a", "b", "c")
     proj.write(TASKS, broker_transport_options={"confirm_publish": True})
-    proj.start("-c", "1", "-Q", ",".join(queues))
+    worker = proj.start("-c", "1", "-Q", ",".join(queues))
+    # There, Celery has a limit for each queue too.
+    left = 6 if "RabbitMQ 4." in worker.log() else 14
     proj.send("held", queue="a")
     proj.noted("held")
     for queue in queues:
@@ -42,8 +44,8 @@ def test_a_busy_worker_holds_as_much_as_celery_and_returns_it_to_an_idle_one(pro
     def queued():
         return sum(map(proj.bare.ready, queues))
 
-    eventually(lambda: queued() <= 14, what="the prefetch")
-    stays(lambda: queued() == 14, 0.5, what="one prefetch limit for all queues")
+    eventually(lambda: queued() <= left, what="the prefetch")
+    stays(lambda: queued() == left, 0.5, what="Celery's prefetch limit")
     proj.start("-c", "1", "-Q", ",".join(queues))
     facts = proj.noted("ran", 18)
     assert sorted(fact[0] for fact in facts) == [[queue, number] for queue in queues for number in range(6)]

@@ -97,7 +97,8 @@ package final class PrefetchWatch: EngineComponent {
         if load.waiting == 0, !lane.isYielding.load(ordering: .relaxed), !hasRoom || state.lastCheck != nil {
             // It may still get due messages.
             let longStall = state.since.advanced(by: Self.longStall)
-            due = max(due, longStall, state.lastCheck.map { $0 < longStall ? $0 : $0.advanced(by: .seconds(5)) } ?? due)
+            let last = state.lastCheck.flatMap { $0 >= longStall ? $0 : nil } ?? state.since
+            due = max(due, last.advanced(by: Self.longStall))
         }
         guard now >= due else { return due }
         if now < stallTime { state.nextSlowYield = now.advanced(by: Self.slowPause) }
