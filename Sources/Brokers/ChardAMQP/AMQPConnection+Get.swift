@@ -45,7 +45,7 @@ extension AMQPConnection {
                 taken.append(batch)
                 missing -= 1
             }
-            for event in receiver.takeEvents() {
+            for event in receiver.takeEvents(of: channel) {
                 if case .gotNothing = event { missing -= 1 }
                 if case .channelClosed(channel, let error) = event { throw error }
             }
@@ -79,7 +79,6 @@ extension AMQPConnection {
 
     /// Waits until the broker has confirmed the publishes of the channel with these tags.
     ///
-    /// For calls that own the connection: whatever else the broker says meanwhile is dropped.
     /// - Returns: Those of them that reached no queue, if they were mandatory, and the tags of those that were nacked.
     /// - Throws: `AMQPError` with code `channelClosed`, `blocked` or `timedOut`.
     private func awaitConfirms(
@@ -95,7 +94,7 @@ extension AMQPConnection {
             if multiple { missing = missing.filter { $0 > tag } } else { missing.remove(tag) }
         }
         while true {
-            for event in receiver.takeEvents() {
+            for event in receiver.takeEvents(of: channel) {
                 switch event {
                 case .confirmed(channel, let tag, let multiple): settle(tag, multiple: multiple)
                 case .nacked(channel, let tag, let multiple):

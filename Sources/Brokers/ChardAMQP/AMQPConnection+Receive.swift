@@ -22,14 +22,16 @@ extension AMQPConnection {
             try check(status: status, "reading from the broker")
             try take(frame)
             // With TLS, one read brings one record, which holds only a few messages.
-        } while (hasInput || url.tls) && !receiver.holds(Turn.deliveries, bytes: Turn.bytes)
+        } while (hasFrames || url.tls) && !receiver.holds(Turn.deliveries, bytes: Turn.bytes)
         // Everything needed was copied.
         buffers.release(state)
         return receiver.take()
     }
 
-    /// Whether frames wait inside the library, which no `poll` on the socket would show.
-    package var hasInput: Bool { amqp_frames_enqueued(state) != 0 || amqp_data_in_buffer(state) != 0 }
+    /// Whether something has been read already, which no `poll` on the socket would show.
+    package var hasInput: Bool { hasFrames || receiver.hasEvents }
+
+    private var hasFrames: Bool { amqp_frames_enqueued(state) != 0 || amqp_data_in_buffer(state) != 0 }
 
     func take(_ frame: amqp_frame_t) throws(AMQPError) {
         buffers.noteRead(frame.channel)

@@ -14,6 +14,14 @@ package enum AMQPEvent: Sendable {
     case nacked(channel: UInt16, tag: UInt64, multiple: Bool)
     /// A mandatory message that reached no queue; its confirm still follows.
     case returned(AMQPReturn)
+
+    func isReply(on channel: UInt16) -> Bool {
+        switch self {
+        case .channelClosed(channel, _), .confirmed(channel, _, _), .nacked(channel, _, _), .gotNothing: true
+        case .returned(let message): message.channel == channel
+        default: false
+        }
+    }
 }
 
 /// A message that came back, with enough to recognize it.

@@ -123,7 +123,8 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             deadline = session.turn(now: now, ready: ready)
         }
         if let connection = session.connection { send(on: connection) }
-        return min(deadline, dropOverdue(now))
+        // A call may have read confirms.
+        return min(session.connection?.hasInput == true ? now : deadline, dropOverdue(now))
     }
 
     func shutDown() {

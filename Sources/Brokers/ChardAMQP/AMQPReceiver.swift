@@ -128,9 +128,12 @@ struct AMQPReceiver {
         return take().batch
     }
 
-    /// Hands out what the broker said other than deliveries.
-    mutating func takeEvents() -> [AMQPEvent] {
-        defer { events = [] }
+    var hasEvents: Bool { !events.isEmpty }
+
+    /// For a call that waits on one channel. It gets all events, but the others stay, because a publisher on this connection
+    /// would wait for ever for its confirms.
+    mutating func takeEvents(of channel: UInt16) -> [AMQPEvent] {
+        defer { events.removeAll { $0.isReply(on: channel) } }
         return events
     }
 

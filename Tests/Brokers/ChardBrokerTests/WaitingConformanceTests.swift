@@ -27,6 +27,21 @@ struct WaitingConformanceTests {
         }
     }
 
+    @Test(arguments: BrokerUnderTest.servers) func aMoveLosesNoConfirmOfAPublish(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            for _ in 0..<3 { try await broker.park("p") }
+            // The publishes are on their way while a call takes and publishes messages on their connection.
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<30 {
+                    group.addTask { try await broker.client.publish([broker.message("a", to: broker.queue.name)]) }
+                    group.addTask { try await broker.rotateParked() }
+                }
+                try await group.waitForAll()
+            }
+            #expect(try await broker.client.status(of: broker.queue.name)?.messages == 30)
+        }
+    }
+
     @Test(arguments: BrokerUnderTest.servers) func aDueMessagePassesABacklog(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
             try await broker.fill("a", "b", "c")
@@ -85,6 +100,14 @@ extension BrokerFixture {
             try queues.declare(holdingQueue, like: nil)
         }
         try await client.publish([message(body, to: holdingQueue)])
+    }
+
+    fileprivate func rotateParked() async throws {
+        try await client.perform { [holdingQueue, copy = message("p", to: holdingQueue)] (queues) throws(BrokerError) in
+            let taken = try queues.take(3, from: holdingQueue)
+            _ = try queues.publish(taken.map { _ in copy }, timeout: .seconds(10))
+            try queues.acknowledge(taken.map { $0.deliveries[0].deliveryTag })
+        }
     }
 
     fileprivate func delay(_ body: String, by delay: Duration) async throws {
