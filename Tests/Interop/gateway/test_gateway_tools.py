@@ -100,6 +100,9 @@ def test_schemathesis_finds_nothing(site, tmp_path, tell):
     definition.write_text("{process: open, version: 1.0.0, steps: {go: {wait: {signal: go}}}}")
     site.chard("process", "publish", definition, env={"CHARD_PROCESSES_URL": site.top["processes"]["url"]})
     (tmp_path / "hooks.py").write_text(HOOKS)
+    # Its default list lacks 413, which a body with too many items can also earn.
+    rejections = [400, 401, 403, 404, 405, 406, 409, 413, 415, 422, 428, 429, "5xx"]
+    (tmp_path / "schemathesis.toml").write_text(f"[checks.negative_data_rejection]\nexpected-statuses = {rejections}\n")
     # Random requests cannot make anything connect elsewhere: the only task is an echo, and the only destination of
     # webhooks is the address of the test's receiver.
     url, shop = site.hook()[1], site.clients()["shop"]
