@@ -29,6 +29,7 @@ struct WaitingConformanceTests {
 
     @Test(arguments: BrokerUnderTest.servers) func aMoveLosesNoConfirmOfAPublish(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
+            try await broker.fill("a")
             for _ in 0..<3 { try await broker.park("p") }
             // The publishes are on their way while a call takes and publishes messages on their connection.
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -38,7 +39,7 @@ struct WaitingConformanceTests {
                 }
                 try await group.waitForAll()
             }
-            #expect(try await broker.client.status(of: broker.queue.name)?.messages == 30)
+            #expect(try await broker.client.status(of: broker.queue.name)?.messages == 31)
         }
     }
 
