@@ -145,7 +145,7 @@ let sources: Layers = [
     "Brokers": [
         "ChardAMQP": "CChardOpenSSL CChardRabbitMQ CChardReactor ChardBroker ChardIO DequeModule Logging",
         "ChardBroker": "CeleryProtocol ChardIO ChardSettings Logging OrderedCollections",
-        "ChardRabbitMQ": "CeleryProtocol ChardAMQP ChardIO Logging",
+        "ChardRabbitMQ": "CeleryProtocol ChardAMQP ChardIO DequeModule Logging",
         "ChardRabbitMQManagement": "ChardBroker ChardHTTP ChardIO ChardSettings",
         "ChardRedisBroker": "CeleryProtocol ChardBroker ChardIO ChardRedis DequeModule Logging",
     ],
