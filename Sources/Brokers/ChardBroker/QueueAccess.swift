@@ -51,9 +51,15 @@ package protocol QueueAccess: AnyObject {
 
     /// Deletes messages that were taken.
     func acknowledge(_ tags: [UInt64]) throws(BrokerError)
+
+    /// Ends a look into delay queues. The messages that were taken return, at the latest when this access ends, and
+    /// do not count as redelivered once they are due.
+    func returnDelayed()
 }
 
 extension QueueAccess {
+    package func returnDelayed() {}
+
     package func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch] {
         var taken: [DeliveryBatch] = []
         while taken.count < count, let batch = try take(from: queue) { taken.append(batch) }

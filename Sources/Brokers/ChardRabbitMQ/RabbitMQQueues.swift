@@ -63,21 +63,19 @@ final class RabbitMQQueues: QueueAccess {
     }
 
     /// All queues share the delay queues, so it takes every message of one. The others return to their places, with the
-    /// time that they have left, when the channel closes.
+    /// time that they have left.
     func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
         let gate = DelayGate(target: queue.name).name
         let celeryKeys = Set([queue.routingKey, queue.name])
         var count = 0
         for level in DelayQueue.all.map(\.name) + NativeDelayedDelivery.queueNames {
             do throws(BrokerError) {
-                guard try status(of: level).messages > 0 else { continue }
+                // The count may still lack the messages that the last purge has returned.
+                _ = try status(of: level)
             } catch  where error.kind == .notFound {
                 continue
             }
-            defer {
-                connection.closeChannel(channel)
-                state = .closed
-            }
+            defer { returnDelayed() }
             while case let taken = try take(100, from: level), !taken.isEmpty {
                 let own = taken.filter { batch in
                     let key = String(decoding: batch.bytes[batch.deliveries[0].routingKey], as: UTF8.self)
@@ -88,6 +86,18 @@ final class RabbitMQQueues: QueueAccess {
             }
         }
         return count
+    }
+
+    /// RabbitMQ 4 marks the messages of a closed channel as redelivered, also in their later queues. RabbitMQ 3 puts
+    /// rejected ones at the back, where they would be late.
+    func returnDelayed() {
+        guard case .busy = state else { return }
+        if RabbitMQVersion(brokerVersion)?.marksDeadLettersAsRedelivered == true {
+            // Tag 0 means all. If this fails, the connection is lost, which returns them too.
+            try? connection.nack(0, multiple: true, requeue: true, channel: channel)
+        }
+        connection.closeChannel(channel)
+        state = .closed
     }
 
     func ping() throws(BrokerError) {

@@ -31,6 +31,8 @@ package struct RabbitMQVersion: Sendable, Hashable, Comparable, CustomStringConv
     package var hasClassicConsumerTimeouts: Bool { self < RabbitMQVersion(4, 3) }
     /// Quorum queues order their messages by priority.
     package var hasQuorumPriorities: Bool { self >= RabbitMQVersion(4, 0) }
+    /// A message whose delivery from a quorum queue has failed keeps that count when it is dead-lettered.
+    package var marksDeadLettersAsRedelivered: Bool { self >= RabbitMQVersion(4, 0) }
     /// Quorum queues can dead-letter at least once.
     package var hasSafeDeadLettering: Bool { self >= RabbitMQVersion(3, 10) }
     /// They go on doing so while a node is down: until 3.12.5 the sender of dead letters asked that node first, and in vain

@@ -2,7 +2,9 @@ import ChardBroker
 import Testing
 
 /// What brokers must do for tasks that wait: single fetches, and due messages.
-@Suite(.timeLimit(.minutes(5)))
+///
+/// Serialized, because a purge on RabbitMQ holds the delayed messages of all queues, which a second purge then misses.
+@Suite(.serialized, .timeLimit(.minutes(5)))
 struct WaitingConformanceTests {
     private static let channel = TestSession.channel
 
@@ -54,9 +56,26 @@ struct WaitingConformanceTests {
                 _ = try connection.consumeDelayed(of: name, consumerTag: "delays", channel: Self.channel)
             }
             try await broker.delay("due", by: .seconds(1))
-            #expect(await session.next() == ["2:due"])
+            let next = await session.next()
+            #expect(next == ["2:due"])
             #expect(session.deliveries.last?.origin == (kind == .redis ? .due : .delayQueue))
             #expect(try await broker.purgeDelayed() == 1)
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.servers)
+    func aPurgeDoesNotMarkOtherDelayedMessagesAsRedelivered(kind: BrokerUnderTest) async throws {
+        try await kind.use { purged in
+            try await kind.use { other in
+                let session = TestSession(other.broker)
+                try await session.consume(other.queue)
+                // More than a quorum queue's client sends without waiting.
+                let bodies = (1...40).map { "m\($0)" }
+                for body in bodies { try await other.delay(body, by: .seconds(2)) }
+                #expect(try await purged.purgeDelayed() == 0)
+                let received = await session.next(bodies.count).map { String($0.drop { $0 != "m" }) }
+                #expect(received.sorted() == bodies.sorted())
+            }
         }
     }
 

@@ -72,6 +72,7 @@ final class DelayedTasks: Sendable {
     ) throws(BrokerError) -> DeadMessage? {
         let end = MonotonicTime.now.advanced(by: patience)
         var seen = 0
+        defer { access.returnDelayed() }
         for queue in queues {
             while seen < most, MonotonicTime.now < end, let batch = try access.take(from: queue) {
                 seen += 1
