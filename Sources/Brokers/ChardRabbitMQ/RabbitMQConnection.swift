@@ -102,8 +102,7 @@ final class RabbitMQConnection: BrokerConnection {
     }
 
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {
-        // RabbitMQ 4 has deprecated shared limits, and Celery sets none there.
-        if topology.broker.mayShareChannel, amqp.brokerVersion.hasPrefix("3.") {
+        if topology.broker.mayShareChannel, RabbitMQVersion(amqp.brokerVersion)?.hasSharedPrefetch == true {
             shared.add(channel, queue: queue, limit: count)
         }
     }

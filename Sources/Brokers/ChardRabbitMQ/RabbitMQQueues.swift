@@ -122,20 +122,18 @@ final class RabbitMQQueues: QueueAccess {
         }
     }
 
-    func take(from queue: String) throws(BrokerError) -> DeliveryBatch? {
+    func take(from queue: String) throws(BrokerError) -> DeliveryBatch? { try takeFirst(from: queue)?.batch }
+
+    private func takeFirst(from queue: String) throws(BrokerError) -> (batch: DeliveryBatch, remaining: Int)? {
         try onOwnChannel { () throws(BrokerError) in
             if case .idle = state { state = .busy(published: nil) }
-            return try connection.get(queue, channel: channel)?.batch
+            return try connection.get(queue, channel: channel)
         }
     }
 
     func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch] {
         // The first shows how many there are, and how many fit into memory.
-        let first = try onOwnChannel { () throws(BrokerError) in
-            if case .idle = state { state = .busy(published: nil) }
-            return try connection.get(queue, channel: channel)
-        }
-        guard let (batch, remaining) = first else { return [] }
+        guard let (batch, remaining) = try takeFirst(from: queue) else { return [] }
         let more = min(count - 1, remaining, (16 << 20) / max(1, batch.bytes.count))
         return try [batch]
             + onOwnChannel { () throws(BrokerError) in try connection.get(more, from: queue, channel: channel) }

@@ -25,6 +25,8 @@ package struct RabbitMQVersion: Sendable, Hashable, Comparable, CustomStringConv
 
     /// Classic queues can be mirrored; gone with 4.0.
     package var hasMirroring: Bool { self < RabbitMQVersion(4, 0) }
+    /// A channel's consumers can share a prefetch limit. RabbitMQ 4 has deprecated that, and Celery sets none there.
+    package var hasSharedPrefetch: Bool { major == 3 }
     /// A policy can set `consumer-timeout`.
     package var hasConsumerTimeoutPolicy: Bool { self >= RabbitMQVersion(3, 12) }
     /// Classic queues close a consumer's channel after `consumer_timeout`; from 4.3 on, only quorum queues do.

@@ -98,14 +98,7 @@ package final class BrokerLineIndex: LineStore {
         return known.withLock(\.entries).compactMap { entry in
             guard case .rate(let task, let isDue) = entry.line else { return nil }
             let name = ParkedMessage.holdingQueue(Self.holdingQueue(of: entry.line), of: entry.queue)
-            return FlowControl.Line(
-                queue: entry.queue,
-                holdingQueue: name,
-                task: task,
-                key: isDue ? "due" : "",
-                running: 0,
-                isRateLimited: true
-            )
+            return .rate(of: task, isDue: isDue, queue: entry.queue, holdingQueue: name)
         }
     }
 

@@ -22,6 +22,11 @@ public struct FlowControl: Sendable {
         package var key: String
         package var running: Int
         package var isRateLimited = false
+
+        static func rate(of task: String, isDue: Bool, queue: String, holdingQueue: String) -> Line {
+            let key = isDue ? "due" : ""
+            return Line(queue: queue, holdingQueue: holdingQueue, task: task, key: key, running: 0, isRateLimited: true)
+        }
     }
 
     let celery: Celery
@@ -124,10 +129,7 @@ public struct FlowControl: Sendable {
                     let running = try await store.taken(line)
                     all.append(Line(queue: queue, holdingQueue: place, task: task, key: key, running: running))
                 case .rate(let task, let isDue):
-                    let key = isDue ? "due" : ""
-                    all.append(
-                        Line(queue: queue, holdingQueue: place, task: task, key: key, running: 0, isRateLimited: true)
-                    )
+                    all.append(.rate(of: task, isDue: isDue, queue: queue, holdingQueue: place))
                 case .pause(let id): all.append(Line(queue: queue, holdingQueue: place, task: nil, key: id, running: 0))
                 case .stray: break
                 }

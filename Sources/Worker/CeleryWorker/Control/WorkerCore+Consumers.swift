@@ -22,7 +22,7 @@ extension WorkerCore {
             if lane.isPaused.load(ordering: .relaxed) {
                 return lane.wasCancelledByPause.store(true, ordering: .relaxed)
             }
-            await withCheckedContinuation { done in broker.submit(.answer { done.resume() }) }
+            await broker.waitForRequests()
             await flow.waitingTasks.run(in: [lane])
         }
     }

@@ -98,6 +98,11 @@ package final class ConsumerHandle: Sendable {
         }
     }
 
+    /// Returns when the thread has handled the requests that were submitted before.
+    package func waitForRequests() async {
+        await withCheckedContinuation { done in submit(.answer { done.resume() }) }
+    }
+
     /// How long the thread has been unresponsive; nil if it responds.
     package func silence() async -> Duration? {
         await probe.silence(patience: .seconds(1)) { answer in submit(.answer(answer)) }

@@ -188,7 +188,7 @@ package final class PrefetchWatch: EngineComponent {
         lane.isYielding.store(true, ordering: .relaxed)
         isAnyYielding.store(true, ordering: .relaxed)
         broker.submit(.resubscribe(lane))
-        await withCheckedContinuation { done in broker.submit(.answer { done.resume() }) }
+        await broker.waitForRequests()
         if status.messages == 0 { try await giveAwayWaiting(lane) }
         // For messages that were on their way, and for two workers that have yielded to each other.
         return Self.interval * 2
