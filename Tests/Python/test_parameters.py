@@ -79,8 +79,67 @@ def explicit(function):
 
 def without_source(function):
     scope = {}
-    exec("def wrap(f):\n def run(*args, **kwargs): return f(0, *args, **kwargs)\n return run", scope)
+    exec("def wrap(f):\n def run(*args, **kwargs): return f(*args, **kwargs)\n return run", scope)
     return functools.wraps(function)(scope["wrap"](function))
+
+
+def cleaning(function):
+    @functools.wraps(function)
+    def run(*args, **kwargs):
+        print(args[1:], kwargs)
+        args = [str(one) for one in args]
+        return function(*args, **kwargs)
+
+    return run
+
+
+def delegating(function):
+    """As backoff and `retry` do."""
+
+    @functools.wraps(function)
+    def run(*args, **kwargs):
+        return functools.partial(function, *args, **kwargs)()
+
+    return run
+
+
+def injecting(function):
+    @functools.wraps(function)
+    def run(*args, **kwargs):
+        return function(*args, c=9, **kwargs)
+
+    return run
+
+
+def dropping(function):
+    @functools.wraps(function)
+    def run(*args, **kwargs):
+        token, *rest = args
+        return function(*rest, **kwargs)
+
+    return run
+
+
+class Passing:
+    def __init__(self, function):
+        self.function = function
+        functools.update_wrapper(self, function)
+
+    def __call__(self, *args, **kwargs):
+        return self.function(*args, **kwargs)
+
+
+class Connecting(Passing):
+    def __call__(self, *args, **kwargs):
+        return self.function("connection", *args, **kwargs)
+
+
+class Wrapt(Passing):
+    """Has the attribute by which wrapt's wrappers know the decorator's function."""
+
+    @staticmethod
+    def _self_wrapper(wrapped, instance, args, kwargs):
+        return wrapped("connection", *args, **kwargs)
 
 
 def signed(function):
@@ -111,7 +170,8 @@ class Supplying(Task):
 
 def described(task):
     """The positional parameters, as in a signature."""
-    return " ".join(map(str, parameters.positional(parameters.of_task(task))))
+    found = parameters.positional(parameters.of_task(task))
+    return " ".join(one.name if one.default is ... else str(one) for one in found)
 
 
 @pytest.mark.parametrize(
@@ -130,16 +190,33 @@ def described(task):
         ([rebinding, passing], ""),
         ([indirect], ""),
         ([varying], ""),
-        ([without_source], ""),
-        ([functools.lru_cache], ""),
+        ([dropping], ""),
+        ([without_source], "a b c=3"),
+        ([functools.lru_cache, passing], "a b c=3"),
+        ([cleaning], "a b c=3"),
+        ([delegating], "a b c=3"),
+        ([supplying, delegating], "b c=3"),
+        ([injecting], "a b c"),
+        ([Passing], "a b c=3"),
+        ([Connecting], "b c=3"),
+        ([Wrapt], "b c=3"),
     ],
 )
 @pytest.mark.parametrize("options", [{}, {"autoretry_for": [OSError]}])
-def test_positions_are_known_only_if_each_wrapper_shows_them(app, decorators, expected, options):
+def test_a_wrapper_is_trusted_unless_it_is_seen_to_move_arguments(app, decorators, expected, options):
     def body(a, b, c=3): ...
 
     task = app.task(name="job", **options)(functools.reduce(lambda inner, wrap: wrap(inner), decorators, body))
     assert described(task) == expected
+
+
+def test_a_trusted_wrapper_may_supply_an_argument_or_take_its_own(app):
+    @app.task(name="job")
+    @delegating
+    def body(order, database): ...
+
+    inspect.Signature(parameters.of_task(body)).bind(7, trace=True)
+    assert find_id("order", body, [7], {}, {}) == "7"
 
 
 def test_the_task_itself_is_no_argument(app):

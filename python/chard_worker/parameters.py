@@ -1,33 +1,28 @@
 """Finds the parameter that each argument of a message reaches.
 
-`inspect.signature` looks through decorators, although a decorator may add or remove arguments. Here a wrapper is
-looked through only if its source shows how it passes them on. Otherwise the positions are unknown.
+A decorator is trusted to pass its arguments on, unless its source shows that it adds or removes some. If the source
+does not also show how many, the positions are unknown.
 """
 
-import ast
-import functools
+import contextlib
 import inspect
 import sys
 from collections.abc import Callable
 from inspect import Parameter
-from types import CodeType, FunctionType, MethodType
-from typing import Any, NamedTuple
+from types import FunctionType, MethodType
+from typing import Any
 
 from celery import Task
+
+from .forwarding import TASK, UNSEEN, Forwarding, forwarding_of
 
 _UNKNOWN = [Parameter("args", Parameter.VAR_POSITIONAL), Parameter("kwargs", Parameter.VAR_KEYWORD)]
 #: Their wrappers pass all arguments on.
 _TRUSTED = ("celery.", "chard_worker.")
 
 
-class _Forwarding(NamedTuple):
-    #: How many arguments a wrapper puts before its `*args`.
-    leading: int
-    #: Whether it passes on exactly the keyword arguments that it gets.
-    keeps_keywords: bool
-
-
 def of_task(task: Any) -> list[Parameter]:
+    """A default of `...` stands for a value that a decorator may supply."""
     try:
         parameters = _of_callable(getattr(task, "_orig_run", task.run))
         for base in task.__class__.__mro__:
@@ -55,38 +50,69 @@ def _of_callable(function: Any) -> list[Parameter]:
     if signature is not None and signature is not getattr(wrapped, "__signature__", None):
         return list(signature.parameters.values())
     if type(function) is not FunctionType:
-        return _UNKNOWN
-    if _is_trusted(function):
+        return _joined([], _forwarding_of_object(function, wrapped), _of_callable(wrapped))
+    if str(function.__globals__.get("__name__")).startswith(_TRUSTED):
         return _of_callable(wrapped)
     code, cells = function.__code__, function.__closure__
-    own = _declared(FunctionType(code, {}, None, function.__defaults__, cells))
-    names = frozenset(
-        name for name, cell in zip(code.co_freevars, cells or (), strict=True) if cell.cell_contents is wrapped
-    )
-    forwarding = _forwarding(code, names) if names else None
-    return _joined(own, forwarding, _of_callable(wrapped)) if forwarding else own
+    bare = FunctionType(code, {}, None, function.__defaults__, cells)
+    bare.__kwdefaults__ = function.__kwdefaults__
+    own = _declared(bare)
+    if not code.co_flags & inspect.CO_VARARGS:
+        return own
+    names = set()
+    for name, cell in zip(code.co_freevars, cells or (), strict=True):
+        with contextlib.suppress(ValueError):  # The variable has no value.
+            if cell.cell_contents is wrapped:
+                names.add(name)
+    return _joined(own, forwarding_of(code, frozenset(names)), _of_callable(wrapped))
+
+
+def _forwarding_of_object(wrapper: Any, wrapped: Any) -> Forwarding | None:
+    if code := getattr(getattr(wrapper, "_self_wrapper", None), "__code__", None):
+        # wrapt calls it with the function, the instance, `args` and `kwargs`.
+        names = code.co_varnames[: code.co_argcount][-4:]
+        return forwarding_of(code, frozenset(names[:1]), *names[2:]) if len(names) == 4 else UNSEEN
+    code = getattr(type(wrapper).__call__, "__code__", None)
+    if code is None or code.co_argcount != 1:
+        return UNSEEN
+    attributes = [name for name, value in getattr(wrapper, "__dict__", {}).items() if value is wrapped]
+    return forwarding_of(code, frozenset(f"{code.co_varnames[0]}.{name}" for name in attributes))
 
 
 def _behind_call(call: Any, inner: list[Parameter]) -> list[Parameter]:
     """A task class's own `__call__` must leave the positions as they are."""
     own = _of_callable(call)
-    forwarding = _forwarding(inspect.unwrap(call).__code__, None)
+    forwarding = forwarding_of(inspect.unwrap(call).__code__, TASK)
     if len(positional(own)) != 1 or not forwarding or forwarding.leading:
         return _UNKNOWN
     return _joined(own[1:], forwarding, inner)
 
 
-def _joined(own: list[Parameter], forwarding: _Forwarding, inner: list[Parameter]) -> list[Parameter]:
-    passed = inner[min(forwarding.leading, len(positional(inner))) :]
-    if not forwarding.keeps_keywords:
-        # The wrapper may supply an omitted argument, or take a keyword of its own.
-        passed = [one.replace(default=one.empty) for one in passed if one.kind != one.VAR_KEYWORD] + _UNKNOWN[1:]
+def _joined(own: list[Parameter], forwarding: Forwarding | None, inner: list[Parameter]) -> list[Parameter]:
+    if forwarding is None:
+        return own or _UNKNOWN
+    leading = len(positional(own)) if forwarding.leading is None else forwarding.leading
+    passed = inner[min(leading, len(positional(inner))) :]
+    if not forwarding.is_exact:
+        passed = _loosened(passed, forwarding.keywords)
     parameters = [*positional(own), *passed, *(one for one in own if one.kind == one.KEYWORD_ONLY)]
-    return parameters if len({one.name for one in parameters}) == len(parameters) else own
+    is_distinct = len({one.name for one in parameters}) == len(parameters)
+    return sorted(parameters, key=lambda one: one.kind) if is_distinct else own or _UNKNOWN
 
 
-def _is_trusted(function: FunctionType) -> bool:
-    return str(function.__globals__.get("__name__")).startswith(_TRUSTED)
+def _loosened(parameters: list[Parameter], supplied: frozenset[str]) -> list[Parameter]:
+    """The wrapper may supply an omitted argument, or take a keyword of its own."""
+    loosened = [
+        one.replace(default=...)
+        if one.kind != one.VAR_POSITIONAL and (one.default is one.empty or one.name in supplied)
+        else one
+        for one in parameters
+        if one.kind != one.VAR_KEYWORD
+    ]
+    name = "kwargs"
+    while any(one.name == name for one in loosened):
+        name += "_"
+    return [*loosened, Parameter(name, Parameter.VAR_KEYWORD)]
 
 
 def _declared(function: Callable[..., Any]) -> list[Parameter]:
@@ -98,68 +124,3 @@ def _declared(function: Callable[..., Any]) -> list[Parameter]:
         # An annotation may name something that is imported only for type checkers.
         signature = inspect.signature(function, follow_wrapped=False, annotation_format=annotationlib.Format.STRING)
     return list(signature.parameters.values())
-
-
-@functools.cache
-def _forwarding(code: CodeType, targets: frozenset[str] | None) -> _Forwarding | None:
-    """How a wrapper calls the function in the variables `targets`, or for None, the task's `run` or `__call__`.
-
-    Returns None unless every use of that function is a call that ends with the wrapper's unchanged `*args`.
-    """
-    definition = _definition(code)
-    if definition is None or definition.args.vararg is None:
-        return None
-    args, kwargs = definition.args.vararg.arg, definition.args.kwarg.arg if definition.args.kwarg else None
-    nodes = [node for statement in definition.body for node in ast.walk(statement)]
-    if any(_binds(node, args) for node in nodes):
-        return None
-    attributes = [node for node in nodes if isinstance(node, ast.Attribute)]
-    uses: set[ast.AST]
-    if targets is None:
-        task = code.co_varnames[0]
-        uses = {one for one in attributes if one.attr == "__call__" or one.attr == "run" and _is(one.value, task)}
-    else:
-        described = {one.value for one in attributes if one.attr in ("__name__", "__qualname__", "__module__")}
-        uses = {one for one in nodes if isinstance(one, ast.Name) and one.id in targets and one not in described}
-    calls = [node for node in nodes if isinstance(node, ast.Call) and node.func in uses]
-    counts = {_leading(call, args) for call in calls}
-    if len(calls) != len(uses) or len(counts) != 1 or (leading := counts.pop()) is None:
-        return None
-    passes_only_kwargs = all(
-        len(call.keywords) == 1 and call.keywords[0].arg is None and _is(call.keywords[0].value, kwargs)
-        for call in calls
-    )
-    return _Forwarding(leading, passes_only_kwargs and sum(_is(node, kwargs) for node in nodes) == len(calls))
-
-
-def _definition(code: CodeType) -> ast.FunctionDef | ast.AsyncFunctionDef | None:
-    try:
-        source = inspect.getsource(code)
-        # `dedent` fails on a string that has a line without indentation.
-        tree = ast.parse(f"if True:\n{source}" if source[:1].isspace() else source)
-    except (OSError, SyntaxError):
-        return None
-    first = tree.body[0].body[0] if isinstance(tree.body[0], ast.If) else tree.body[0]
-    return first if isinstance(first, ast.FunctionDef | ast.AsyncFunctionDef) and first.name == code.co_name else None
-
-
-def _leading(call: ast.Call, args: str) -> int | None:
-    starred = [one for one in call.args if isinstance(one, ast.Starred)]
-    if len(starred) != 1 or starred[0] is not call.args[-1] or not _is(starred[0].value, args):
-        return None
-    method = call.func
-    # Unlike `super().__call__(…)`, `Task.__call__(self, …)` passes the task too.
-    is_unbound = (
-        isinstance(method, ast.Attribute) and method.attr == "__call__" and not isinstance(method.value, ast.Call)
-    )
-    return len(call.args) - 1 - is_unbound
-
-
-def _is(node: ast.AST, name: str | None) -> bool:
-    return isinstance(node, ast.Name) and node.id == name
-
-
-def _binds(node: ast.AST, name: str) -> bool:
-    if isinstance(node, ast.Name):
-        return node.id == name and not isinstance(node.ctx, ast.Load)
-    return isinstance(node, ast.arg) and node.arg == name
