@@ -2,6 +2,7 @@
 
 import asyncio
 import enum
+from collections import namedtuple
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta
@@ -130,6 +131,28 @@ def test_a_checkpoint_has_the_type_of_its_default_or_the_declared_one(in_task):
     texts = None, stored.dumps(RECEIPT), "[1, 2]", "[1, [2, 3]]", '{"1": 2}', "5", "[1]"
     _, result, calls = in_task(body, *({"value": text} for text in texts))
     assert result == repr([RECEIPT, (1, 2), Place(1, (2, 3)), {1: 2}, 5, [1]]) and calls[0]["json"] == texts[1]
+
+
+def test_any_named_tuple_is_a_checkpoint_unless_a_type_is_declared():
+    totals = namedtuple("Totals", "page by_status")
+
+    class Position(NamedTuple):
+        page: int
+        cursor: str = None
+        source: Callable | None = None
+
+    with Chard():
+        for value, expected in (Position(1), [1, None, None]), (totals(1, {200: 5}), [1, {"200": 5}]):
+            checkpoint(value)
+            assert last_checkpoint() == expected
+        assert last_checkpoint(totals(0, {})) == totals(1, {"200": 5})
+        checkpoint(totals(2, {200: 6}))
+        checkpoint(Position(3))
+        assert last_checkpoint(Position(0)).page == 3
+        checkpoint(Place(1))
+        last_checkpoint(as_type=Place)
+        with pytest.raises(TypeError, match="does not fit Place"):
+            checkpoint(Place(None))
 
 
 def test_a_typed_session_is_plain_json_for_other_readers(app, redis):

@@ -16,6 +16,7 @@ from .async_calls import Threads
 from .calls import ChardError, call, running_job
 from .job import Job
 from .steps import Exceptions, InDoubt, NotStarted, Scope, Step, in_own_thread
+from .stored_types import is_named_tuple
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -56,7 +57,13 @@ async def checkpoint_async(value: object) -> None:
 
 
 def _checkpoint_text(job: Job, value: object) -> str:
-    """Rejects a value that the next run would not get back: as the type that this run has asked for, or as its own."""
+    """Rejects a value that the next run would not get back: as the type that this run has asked for, or as its own.
+
+    What Celery's JSON encodes by itself, such as a named tuple, is checked only against `as_type` or a record.
+    """
+    if not job.has_checkpoint_type:
+        with contextlib.suppress(TypeError):
+            return str(json.dumps(value))
     text, restore = stored.dumps(value), job.restore_checkpoint
     if not restore and (kind := stored.type_of(value)) not in (None, tuple):
         # `last_checkpoint` rejects such a type itself.
@@ -103,14 +110,15 @@ async def last_checkpoint_async(default: object = None, *, as_type: object = Non
 def _last_checkpoint(default: object, as_type: object) -> object:
     # First, so that a type that cannot be restored fails in the first run, and not only after a crash.
     kind = as_type or stored.type_of(default)
-    convert = stored.restorer(kind, "the checkpoint")
+    is_guess = not as_type and is_named_tuple(kind)
+    convert = stored.tuple_restorer(kind) if is_guess else stored.restorer(kind, "the checkpoint")
 
     def restore(value: object) -> object:
         return convert(value) if as_type or isinstance(value, list if isinstance(default, tuple) else dict) else value
 
     job = running_job()
     if as_type or kind not in (None, tuple):
-        job.restore_checkpoint = restore
+        job.restore_checkpoint, job.has_checkpoint_type = restore, bool(as_type) or not isinstance(default, tuple)
     text = call(job, "last_checkpoint")
     if text is None:
         return default

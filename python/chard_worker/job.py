@@ -26,6 +26,9 @@ class Pool(Protocol):
     def send(self, job: Job, fields: dict[str, Any]) -> None:
         """Sends a call without waiting for a reply."""
 
+    def post(self, job: Job, fields: dict[str, Any]) -> None:
+        """Like `send`, but it never waits for another use of the socket."""
+
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
         """Sends a call and returns the reply with the same `id`."""
 
@@ -41,12 +44,16 @@ class Job:
     result = b""
     #: SOFT_LIMIT or STOP, once the worker has ordered it.
     interruption = 0
+    #: The signals that the worker has sent to its child for it.
+    signals: frozenset[int] = frozenset()
     #: What the pool needs to interrupt the job: a thread's id, a greenlet or an asyncio task.
     handle: Any = None
     #: Whether the task has found a checkpoint.
     has_resumed = False
     #: Gives a checkpoint the type that `last_checkpoint` was last asked for.
     restore_checkpoint: Any = None
+    #: Whether that type is binding. A named tuple as the default is only a hint.
+    has_checkpoint_type = False
     has_ended = False
     #: Whether the tracer is running. The hooks of a custom `Request` run before and after it.
     is_traced = False

@@ -116,6 +116,26 @@ def restorer(kind: object, what: str) -> Restore:
     return restore
 
 
+def tuple_restorer(kind: Any) -> Restore:
+    """For a named tuple whose type nobody has declared. What does not fit its annotations stays as it was stored."""
+    hints: dict[str, Any] = {}
+    with contextlib.suppress(NameError, TypeError):
+        hints = typing.get_type_hints(kind, localns={kind.__name__: kind})
+
+    def field(name: str, value: Any) -> Any:
+        with contextlib.suppress(TypeError):
+            return _Converters().of(hints.get(name, Any))(value)
+        return value
+
+    def restore(value: Any) -> Any:
+        with contextlib.suppress(TypeError, ValueError):
+            if len(value) <= len(kind._fields):
+                return kind(*map(field, kind._fields, value))
+        return value
+
+    return restore
+
+
 def check(value: object, text: str, restore: Restore, what: str) -> None:
     """Raises `Mismatch` or `Changed` unless `restore` makes the same value of its JSON."""
     if change := first_change(value, restore(json.loads(text))):
