@@ -79,17 +79,22 @@ def test_a_task_does_not_run_in_memory_while_its_app_has_a_mistake():
         app_with({"uniqe": True}).tasks["t"].apply((1, 2))
 
 
-def test_pytest_fails_if_an_imported_app_has_a_mistake(tmp_path):
+@pytest.mark.parametrize("fixture", ["chard", "chard_options", ""])
+def test_pytest_checks_the_imported_apps_only_for_tests_with_a_fixture(tmp_path, fixture):
     (tmp_path / "test_shop.py").write_text(
         "from celery import Celery\n"
         "unfinished, app = Celery(autofinalize=False), Celery()\n"
+        "app.on_after_finalize.connect(lambda **_: open('finalized', 'w').close(), weak=False)\n"
         "@app.task(name='t', shared=False, chard={'uniqe': True})\n"
         "def job(): ...\n"
-        "def test_the_app_can_still_be_configured():\n"
+        f"def test_the_app_can_still_be_configured({fixture}):\n"
         "    assert not app.finalized\n"
     )
     command = [sys.executable, "-m", "pytest", "-q", "-p", "chard_worker.testing"]
     environment = {"PYTHONPATH": str(ROOT / "python"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+    if not fixture:
+        assert done.returncode == 0 and not (tmp_path / "finalized").exists(), done.stdout
+        return
     assert done.returncode == 1 and "1 passed, 1 error" in done.stdout, done.stdout
     assert '\nthe Celery app: tasks.t.uniqe: unknown key; did you mean "unique"?\n' in done.stdout

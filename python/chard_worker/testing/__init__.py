@@ -29,7 +29,7 @@ else:
         return sorted({*globals(), *__all__})
 
 
-def _chard() -> Iterator["Chard"]:
+def _chard(chard_options: None) -> Iterator["Chard"]:
     """Keeps steps, checkpoints, sessions and the outbox in memory, and runs `async def` tasks."""
     from .environment import Chard
 
@@ -37,7 +37,7 @@ def _chard() -> Iterator["Chard"]:
         yield chard
 
 
-def _start_chard() -> Iterator[Callable[..., "Worker"]]:
+def _start_chard(chard_options: None) -> Iterator[Callable[..., "Worker"]]:
     """`start_chard("proj", "-c", "4")` starts `chard -A proj worker -c 4`, which stops when the test ends."""
     import platform
 
@@ -57,7 +57,7 @@ def _start_chard() -> Iterator[Callable[..., "Worker"]]:
 
 def _check_options() -> Iterator[None]:
     """Fails the run if a worker would reject the option `chard` of a task that the tests have imported."""
-    # At the end, because a check finalizes the app, and tests may still configure it.
+    # Only for tests that use Chard's fixtures, and at the end, because a check finalizes the app.
     yield
     mistake = None
     # The suite may have replaced any part of Celery with a mock.
@@ -75,4 +75,4 @@ with contextlib.suppress(ImportError):
 
     _chard_fixture = pytest.fixture(name="chard")(_chard)
     _start_chard_fixture = pytest.fixture(name="start_chard")(_start_chard)
-    _check_options_fixture = pytest.fixture(name="chard_options", scope="session", autouse=True)(_check_options)
+    _check_options_fixture = pytest.fixture(name="chard_options", scope="session")(_check_options)
