@@ -6,7 +6,7 @@ from dataclasses import asdict, replace
 
 import pytest
 from support.combinations.record import Ledger
-from support.fleet import expected, rules, runner, table
+from support.fleet import rules, runner, table
 from support.fleet.fleet import Fleet
 from support.fleet.generator import generate
 from support.fleet.history import BROKERS, HELD, Accident, App, Batch, History, Options, Step, task_id
@@ -211,6 +211,24 @@ def test_countdowns_may_fill_only_the_prefetch_window_of_celery(worker, rule):
     assert broken(history, control, chard, workers=[worker]) == {rule} - {None}
 
 
+@pytest.mark.parametrize(
+    ("worker", "is_older", "multiplier", "pause", "rule"),
+    [
+        ("celery1", True, 1, 0, None),
+        ("chard0", True, 1, 0, "late"),
+        ("celery1", False, 1, 0, "late"),
+        ("celery1", True, 32, 0, "late"),
+        ("celery1", True, 1, 15, "late"),
+    ],
+)
+def test_only_an_older_moving_backlog_may_fill_the_prefetch_window_of_celery(worker, is_older, multiplier, pause, rule):
+    batches = Batch(0, "backlog", 20, limited=True), Batch(1, "short", 1)
+    history = history_of(*batches[:: 1 if is_older else -1], rate_limit=1, prefetch_multiplier=multiplier)
+    backlog = [run(f"0.{n}", 1 + pause + n, worker=worker) for n in range(20)]
+    control, chard = ([*backlog, run("1.0", at, worker=worker)] for at in (1.5, 21 + pause))
+    assert broken(history, control, chard, workers=[worker]) == {rule} - {None}
+
+
 def test_a_task_that_expires_beside_a_free_worker_is_late():
     assert broken(history_of(replace(ONE, expires=16)), [run("0.0", 1)], []) == {"late"}
     assert not broken(history_of(replace(ONE, expires=2)), [run("0.0", 1)], [])
@@ -239,19 +257,3 @@ def test_an_expired_task_does_not_run():
 def test_only_the_prefetch_window_survives_a_purge(survivors, rule):
     history, purged = history_of(Batch(0, "backlog", 5), replace(ONE, number=1)), event("purged", 1.5)
     assert broken(history, [purged], [purged, *(run(f"0.{n}", 10) for n in range(survivors))]) == {rule} - {None}
-
-
-def test_a_known_fault_needs_its_rule_and_its_situation(monkeypatch):
-    known = expected.Fault("a purge misses a rate-limited backlog", ("purged",), lambda _, task: task.batch.limited)
-    monkeypatch.setattr(expected, "FAULTS", (known,))
-    history = history_of(Batch(0, "backlog", 1, limited=True), Batch(1, "backlog", 1))
-
-    def fault(rule, tag):
-        return expected.fault_of(history, "redis", rules.Finding(rule, "", history.tasks[tag]))
-
-    assert fault("purged", "0.0") == "a purge misses a rate-limited backlog"
-    assert not fault("purged", "1.0") and not fault("lost", "0.0")
-
-
-def test_no_known_fault_allows_a_repeated_or_killed_task():
-    assert not {rule for fault in expected.FAULTS for rule in fault.rules} & {"repeated", "killed", "stranded"}

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ..combinations.record import Ledger
-from . import expected, rules
+from . import rules
 from .history import History
 from .record import Record
 
@@ -18,9 +18,8 @@ class Outcome:
     broker: str
     folder: Path
     records: dict[str, Record] = field(default_factory=dict)
-    unexpected: list[rules.Finding] = field(default_factory=list)
-    known_faults: set[str] = field(default_factory=set)
-    #: The second run, which follows an unexpected finding.
+    findings: list[rules.Finding] = field(default_factory=list)
+    #: The second run, which follows a finding.
     replay: "Outcome | None" = None
 
     def judge(self):
@@ -28,15 +27,11 @@ class Outcome:
             self.records[kind] = record = Record(self.history, Ledger().read(self.folder / kind).lines)
             if not record.last("finish"):
                 log = (self.folder / kind / "driver.log").read_text()[-1500:]
-                self.unexpected.append(rules.Finding("incomplete", f"the {kind} fleet did not finish: {log}"))
-        if not self.unexpected and not self.records["celery"].all("ready"):
-            self.unexpected.append(rules.Finding("incomplete", "Celery's worker did not start"))
-        if not self.unexpected:
-            for finding in rules.findings(self.history, self.broker, *self.records.values()):
-                if fault := expected.fault_of(self.history, self.broker, finding):
-                    self.known_faults.add(fault)
-                else:
-                    self.unexpected.append(finding)
+                self.findings.append(rules.Finding("incomplete", f"the {kind} fleet did not finish: {log}"))
+        if not self.findings and not self.records["celery"].all("ready"):
+            self.findings.append(rules.Finding("incomplete", "Celery's worker did not start"))
+        if not self.findings:
+            self.findings += rules.findings(self.history, self.broker, *self.records.values())
         return self
 
     @property
@@ -45,7 +40,7 @@ class Outcome:
 
     @property
     def broken_rules(self):
-        return {finding.rule for finding in self.unexpected}
+        return {finding.rule for finding in self.findings}
 
     @property
     def confirmed_rules(self):
@@ -54,14 +49,13 @@ class Outcome:
     def __str__(self):
         parts = [f"FAILED: {rule}" for rule in sorted(self.confirmed_rules)]
         parts += [f"not confirmed: {rule}" for rule in sorted(self.broken_rules - self.confirmed_rules)]
-        parts += [f"expected: {fault}" for fault in sorted(self.known_faults)]
         return f"history {self.name}: {'; '.join(parts) or 'ok'}"
 
     def report(self):
         shown = [
-            one for rule in sorted(self.broken_rules) for one in [f for f in self.unexpected if f.rule == rule][:3]
+            one for rule in sorted(self.broken_rules) for one in [f for f in self.findings if f.rule == rule][:3]
         ]
-        lines = [str(self), str(self.history), f"Findings ({len(shown)} of {len(self.unexpected)}):"]
+        lines = [str(self), str(self.history), f"Findings ({len(shown)} of {len(self.findings)}):"]
         lines += [f"  {finding}" for finding in shown]
         tags = [tag for one in shown if one.task for tag in (one.task.tag, *one.task.after)]
         for kind, record in self.records.items():
@@ -83,7 +77,6 @@ def summary(outcomes):
     for title, keys in (
         ("failed", lambda one: one.confirmed_rules),
         ("not confirmed by a replay", lambda one: one.broken_rules - one.confirmed_rules),
-        ("expected", lambda one: one.known_faults),
     ):
         for key, count in Counter(key for one in outcomes for key in keys(one)).most_common():
             yield f"{title}: {key}: {count} ({', '.join(one.name for one in outcomes if key in keys(one))})"

@@ -72,7 +72,7 @@ class Runner:
         """The two fleets are not in lockstep, so one finding can be chance. It counts if a replay has it too."""
         history = generate(seed)
         outcome = self.run(history, broker, self.folder / f"{seed}-{broker}")
-        if outcome.unexpected:
+        if outcome.findings:
             outcome.replay = self.run(history, broker, self.folder / f"{seed}-{broker}-replay")
             (outcome.folder / "report.txt").write_text(outcome.report() + "\n")
         return outcome
