@@ -32,6 +32,13 @@ def test_json_is_written_and_read_as_by_kombu():
         assert repr(shortcuts.loads(text, JSON, "utf-8", {JSON})) == repr(serialization.loads(text, JSON, "utf-8"))
 
 
+def test_a_long_string_is_escaped_as_by_kombu():
+    for character in [*map(chr, range(129)), "\ud800", "😀"]:
+        for position in 0, 32_767, 32_768, 70_000:
+            value = "a" * position + character + "a" * (70_000 - position)
+            assert shortcuts.dumps(value) == serialization.dumps(value, "json")[2].encode(), (character, position)
+
+
 def test_an_envelope_with_escapes_in_its_key_is_still_opened():
     assert shortcuts.loads('{"\\u005f_type__": "decimal", "__value__": "1"}', JSON, "utf-8", {JSON}) == Decimal(1)
 
@@ -46,6 +53,7 @@ def test_errors_are_kombus():
 def test_an_app_that_replaces_json_keeps_its_serializer():
     serialization.register("json", lambda _: "written", lambda _: "read", JSON, "utf-8")
     assert (shortcuts.dumps(1), shortcuts.loads("1", JSON, "utf-8", {JSON})) == (b"written", "read")
+    assert shortcuts.dumps("a" * 100_000) == b"written"
 
 
 def test_results_and_custom_headers_look_as_before():

@@ -13,6 +13,10 @@ _decode = json.JSONDecoder().decode
 _SCALARS = (int, bool, type(None))
 #: What `Context` leaves out of `request.headers`, besides its own attributes.
 _PROTOCOL_HEADERS = ("lang", "task", "argsrepr", "kwargsrepr", "compression")
+#: The ASCII characters that JSON escapes, the most common first.
+_ESCAPED = '\n"\\\x7f' + "".join(map(chr, range(32)))
+#: Small enough to stay in the CPU's cache while it is searched for each of them.
+_CHUNK = 32_768
 
 
 def install() -> None:
@@ -66,8 +70,16 @@ def dumps(value: Any) -> bytes:
         return b"null"
     if type(value) is int and -(2**63) <= value < 2**63 and _is_stock_encoder():
         return b"%d" % value
+    if type(value) is str and len(value) >= _CHUNK and _is_stock_encoder() and _needs_no_escapes(value):
+        return b'"%b"' % value.encode()
     text = serialization.dumps(value, "json")[2]
     return text.encode() if isinstance(text, str) else bytes(text)
+
+
+def _needs_no_escapes(text: str) -> bool:
+    """True of base64, for example. These searches take a fraction of the time that the encoder needs."""
+    chunks = (text[start : start + _CHUNK] for start in range(0, len(text), _CHUNK))
+    return text.isascii() and not any(character in chunk for chunk in chunks for character in _ESCAPED)
 
 
 def _is_stock_encoder() -> bool:
