@@ -58,7 +58,9 @@ def main(archive: Path, output: Path) -> None:
             Path(scratch, "data").write_bytes(trimmed(package))
         except ValueError as error:
             sys.exit(f"cannot read ICU's data in {archive}: {error}")
-        source = f'.section .rodata\n.balign {ALIGNMENT}\n.globl __wrap_{symbol}\n__wrap_{symbol}:\n.incbin "data"\n'
+        # Not .rodata: Swift's objects make that section writable, and a worker unmaps only read-only pages.
+        source = f'.section .icu_data,"a"\n.balign {ALIGNMENT}\n'
+        source += f'.globl __wrap_{symbol}\n__wrap_{symbol}:\n.incbin "data"\n'
         subprocess.run(["as", "--noexecstack", "-o", output.resolve()], input=source.encode(), cwd=scratch, check=True)
 
 
