@@ -40,6 +40,14 @@ def children_seconds(pid):
     return total
 
 
+def pss_mb(pid: int) -> tuple[float, float]:
+    """PSS of a process and its descendants, in MiB, and its anonymous part. A shared page counts once in all."""
+    texts = (pathlib.Path(f"/proc/{each}/smaps_rollup").read_text() for each in family(pid))
+    lines = [line.split() for text in texts for line in text.splitlines()]
+    pss, anonymous = (sum(int(words[1]) for words in lines if words[0] == name) for name in ("Pss:", "Pss_Anon:"))
+    return pss / 1024, anonymous / 1024
+
+
 def memory_mb(pid, field="VmHWM"):
     """A field of /proc/PID/status in MB, summed over the process and its descendants (shared pages count for each)."""
     total = 0

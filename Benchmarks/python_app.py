@@ -1,6 +1,6 @@
-"""The app that python_apps.py runs under both workers. With BENCH_DJANGO it is a Django project's.
+"""The app that python_apps.py and python_memory.py run under both workers.
 
-The names of its tasks differ from those of the example worker, whose Swift tasks would take precedence.
+With BENCH_DJANGO it is a Django project's.
 """
 
 import asyncio

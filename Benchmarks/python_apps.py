@@ -1,4 +1,4 @@
-"""One Python app under `chard -A` and under `celery worker`, beside taskiq and Dramatiq.
+"""One Python app under the wheel's `chard -A` and under `celery worker`, beside taskiq and Dramatiq.
 
 All have two processes that run tasks, a prefetch of 1000 in all, late acknowledgement and results in Redis, except
 where a row says otherwise. CPU time is that of all processes of a worker.
@@ -6,19 +6,17 @@ where a row says otherwise. CPU time is that of all processes of a worker.
 
 import argparse
 import json
-import os
-import pathlib
 import time
 from collections.abc import Callable
 
+import installed
 import peers
 import report
-from observe import Observer, family
+from observe import Observer, pss_mb
 from runner import Bench
 from servers import HERE, Servers, TaskIDs
 from workers import Running, Worker, running
 
-FOLDER = HERE.parent / ".run" / "python-bench-venv"
 QUEUE = "bench-classic"
 #: Title, whether it is the Django app, the prefetch multiplier, and the seconds of CPU in the task's body.
 CASES = [
@@ -44,6 +42,7 @@ class AppWorker(Worker):
 
     def __init__(self, name: str, django: bool, multiplier: int, body: float = 0, children: int = 2) -> None:
         self.name, self.title, self.body, self.children = name, name.capitalize(), body, children
+        self.program = installed.celery() if name == "celery" else installed.chard()
         self.variables = [f"BENCH_DJANGO={'1' if django else ''}", f"BENCH_PREFETCH_MULTIPLIER={multiplier}"]
 
     def fill(self, servers: Servers, queue: str, type: str, tasks: int) -> TaskIDs:
@@ -51,11 +50,7 @@ class AppWorker(Worker):
         return servers.fill(queue, type, tasks, "-k", *task)
 
     def command(self, servers: Servers, queue: str, type: str, latency: bool) -> list[object]:
-        python = FOLDER / "bin" / "python"
-        if self.name == "celery":
-            start = [python, "-m", "celery", "-A", "python_app", "worker"]
-        else:
-            start = [os.environ["CHARD_WORKER"], "--python", python, "-A", "python_app"]
+        start = [self.program, "-A", "python_app", "worker"]
         # In the benchmarks' folder, the worker would read their queues.yaml.
         return ["env", "-C", servers.folder, f"PYTHONPATH={HERE}", *self.variables, *start, "-c", self.children]
 
@@ -66,11 +61,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def measure(bench: Bench, progress: Callable[[str], None]) -> dict:
     peers.install(progress)
-    peers.install(progress, HERE / "requirements-python.txt", FOLDER)
     return {
         "throughput": throughput(bench, progress),
         "memory": {name: memory(bench, name, progress) for name in ("celery", "chard")},
-        "minimal": [minimal_memory(bench, name, size, progress) for size in (1, 2) for name in ("celery", "chard")],
         "async": sleepers(bench),
     }
 
@@ -88,14 +81,6 @@ def throughput(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
     return found
 
 
-def pss_mb(pid: int) -> float:
-    """Of all processes. A shared page counts once in all."""
-    lines = (
-        line for each in family(pid) for line in pathlib.Path(f"/proc/{each}/smaps_rollup").read_text().splitlines()
-    )
-    return sum(int(line.split()[1]) for line in lines if line.startswith("Pss:")) / 1024
-
-
 def work_off(bench: Bench, process: Running, tasks: int) -> TaskIDs:
     bench.servers.results.clear()
     ids = bench.servers.fill(QUEUE, "classic", tasks, "-k", "python.add")
@@ -104,27 +89,15 @@ def work_off(bench: Bench, process: Running, tasks: int) -> TaskIDs:
 
 
 def memory(bench: Bench, name: str, progress: Callable[[str], None]) -> list[list[float]]:
-    """Eight Django children: PSS after 10,000 tasks, and for Chard after each further 100,000."""
+    """Eight Django children: PSS and anonymous memory after 10,000 tasks, and for Chard after each further 100,000."""
     bench.servers.delete_all()
     done, found = 0, []
     with running(AppWorker(name, True, 125, children=8), bench.servers, QUEUE, "classic") as process:
         while done < (bench.options.soak_tasks if name == "chard" else 1):
             done += len(work_off(bench, process, 100_000 if done else 10_000))
-            found.append([done, round(pss_mb(process.pid), 1)])
-            progress(f"python, memory of {name}: {found[-1][1]} MB after {done:,} tasks")
+            found.append([done, *(round(size, 1) for size in pss_mb(process.pid))])
+            progress(f"python, memory of {name}: {found[-1][1]} MiB PSS after {done:,} tasks")
     return found
-
-
-def minimal_memory(bench: Bench, name: str, children: int, progress: Callable[[str], None]) -> dict:
-    """A minimal app, as in a small container: PSS after 1,000 tasks."""
-    bench.servers.delete_all()
-    with running(AppWorker(name, False, 4, children=children), bench.servers, QUEUE, "classic") as process:
-        work_off(bench, process, 1000)
-        # Chard releases the pages that only its startup needed after 5 s.
-        time.sleep(7)
-        size = round(pss_mb(process.pid), 1)
-    progress(f"python, memory of {name} with -c {children}: {size} MB")
-    return {"worker": name, "children": children, "mb": size}
 
 
 def sleepers(bench: Bench) -> list[dict]:
@@ -138,7 +111,7 @@ def sleepers(bench: Bench) -> list[dict]:
         worker = AppWorker("chard", False, 500)
         worker.variables.append("BENCH_ASYNC=1")
         with running(worker, servers, QUEUE, "classic", options=options) as process:
-            peak, deadline = 0.0, time.monotonic() + 120
+            peak, deadline = (0.0, 0.0), time.monotonic() + 120
             while servers.results.count() < tasks and time.monotonic() < deadline:
                 time.sleep(0.5)
                 peak = max(peak, pss_mb(process.pid))
@@ -170,14 +143,13 @@ def text(found: dict) -> str:
                 [case, name, *rates, report.cell(rate and 1 / rate, "{:.2f}"), cpu_us, report.cell(cpu, "{:.2f}")]
             )
     head = ["Python task", "worker", "tasks/s", "(least – most)", "Chard's rate, times", "CPU µs/task", "of Chard's"]
-    notes = [f"PSS of {name} with 8 Django children, [tasks, MB]: {sizes}" for name, sizes in part["memory"].items()]
-    notes += [
-        f"PSS of {run['worker']} with a minimal app and -c {run['children']}: {run['mb']} MB"
-        for run in part.get("minimal", [])
+    notes = [
+        f"{name} with 8 Django children, [tasks, PSS in MiB, anonymous MiB]: {sizes}"
+        for name, sizes in part["memory"].items()
     ]
     notes += [
         f"{found['options']['async_tasks']:,} async tasks that sleep {run['sleep']} s: {run['most']:,} at once, "
-        f"all done in {run['seconds']:.1f} s, {run['peak_mb']:.0f} MB"
+        f"all done in {run['seconds']:.1f} s, {run['peak_mb'][0]:.0f} MiB PSS, {run['peak_mb'][1]:.0f} MiB anonymous"
         for run in part["async"]
     ]
     return "\n".join([report.drawn(head, lines), "", *notes])

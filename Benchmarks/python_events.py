@@ -4,36 +4,23 @@ import argparse
 import contextlib
 from collections.abc import Callable
 
-import peers
+import installed
 import report
 from events import Listener
-from python_apps import FOLDER, AppWorker
+from python_apps import AppWorker
 from runner import Bench
-from servers import HERE, Servers
-
-
-class Baseline(AppWorker):
-    """Another `example-worker`, which finds the Python package of its own checkout."""
-
-    def __init__(self, program: str) -> None:
-        super().__init__("chard", False, 500)
-        self.program = program
-
-    def command(self, servers: Servers, queue: str, type: str, latency: bool) -> list[object]:
-        words = super().command(servers, queue, type, latency)
-        words[words.index("--python") - 1] = self.program
-        return words
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--baseline", metavar="PATH", help="the absolute path of an example-worker to compare with")
+    parser.add_argument("--baseline", metavar="WHEEL", help="the absolute path of another wheel to compare with")
 
 
 def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
-    peers.install(progress, HERE / "requirements-python.txt", FOLDER)
     builds = {"this": AppWorker("chard", False, 500)}
     if bench.options.baseline:
-        builds["baseline"] = Baseline(bench.options.baseline)
+        builds["baseline"] = AppWorker("chard", False, 500)
+        folder = installed.FOLDER.with_name("python-baseline-venv")
+        builds["baseline"].program = installed.chard(bench.options.baseline, folder)
     found = []
     for _ in range(bench.options.runs):
         for events in False, True:

@@ -1,10 +1,12 @@
 """Chard with a Redis broker, beside Celery's worker, Dramatiq, taskiq and arq on the same server.
 
-    CHARD_WORKER=.build/release/example-worker .run/venv/bin/python Benchmarks/redis_broker.py [PART...]
+    .run/venv/bin/python Benchmarks/redis_broker.py [PART...]
 
 The parts are python, swift, latency, growth and shutdown; the default is all. `swift` compares with the RabbitMQ that
 CHARD_TEST_BROKER_URL names. Python workers have two processes, acknowledge late, and store no results unless a row
 says so. Runs take turns, and medians of three are reported. Keep the machine otherwise idle.
+
+Python tasks run under the installed wheel (installed.py), and Swift tasks under the example worker (CHARD_WORKER).
 """
 
 import contextlib
@@ -19,14 +21,13 @@ from collections.abc import Callable
 from pathlib import Path
 from statistics import median
 
+import installed
 import peers
 import pika
-import python_apps
 import report
 from redis_rig import APPS, QUEUE, Command, Rig, Run, body, headers, message, until
 
 WORKER = os.path.abspath(os.environ.get("CHARD_WORKER", ".build/release/example-worker"))
-PYTHON = python_apps.FOLDER / "bin" / "python"
 #: arq needs an older redis-py than the others.
 ARQ = peers.FOLDER.with_name("arq-venv")
 RUNS = int(os.environ.get("RUNS", "3"))
@@ -34,9 +35,7 @@ QUIET = ["--without-gossip", "--without-mingle", "--without-heartbeat", "-l", "w
 
 
 def python_worker(name: str, multiplier: int) -> Command:
-    start = [WORKER, "--python", PYTHON, "-A", "celery_tasks"]
-    if name == "Celery":
-        start = [PYTHON, "-m", "celery", "-A", "celery_tasks", "worker"]
+    start = [installed.celery() if name == "Celery" else installed.chard(), "-A", "celery_tasks", "worker"]
     return [*start, "-c", 2, "--prefetch-multiplier", multiplier, *QUIET]
 
 
@@ -226,7 +225,6 @@ def main() -> None:
     parts = {part.__name__: part for part in (python, swift, latency, growth, shutdown)}
     if unknown := set(sys.argv[1:]) - set(parts):
         sys.exit(f"unknown parts: {', '.join(sorted(unknown))}\n\n{__doc__}")
-    peers.install(print, APPS.parent / "requirements-python.txt", python_apps.FOLDER)
     with tempfile.TemporaryDirectory() as folder:
         rig = Rig(Path(folder))
         try:

@@ -7,7 +7,7 @@
 Each line of the table is one run with a Redis of its own. RabbitMQ is the one that CHARD_TEST_BROKER_URL names. A
 worker has four slots unless a row says otherwise. Celery skips the rows that need Chard's limits or unique tasks.
 Costs exclude startup. CPU time is that of all processes of the workers, and Redis commands include those inside
-scripts. Keep the machine otherwise idle.
+scripts. Chard is the installed wheel (installed.py). Keep the machine otherwise idle.
 """
 
 import argparse
@@ -21,9 +21,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
+import installed
 import report
 from redis_rig import Command
-from servers import HERE
 from waits_rig import Trial, new_trial
 
 BROKERS = {"redis": "Redis", "rabbitmq": "RabbitMQ"}
@@ -176,17 +176,16 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         description=__doc__, epilog=f"rows:\n{rows}", formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    chard = os.environ.get("CHARD_WORKER") or HERE.parent / ".build/release/chard"
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), metavar="ROW", help="see below (all)")
     parser.add_argument("--brokers", nargs="+", choices=BROKERS, default=list(BROKERS), help="(both)")
     parser.add_argument("--workers", nargs="+", choices=WORKERS, default=list(WORKERS), help="(both)")
-    parser.add_argument("--chard", default=chard, help="the executable (CHARD_WORKER, or .build/release/chard)")
+    parser.add_argument("--chard", help="an executable to run instead of the installed wheel's")
     parser.add_argument("--scale", nargs="+", type=float, default=[1], help="factors for backlogs and keys (1)")
     options = parser.parse_args()
     if "rabbitmq" in options.brokers and "CHARD_TEST_BROKER_URL" not in os.environ:
         parser.error('CHARD_TEST_BROKER_URL is not set: run  eval "$(scripts/services dev up)"  or use --brokers redis')
-    if "chard" in options.workers and not os.access(options.chard, os.X_OK):
-        parser.error(f"{options.chard} is not an executable: run  make build  or use --chard")
+    if options.chard and not os.access(options.chard, os.X_OK):
+        parser.error(f"{options.chard} is not an executable")
     return options
 
 
@@ -197,10 +196,11 @@ def main() -> None:
         del os.environ[name]
     # Exit through the cleanup, because the workers have their own sessions and do not get the signal.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    programs = {
-        "celery": [sys.executable, "-m", "celery"],
-        "chard": [os.path.abspath(options.chard), "--python", sys.executable],
-    }
+    programs: dict[str, Command] = {"celery": [installed.celery()]}
+    if options.chard:
+        programs["chard"] = [os.path.abspath(options.chard), "--python", installed.FOLDER / "bin" / "python"]
+    elif "chard" in options.workers:
+        programs["chard"] = [installed.chard()]
     lines, failures = [], 0
     for name, broker, worker, scale in itertools.product(options.rows, options.brokers, options.workers, options.scale):
         if ROWS[name].needs_chard and worker != "chard":
