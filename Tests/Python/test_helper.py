@@ -7,7 +7,7 @@ from chard_worker import channel
 from chard_worker.helper import Helper
 from kombu.exceptions import EncodeError
 from support.frames import END
-from support.tasks import define, deliver, worker_of
+from support.tasks import define, deliver, drain, worker_of
 
 
 @pytest.fixture
@@ -65,3 +65,12 @@ def test_serving_ends_when_the_socket_is_closed(app, peer):
     assert helper.serve_one(own) and peer.report().value.kind == channel.SUCCEEDED
     peer.socket.close()
     assert not helper.serve_one(own)
+
+
+def test_the_errback_of_a_task_that_the_worker_has_ended_has_its_tenant(app, peer):
+    errback = define(app, "errback")(lambda task_id: None)
+    delivery = deliver(define(app)(lambda: None).s(), link_error=errback.s(), headers={"tenant_id": 7})
+    request = ["hard_limit", {"limit": 1, "late": False}, delivery.fields]
+    peer.send(channel.REQUEST, value=request, body=delivery.body)
+    Helper(worker_of(app)).serve_one(peer.open_channel())
+    assert [one.headers["tenant_id"] for one in drain(app)] == [7]

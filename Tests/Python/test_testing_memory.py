@@ -31,14 +31,16 @@ def test_the_scripts_are_those_of_the_worker():
 
 def step_call(pick):
     token, lifetime = pick("abc"), pick([20_000, 90_000])
+    owners = [["step"], ["own", "step"], ["own", "step", "step"], ["other", "step", "step"], ["other", "step", "own"]]
+    keys = [len(keys := pick(owners)), *keys]
     return pick(
         [
-            (scripts.BEGIN, 1, "step", token, 15_000, lifetime, pick(["", *"abc"]), "name", "task", "t"),
-            (scripts.BEGIN, 1, "step", token, 15_000, lifetime, pick(["", *"abc"]), "name", "task", "t"),
-            (scripts.RENEW, 1, "step", token, 15_000, lifetime),
-            (scripts.DOUBT, 1, "step", token, "reason"),
-            (scripts.LEAVE, 1, "step", token),
-            (scripts.FINISH, 1, "step", token, pick(["", "1", "2"]), 8000),
+            (scripts.BEGIN, *keys, token, 15_000, lifetime, pick(["", *"abc"]), "name", "task", "t"),
+            (scripts.BEGIN, *keys, token, 15_000, lifetime, pick(["", *"abc"]), "name", "task", "t"),
+            (scripts.RENEW, *keys, token, 15_000, lifetime),
+            (scripts.DOUBT, *keys, token, "reason"),
+            (scripts.LEAVE, *keys, token),
+            (scripts.FINISH, *keys, token, pick(["", "1", "2"]), 8000),
         ]
     )
 

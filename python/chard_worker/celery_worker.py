@@ -10,6 +10,7 @@ from typing import Any
 import click
 from celery import current_app, signals
 
+from . import owner
 from .direct.pool import DirectPool
 from .job import current_job
 
@@ -61,12 +62,12 @@ def _process_starts(sender: str | None = None, **_: object) -> None:
 def _install(app: Any, runs_async: bool) -> bool:
     """Returns whether tracers that exist already are out of date."""
     global _is_installed, _has_async_tasks
-    from . import async_tasks, inline_calls, request_stacks, retry_owner
+    from . import async_tasks, inline_calls, request_stacks
 
     _is_installed = True
     signals.task_prerun.connect(_task_starts)
     signals.task_postrun.connect(_task_ends)
-    retry_owner.install()
+    owner.install()
     tasks = [task for task in app.tasks.values() if async_tasks.returns_coroutine(task)]
     if not tasks or not runs_async:
         return False
@@ -81,6 +82,7 @@ def _install(app: Any, runs_async: bool) -> bool:
 def _task_starts(task: Any, **_: object) -> None:
     """A task that runs inline belongs to the job of its caller."""
     if not task.request.is_eager:
+        owner.task_starts(task.request)
         current_job.set(DirectPool(task, task.request).job)
 
 

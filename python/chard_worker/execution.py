@@ -30,8 +30,8 @@ from . import (
     ignored_steps,
     monitor_log,
     outages,
+    owner,
     publishing,
-    retry_owner,
     retry_state,
     shortcuts,
     signing,
@@ -63,9 +63,8 @@ class Executor:
         self._own_requests = {name for name, task in app.tasks.items() if has_own_request(task)}
         self._handover = handover.Handover(app)
         publishing.install(app)
-        monitor_log.install()
         outages.install(app)
-        retry_owner.install()
+        owner.install()
         retry_state.install(app.backend)
         full_server.install(app.backend)
         shortcuts.install()
@@ -79,10 +78,13 @@ class Executor:
         except Exception as error:
             return self._undecodable(message, error)
         flags = order.flags
+        if flags & channel.EVENTS:
+            monitor_log.attach()
         if flags & channel.IGNORE_RESULT:
             message.headers["ignore_result"] = True
         job.request = request = message.request(self._hostname)
         job.has_next_step = bool(request.get("chain"))
+        owner.task_starts(request)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:

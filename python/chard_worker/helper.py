@@ -1,6 +1,8 @@
 """Serves the worker's requests for the work that Celery's main process does."""
 
+import json
 import traceback
+from functools import cached_property
 from typing import Any
 
 from celery.utils.log import get_logger
@@ -8,12 +10,13 @@ from kombu.exceptions import ContentDisallowed, EncodeError, SerializerNotInstal
 from kombu.serialization import prepare_accept_content
 from kombu.utils.encoding import safe_repr
 
-from . import django_connections, outages, signing
+from . import django_connections, outages, owner, patches, signing
 from .channel import ACKNOWLEDGE, FAILED, REQUEUE, SUCCEEDED, UNSTORED, Channel, End, Order
 from .control import Control
 from .duplicates import Duplicates
 from .endings import Endings
 from .message import Message
+from .reloading import Reloading
 
 logger = get_logger("celery.worker")
 #: An error inside one of these backend methods may pass, and comes before any handler of the app has run.
@@ -27,7 +30,9 @@ class Helper:
 
     def __init__(self, worker: Any) -> None:
         accept = prepare_accept_content(worker.app.conf.accept_content) | signing.opened_types()
-        self._parts = self, Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept)
+        self._app = worker.app
+        parts = Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept), Reloading(worker)
+        self._parts = self, *parts
 
     def serve_one(self, channel: Channel) -> bool:
         """Returns false when the worker has closed the socket."""
@@ -44,11 +49,25 @@ class Helper:
     def ping(self) -> None:
         """Shows that the main process is not blocked."""
 
+    def build_all(self, calls: list[dict[str, Any]]) -> End:
+        """The messages that Swift code sends to the app's tasks."""
+        return End(SUCCEEDED, result=json.dumps(self._builder.build_all(calls)).encode())
+
+    @cached_property
+    def _builder(self) -> Any:
+        patches.verify(patches.GATEWAY)
+        # Not before: importing it patches Celery's producer.
+        from .gateway.sending import Builder
+
+        return Builder(self._app, None)
+
     def _handle(self, order: Order) -> End:
         name, arguments, fields = order.value()
         method = next(getattr(part, name) for part in self._parts if hasattr(part, name))
         try:
-            return method(*([Message(fields, order.body)] if fields else []), **arguments) or End(SUCCEEDED)
+            messages = [Message(fields, order.body)] if fields else []
+            with owner.ending(messages[0].headers if messages else {}):
+                return method(*messages, **arguments) or End(SUCCEEDED)
         except Exception as error:
             calls = {frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)}
             if calls & _BACKEND_CALLS and not isinstance(error, _PERMANENT_ERRORS):

@@ -122,10 +122,12 @@ public struct TaskContext: Sendable {
     }
 
     private func asChild(_ options: SendOptions) -> SendOptions {
-        options.asChild(
+        var options = options.asChild(
             of: run.message,
             inheritsPriority: services.configuration.worker.inheritParentPriority
         )
+        InheritedOwner(from: run.message).add(to: &options.headers)
+        return options
     }
 
     private func adopt(_ ids: [String]) {

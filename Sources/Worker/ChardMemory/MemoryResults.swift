@@ -29,7 +29,7 @@ package struct MemoryResults: WorkerStore {
         package var checkpoints: [String: (fence: Int, bytes: [UInt8]?, after: String)] = [:]
         package var droppedCheckpoints: [String: [UInt8]] = [:]
         /// The steps of `once`, by owner and name.
-        var steps: [[UInt8]: MemoryOnce.Entry] = [:]
+        var steps = MemoryOnce.Steps()
 
         package mutating func store(_ document: ResultDocument) {
             let id = document.taskID

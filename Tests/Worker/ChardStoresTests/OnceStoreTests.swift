@@ -2,6 +2,7 @@ import CeleryProtocol
 import ChardRedis
 import ChardStores
 import ChardTestSettings
+import OrderedCollections
 import Testing
 
 @testable import ChardClient
@@ -91,6 +92,27 @@ struct OnceStoreTests {
             _ = try await store.client.send(RedisCommand("HDEL", key: store.key(name), "format"))
             #expect(try await store.begin(step("c", tenant: 8), takingOver: nil) == .done([1]))
             #expect(try await store.begin(step("d", tenant: 7), takingOver: nil) == .done([7]))
+        }
+    }
+
+    private func child(_ token: String, tenant: Int) -> OnceStep {
+        let headers: CeleryMap = ["tenant_id": .int(tenant), "chard_inherited": "tenant_id"]
+        var step = step(token)
+        step.owner = StepOwner { headers[$0] }
+        return step
+    }
+
+    @Test func anInheritedOwnerSharesAStepWithItsParentAndWithTasksWithoutOne() async throws {
+        try await withStore { store in
+            #expect(try await store.begin(child("a", tenant: 7), takingOver: nil) == .mayRun)
+            _ = try await store.finish(child("a", tenant: 7), answer: [7])
+            #expect(try await store.begin(step("b", tenant: 7), takingOver: nil) == .done([7]))
+            #expect(try await store.begin(step("c"), takingOver: nil) == .done([7]))
+            #expect(try await store.begin(child("d", tenant: 8), takingOver: nil) == .mayRun)
+            try await store.leave(child("d", tenant: 8))
+            // As format 4 stored the step of a task that another one had sent.
+            _ = try await store.client.send(RedisCommand("HDEL", key: store.key(name), "heir"))
+            #expect(try await store.begin(child("e", tenant: 8), takingOver: nil) == .done([7]))
         }
     }
 

@@ -108,6 +108,33 @@ struct OnceTests {
         }
     }
 
+    @Test func theTasksThatATaskSendsInheritItsOwner() async throws {
+        let seen = Mutex<[Int: [CeleryValue]]>([:])
+        let worker = try TestWorker { [bank] celery in
+            celery.register(Pay.self) { task, context in
+                let names = ["tenant_id", "chard_client", "chard_inherited"]
+                seen.withLock { $0[task.order] = names.map { context.message.header($0) ?? .null } }
+                if task.order == 0 {
+                    var other = SendOptions()
+                    other.headers = ["tenant_id": 8]
+                    try await context.send(Pay(order: 1))
+                    try await context.send(Pay(order: 2), other)
+                    try await context.send(chain(try Pay(order: 3).si, try Pay(order: 4).si))
+                    try await context.send(chord([try Pay(order: 5).si], try Pay(order: 6).si))
+                }
+                return try await context.once("pay") { try bank.charge() }
+            }
+        }
+        var options = SendOptions()
+        options.headers = ["tenant_id": 7, "chard_client": "shop"]
+        _ = try await worker.run(Pay(order: 0), options)
+        _ = try await worker.runWaiting()
+        var expected: [Int: [CeleryValue]] = [0: [7, "shop", .null], 2: [8, "shop", "chard_client"]]
+        for order in [1, 3, 4, 5, 6] { expected[order] = [7, "shop", "tenant_id,chard_client"] }
+        #expect(seen.withLock { $0 } == expected)
+        #expect(bank.charged.withLock { $0 } == 2)
+    }
+
     @Test func aDeclaredErrorLeavesTheStepInDoubt() async throws {
         let worker = try makeWorker { [bank] context in
             try await context.once("pay") { () async throws -> Int in

@@ -10,11 +10,12 @@ from uuid import uuid4
 
 from kombu.utils import json
 
-from .. import own_threads
+from .. import own_threads, owner
 from ..encryption import keys
+from ..owner import CLIENT, INHERITED, TENANT
 from ..state.errors import StateError, Unavailable
 from . import scripts
-from .store import CLIENT, TENANT, Store, owner_text
+from .store import Store, owner_text
 
 #: A run that has not renewed its step for this long counts as dead.
 _LEASE_MILLISECONDS = 15_000
@@ -22,7 +23,7 @@ _RENEWAL_SECONDS = 3.0
 _MONTH_MILLISECONDS = 30 * 86_400_000
 _BEGIN_SECONDS = 4
 _FINISH_PAUSES = (0.1, 0.5, 1, 2, 4, 8)
-_HEADERS = {"client": (TENANT, CLIENT), "tenant": (TENANT,), "global": ()}
+_HEADERS = {"client": (TENANT, CLIENT, INHERITED), "tenant": (TENANT, INHERITED), "global": ()}
 
 
 class Attempt:
@@ -34,9 +35,7 @@ class Attempt:
         self._request = request
         self._token = str(uuid4())
         self._lifetime = max(1, math.floor(call["lifetime"] * 1000))
-        # Older versions of Celery keep custom headers only as attributes.
-        headers = {**vars(request), **(request.headers or {})}
-        self._task_owner = {name: headers[name] for name in (TENANT, CLIENT) if headers.get(name) is not None}
+        self._task_owner = owner.of(request)
         self._owner = {name: value for name, value in self._task_owner.items() if name in _HEADERS[call["scope"]]}
         self._keys = store.step_keys(self.name, self._owner)
         #: The token of the interrupted run that the last `begin` has found.

@@ -6,8 +6,20 @@ local now = t[1] * 1000 + math.floor(t[2] / 1000)
 """
 _PLACE = """
 local key = KEYS[1]
-if KEYS[2] and redis.call('EXISTS', key) == 0 and redis.call('EXISTS', KEYS[2]) == 1
-  and redis.call('HEXISTS', KEYS[2], 'format') == 0 then key = KEYS[2] end
+if KEYS[2] and redis.call('EXISTS', key) == 0 then
+  local shared = redis.call('HMGET', KEYS[2], 'format', 'heir')
+  if shared[2] == key or not shared[1] and redis.call('EXISTS', KEYS[2]) == 1 then
+    key = KEYS[2]
+  elseif KEYS[3] == KEYS[2] then
+    if not shared[2] then key = KEYS[2] end
+  elseif KEYS[3] and redis.call('EXISTS', KEYS[3]) == 1 then
+    key = KEYS[3]
+  end
+end
+local function create()
+  redis.call('HSET', key, 'format', 4)
+  if key ~= KEYS[1] then redis.call('HSET', key, 'heir', KEYS[1]) end
+end
 local step = redis.call('HMGET', key, 'token', 'answer', 'until', 'reason', 'lifetime')
 local isOpen = step[1] == ARGV[1] and not step[2]
 """
@@ -28,7 +40,7 @@ if isOthers and step[1] ~= ARGV[4] then
   if not step[5] then redis.call('HSET', key, 'name', ARGV[5], 'lifetime', ARGV[3]) end
   return {{'doubt', key, step[1]}}
 end
-if not step[3] then redis.call('HSET', key, 'format', 4) end
+if not step[3] then create() end
 redis.call('HDEL', key, 'reason')
 redis.call('HSET', key, 'token', ARGV[1], 'until', now + ARGV[2], 'since', now, 'lifetime', ARGV[3],
   'name', unpack(ARGV, 5))
@@ -48,7 +60,7 @@ return 1
 """
 FINISH = f"""{_PLACE}
 if step[2] then return step[2] end
-if not step[1] then redis.call('HSET', key, 'format', 4) end
+if not step[1] then create() end
 redis.call('HSET', key, 'answer', ARGV[2])
 redis.call('PEXPIRE', key, ARGV[3])
 return ARGV[2]

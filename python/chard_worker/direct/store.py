@@ -12,14 +12,13 @@ from kombu.utils import json as kombu_json
 
 from .. import environment
 from ..calls import ChardError
+from ..owner import CLIENT, TENANT, former
 from ..settings import backend
 from ..settings.report import Report
 from ..state.connection import Connection
 from ..state.settings import BACKEND_SETTING, CLUSTER_SCHEMES, Settings, backend_prefix
 
 _KEYS = {"url", "key_prefix"}
-#: The headers that name a step's owner.
-TENANT, CLIENT = "tenant_id", "chard_client"
 
 
 class Store:
@@ -30,14 +29,18 @@ class Store:
         self.unfinished_key = f"{self._prefix}chard-once.unfinished"
 
     def step_keys(self, name: str, owner: Mapping[str, Any]) -> list[str]:
-        """The step's key, and for a step with an owner the key that older releases have used."""
+        """The step's key, and for a step with an owner the keys that older releases have used."""
         shared = f"{self._prefix}chard-once-{name}"
-        if not owner:
-            return [shared]
-        identity = json.dumps([owner_text(owner.get(TENANT)), owner_text(owner.get(CLIENT))])
-        own = f"{self._prefix}chard-once.{hashlib.sha256(identity.encode()).hexdigest()[:32]}.{_tagged(shared)}"
-        is_cluster = self.connection.settings.url.partition("://")[0] in CLUSTER_SCHEMES
-        return [own] if is_cluster and _slot(own) != _slot(shared) else [own, shared]
+
+        def key(of: Mapping[str, Any]) -> str:
+            texts = [owner_text(of.get(TENANT)), owner_text(of.get(CLIENT))]
+            digest = hashlib.sha256(json.dumps(texts).encode()).hexdigest()[:32]
+            return f"{self._prefix}chard-once.{digest}.{_tagged(shared)}" if any(texts) else shared
+
+        own, is_cluster = key(owner), self.connection.settings.url.partition("://")[0] in CLUSTER_SCHEMES
+        if own == shared or is_cluster and _slot(own) != _slot(shared):
+            return [own]
+        return [own, shared] if (stated := former(owner)) is None else [own, shared, key(stated)]
 
     def owner_key(self, task_id: str) -> str:
         return f"{self._prefix}chard-once.owner.{task_id}"

@@ -18,10 +18,10 @@ from celery.canvas import Signature
 from celery.exceptions import Retry
 from kombu.utils import json
 
-from .. import async_tasks, inline_calls, request_stacks, retry_owner
+from .. import async_tasks, inline_calls, owner, request_stacks
 from ..calls import step_name
 from ..direct.attempt import answer_text
-from ..direct.store import CLIENT, TENANT, Store
+from ..direct.store import Store
 from ..job import current_job
 from ..options import check_app
 from ..state import Document, State
@@ -70,10 +70,9 @@ class Chard:
 
     def step(self, name: Name, *, tenant: object = None, client: object = None) -> Step:
         """Raises `LookupError` if the step is not stored for this tenant and client."""
-        owner = {header: value for header, value in ((TENANT, tenant), (CLIENT, client)) if value is not None}
-        key = self._store.step_keys(step_name(name), owner)[0]
-        with self._store.connection.use(key) as memory:
-            if not _is_step(stored := memory.get(key)):
+        keys = self._store.step_keys(step_name(name), owner.of({owner.TENANT: tenant, owner.CLIENT: client}))
+        with self._store.connection.use(keys[0]) as memory:
+            if not _is_step(stored := memory.get(memory.place(keys))):
                 raise LookupError(f"there is no step {name!r} with this tenant and client; the steps are {self.steps}")
             return _step(stored)
 
@@ -145,8 +144,8 @@ class Chard:
         build_tracer, call, backend, memory = trace.build_tracer, Task.__call__, Celery.backend, self._memory
         memory_backend = functools.cache(lambda app: CacheBackend(app=app, backend="memory"))
 
-        def patch(owner: Any, name: str, value: Any) -> None:
-            self._patches.enter_context(mock.patch.object(owner, name, value))
+        def patch(target: Any, name: str, value: Any) -> None:
+            self._patches.enter_context(mock.patch.object(target, name, value))
 
         @functools.wraps(build_tracer)
         def build(name: str, task: Any, *args: Any, **options: Any) -> Any:
@@ -170,7 +169,7 @@ class Chard:
         patch(State, "_connection", connection_of)
         patch(Task, "signature_from_request", Task.signature_from_request)
         patch(Signature, "__call__", inline_calls.completing_errbacks(Signature.__call__))
-        retry_owner.install()
+        owner.install()
         self._outbox.install(self._patches)
         return self
 
@@ -196,6 +195,10 @@ class Chard:
             self._patches.enter_context(mock.patch.object(task, "run", inline_calls.completing_items(task.run)))
 
     def _trace(self, task: Any, tracer: Callable[..., Any], id: str, args: Any, kwargs: Any, request: Any) -> Any:
+        if (job := current_job.get()) and job.task:
+            headers = dict(request.get("headers") or {})
+            owner.inherit(job.context, headers)
+            request = {**request, "headers": headers or None}
         # A worker's request has the custom headers as attributes too.
         request = {**(request.get("headers") or {}), "task": task.name, **request}
         if self._is_redelivering:
@@ -286,10 +289,10 @@ def _is_step(stored: Any) -> bool:
 
 
 def _step(stored: dict[str, Any]) -> Step:
-    owner = stored["tenant"] or None, stored["client"] or None
+    headers = stored["tenant"] or None, stored["client"] or None
     if "answer" in stored:
-        return Step(stored["name"], "done", json.loads(answer_text(stored["answer"]) or "null"), *owner)
-    return Step(stored["name"], "in doubt" if "reason" in stored else "running", None, *owner)
+        return Step(stored["name"], "done", json.loads(answer_text(stored["answer"]) or "null"), *headers)
+    return Step(stored["name"], "in doubt" if "reason" in stored else "running", None, *headers)
 
 
 def _copy(arguments: Any) -> Any:

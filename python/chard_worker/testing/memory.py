@@ -99,45 +99,66 @@ class Memory:
     def lpos(self, key: str, entry: str) -> int | None:
         return 0 if entry in self.values.get(key, ()) else None
 
+    def lrange(self, key: str, *_: int) -> list[bytes]:
+        return [entry.encode() for entry in self.values.get(key, ())]
+
     def zrem(self, *_: str) -> None: ...
 
     def pubsub(self) -> None:
         raise StateError("chard_worker.testing cannot watch for changes; test this with a real Redis")
 
+    def place(self, keys: list[str]) -> str:
+        """Which of a step's keys is in use."""
+        own, *others = keys
+        if not others or own in self.values:
+            return own
+        shared, former, heir = others[0], others[1] if others[1:] else own, self.hget(others[0], "heir")
+        if heir == own:
+            return shared
+        return former if (heir is None if former == shared else former in self.values) else own
+
+    def _heir(self, key: str, keys: list[str]) -> Any:
+        return self.hget(key, "heir") if key in self.values or key == keys[0] else keys[0]
+
     def _begin(self, keys: list[str], token: str, lease: int, kept: int, doubted: str, name: str, *fields: str) -> Any:
-        step = self.values.get(keys[0], {})
+        key = self.place(keys)
+        step = self.values.get(key, {})
         if "answer" in step:
             return [b"done", step["answer"]]
         is_others = step and (step.get("reason") or step["token"] != token)
         if is_others and step["until"] > _now():
             return [b"wait"]
         if is_others and step["token"] != doubted:
-            return [b"doubt", keys[0].encode(), step["token"].encode()]
-        step = {"name": name, "token": token, "until": _now() + lease}
-        self.set(keys[0], step | dict(zip(fields[::2], fields[1::2], strict=True)), lease + kept)
-        return [b"run", keys[0].encode(), token.encode()]
+            return [b"doubt", key.encode(), step["token"].encode()]
+        step = {"name": name, "token": token, "until": _now() + lease, "heir": self._heir(key, keys)}
+        self.set(key, step | dict(zip(fields[::2], fields[1::2], strict=True)), lease + kept)
+        return [b"run", key.encode(), token.encode()]
 
     def _is_open(self, key: str, token: str) -> bool:
         return self.hget(key, "token") == token and self.hget(key, "answer") is None
 
     def _renew(self, keys: list[str], token: str, lease: int, kept: int) -> int:
-        if self._is_open(keys[0], token) and not self.hget(keys[0], "reason"):
-            self.set(keys[0], self.values[keys[0]] | {"until": _now() + lease}, lease + kept)
+        key = self.place(keys)
+        if self._is_open(key, token) and not self.hget(key, "reason"):
+            self.set(key, self.values[key] | {"until": _now() + lease}, lease + kept)
         return 1
 
     def _doubt(self, keys: list[str], token: str, reason: str) -> int:
-        if self._is_open(keys[0], token) and not self.hget(keys[0], "reason"):
-            self.values[keys[0]] |= {"until": 0, "reason": reason}
+        key = self.place(keys)
+        if self._is_open(key, token) and not self.hget(key, "reason"):
+            self.values[key] |= {"until": 0, "reason": reason}
         return 1
 
     def _finish(self, keys: list[str], _: str, answer: str, kept: int) -> Any:
-        if self.hget(keys[0], "answer") is None:
-            self.set(keys[0], self.values.get(keys[0], {}) | {"answer": answer.encode()}, kept)
-        return self.hget(keys[0], "answer")
+        key = self.place(keys)
+        if self.hget(key, "answer") is None:
+            self.set(key, self.values.get(key, {}) | {"answer": answer.encode(), "heir": self._heir(key, keys)}, kept)
+        return self.hget(key, "answer")
 
     def _leave(self, keys: list[str], token: str) -> int:
-        if self._is_open(keys[0], token):
-            self.delete(keys[0])
+        key = self.place(keys)
+        if self._is_open(key, token):
+            self.delete(key)
         return 1
 
     def _write_checkpoint(self, keys: list[str], fence: int, kept: int, data: bytes, form: str, *rest: Any) -> int:

@@ -12,6 +12,7 @@ extension Celery {
     ///   sends them to the queue that it consumes, since nobody may consume the default one.
     /// - Parameter parentPriority: That of messages without one of their own.
     /// - Parameter headers: Added to each message.
+    /// - Parameter owner: That of the task that causes the messages.
     /// - Parameter tokens: Nil for random ones, or for none if they may be repeats.
     /// - Throws: `UnsendableSignature` before anything was sent, or what Redis or the broker said.
     package func carryOut(
@@ -20,6 +21,7 @@ extension Celery {
         builtinsQueue: String? = nil,
         parentPriority: UInt8? = nil,
         headers: CeleryMap = [:],
+        owner: InheritedOwner? = nil,
         tokens: SendTokens? = nil
     ) async throws {
         let signatures = await directTasks.handOver(plan.messages)
@@ -44,6 +46,7 @@ extension Celery {
                         spans: spans
                     ) { draft, queue in
                         for (name, value) in headers { draft.headers[name] = value }
+                        owner?.add(to: &draft.headers)
                         if let chain { outgoing.append(try chain.prepare(&draft, queue: queue)) }
                         if let token = tokens?.next(id: draft.id, task: draft.task, retries: draft.retries) {
                             draft.headers[TaskMessage.tokenHeader] = token.request
@@ -54,11 +57,17 @@ extension Celery {
                 }
             }
             @Sendable func publishAll() async throws {
+                let built: [AppMessages?]
+                do {
+                    built = try await messagesOfApp(for: messages.map(\.appCall))
+                } catch let refusal as AppRefusal {
+                    throw UnsendableSignature(refusal)
+                }
+                let all = zip(messages, built).flatMap { $0.messages($1, cause: cause) }
                 try await results?.prepare(groups: groups, chords: chords)
-                let due = messages.filter { $0.delay == .zero }
-                try await publish(due.map { BrokerMessage($0.publication, cause: cause) })
-                for message in messages where message.delay > .zero {
-                    try await publish(BrokerMessage(message.publication, cause: cause), delay: message.delay)
+                try await publishing(built) {
+                    try await publish(all.filter { $0.delay == .zero }.map(\.message))
+                    for (message, delay) in all where delay > .zero { try await publish(message, delay: delay) }
                 }
             }
             guard let chain else { return try await publishAll() }

@@ -15,6 +15,9 @@ package struct FlowArguments: Sendable {
     /// Whether the task is no part of a workflow.
     package var isAlone = true
     private var owner = KeyScope()
+    private var duplicates = KeyScope()
+    /// The owner's headers that come from the task's parent. An argument with the same name wins over them.
+    private var inherited: [String] = []
     /// The session and the agent, which senders may pass as headers instead of arguments.
     private var recipient = KeyScope()
 
@@ -31,6 +34,7 @@ package struct FlowArguments: Sendable {
 
     package mutating func readHeaders(_ catalogue: QueueCatalogue, _ header: (String) -> CeleryValue?) {
         owner = KeyScope(KeyScope.ownerHeaders, header: header)
+        (duplicates, inherited) = (.ofDuplicates(header: header), InheritedOwner.names(header))
         let agentKey = (catalogue.partitions ?? PartitionSettings()).agentKey
         recipient = KeyScope([StateSettings.sessionKey, agentKey], header: header)
     }
@@ -68,15 +72,17 @@ package struct FlowArguments: Sendable {
     ///
     /// It has the owner only if `names` asks for it, because a limit protects something that all tenants share.
     package func key(_ names: [String]) -> String {
-        names.map { Self.key($0, Self.text(owner[$0] ?? self[$0] ?? .null)) }.joined(separator: ",")
+        names.map { Self.key($0, Self.text(stated($0) ?? self[$0] ?? .null)) }.joined(separator: ",")
     }
+
+    private func stated(_ header: String) -> CeleryValue? { inherited.contains(header) ? .none : owner[header] }
 
     static func key(_ name: String, _ value: String) -> String { "\(name)=\(short(value))" }
 
     /// Whether an argument has the value that an operator has typed, in JSON's or in Python's spelling.
     func has(_ name: String, value: String) -> Bool {
         guard let argument = self[name] else { return value == "null" }
-        return [argument, owner[name]].contains { one in
+        return [argument, stated(name)].contains { one in
             guard let one else { return false }
             // Earlier releases matched a typed value only by its JSON.
             return Self.text(one) == Self.short(value) || one.isSpelled(value)
@@ -94,8 +100,8 @@ package struct FlowArguments: Sendable {
     ///
     /// - Parameter names: Nil for all arguments.
     fileprivate func duplicateKey(_ task: String, _ names: [String]?) -> String? {
-        guard let names else { return "\(task)\t\(owner.prefix)\(recipient.prefix)\(all)" }
-        return exactKey(names).map { "\(task)\t\(owner.prefix)\($0)" }
+        guard let names else { return "\(task)\t\(duplicates.prefix)\(recipient.prefix)\(all)" }
+        return exactKey(names).map { "\(task)\t\(duplicates.prefix)\($0)" }
     }
 
     fileprivate var hasTypedValue: Bool {

@@ -20,6 +20,13 @@ package struct KeyScope: Sendable {
 
     subscript(name: String) -> CeleryValue? { values[name] }
 
+    /// The scope of duplicates. An inherited client is left out, so that what a gateway's task sends is still a duplicate
+    /// of what the app itself sends.
+    static func ofDuplicates(header: (String) -> CeleryValue?) -> KeyScope {
+        let inherited = InheritedOwner.names(header)
+        return KeyScope(ownerHeaders.filter { $0 == "tenant_id" || !inherited.contains($0) }, header: header)
+    }
+
     /// Goes before a key, and is empty without headers. No JSON value begins like it, so no argument can imitate it.
     package var prefix: String {
         guard !values.isEmpty else { return "" }

@@ -17,7 +17,11 @@ extension TaskContext {
         var canvas = Canvas(parentID: id, rootID: message.rootID ?? id, makeID: TaskID.make)
         canvas.replyTo = services.celery.replyTo
         let plan = try canvas.apply(signature, args: args, kwargs: kwargs)
-        try await services.celery.carryOut(plan, parentPriority: services.context.inheritedPriority(of: run.delivery))
+        try await services.celery.carryOut(
+            plan,
+            parentPriority: services.context.inheritedPriority(of: run.delivery),
+            owner: InheritedOwner(from: message)
+        )
         run.state.withLock { $0.children += plan.children.map(\.celeryValue) }
         return CanvasResult(plan.result, results: services.results)
     }

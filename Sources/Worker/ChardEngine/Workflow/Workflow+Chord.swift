@@ -92,7 +92,7 @@ extension Workflow {
             do {
                 let plan = try canvas.apply(membership.body, args: [.array(values)])
                 // A frozen signature that is applied again has the same ids: only a copy may be taken for one that has run.
-                try await carryOut(plan, mayRepeat: mayRepeat, tokens: cause.tokens, for: cause.delivery, isStep: true)
+                try await carryOut(plan, mayRepeat: mayRepeat, tokens: cause.tokens, for: cause, isStep: true)
             } catch let error where error is CanvasError || error is UnsendableSignature {
                 throw ChordFailure(text: "Callback error: \(error)", cause: nil)
             }

@@ -48,7 +48,7 @@ extension Workflow {
         var canvas = Canvas(parentID: task.id, rootID: task.rootID ?? task.id) { ids.next() }
         do {
             let plan = try canvas.apply(.group(sent), args: [.string(task.id)])
-            try await carryOut(plan, tokens: cause.tokens?.part(task.id), for: cause.delivery)
+            try await carryOut(plan, tokens: cause.tokens?.part(task.id), for: cause)
             return plan.result
         } catch let error where error is CanvasError || error is UnsendableSignature {
             logger.error("Errbacks of task \(task.task)[\(task.id)] cannot be sent: \(error)")

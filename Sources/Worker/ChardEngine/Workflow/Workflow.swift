@@ -62,6 +62,7 @@ struct Workflow: WorkerComponent {
         // The last plan is the rest of the chain or a replacement, unless there are only callbacks.
         let continuesWorkflow = (try? run.message.body.embed).map { !$0.chain.isEmpty || $0.callbacks.isEmpty } ?? true
         let tokens = await services.resources.tokens.tokens(causedBy: run)
+        let cause = MessageInHand(delivery: run.delivery, message: run.message)
         let isDone = await retrier.untilDone(
             run.delivery,
             run.known.rules.delivery == .atMostOnce,
@@ -72,7 +73,7 @@ struct Workflow: WorkerComponent {
                 for (index, plan) in plans.enumerated() {
                     let isStep = continuesWorkflow && index == plans.count - 1
                     let own = tokens?.part("\(index)")
-                    try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: run.delivery, isStep: isStep)
+                    try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: cause, isStep: isStep)
                 }
             } catch let error as UnsendableSignature {
                 unsendable.withLock { $0 = error.exception }
@@ -147,7 +148,7 @@ struct Workflow: WorkerComponent {
         _ plan: CanvasPlan,
         mayRepeat: Bool = true,
         tokens: SendTokens?,
-        for delivery: Delivery,
+        for cause: MessageInHand,
         isStep: Bool = false
     ) async throws {
         var (mayRepeat, tokens) = (mayRepeat, tokens)
@@ -157,9 +158,10 @@ struct Workflow: WorkerComponent {
                 return try await celery.carryOut(
                     plan,
                     mayRepeat: mayRepeat,
-                    builtinsQueue: delivery.lane.queue.name,
-                    parentPriority: context.inheritedPriority(of: delivery),
+                    builtinsQueue: cause.delivery.lane.queue.name,
+                    parentPriority: context.inheritedPriority(of: cause.delivery),
                     headers: isStep ? [FlowArguments.stepHeader: true] : [:],
+                    owner: InheritedOwner(from: cause.message),
                     tokens: tokens
                 )
             } catch let error as BrokerError

@@ -21,12 +21,16 @@ package struct OnceStore: OnceLedger {
 
     /// See ``OnceScripts``.
     func keys(_ step: OnceStep) -> [String] {
-        let shared = key(step.name)
-        guard let owner = step.owner.identity else { return [shared] }
-        let own =
-            "\(results.prefix)chard-once.\(Digest.hex(Digest.sha256(owner).prefix(16))).\(RedisSlot.tagged(shared))"
+        let shared = self.key(step.name)
+        func key(of owner: StepOwner) -> String {
+            guard let identity = owner.identity else { return shared }
+            let digest = Digest.hex(Digest.sha256(identity).prefix(16))
+            return "\(results.prefix)chard-once.\(digest).\(RedisSlot.tagged(shared))"
+        }
+        let own = key(of: step.owner)
         // A brace in the name can end the hash tag early.
-        return results.isCluster && RedisSlot.of(own) != RedisSlot.of(shared) ? [own] : [own, shared]
+        if own == shared || results.isCluster && RedisSlot.of(own) != RedisSlot.of(shared) { return [own] }
+        return [own, shared] + (step.owner.former.map { [key(of: $0)] } ?? [])
     }
 
     package func begin(_ step: OnceStep, takingOver token: String?) async throws -> OnceState {

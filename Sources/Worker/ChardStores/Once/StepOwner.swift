@@ -13,6 +13,7 @@ package struct StepOwner: Sendable, Hashable {
         for name in [Self.tenantHeader, Self.clientHeader] {
             if let value = header(name), !value.isNull { headers[name] = value }
         }
+        if !headers.isEmpty, let names = header(InheritedOwner.header) { headers[InheritedOwner.header] = names }
     }
 
     package var tenant: String? { text(Self.tenantHeader) }
@@ -25,7 +26,14 @@ package struct StepOwner: Sendable, Hashable {
     }
 
     package func within(_ scope: OnceScope) -> StepOwner {
-        StepOwner { scope == .client || scope == .tenant && $0 == Self.tenantHeader ? headers[$0] : .none }
+        StepOwner { scope == .client || scope == .tenant && $0 != Self.clientHeader ? headers[$0] : .none }
+    }
+
+    /// The owner that the task had in earlier releases, which passed no headers on. Nil if it has inherited none.
+    package var former: StepOwner? {
+        let inherited = InheritedOwner.names { headers[$0] }
+        guard inherited.contains(where: headers.keys.contains) else { return nil }
+        return StepOwner { inherited.contains($0) ? .none : headers[$0] }
     }
 
     private func text(_ name: String) -> String? {

@@ -55,6 +55,10 @@ struct KeyMeaningTests {
         }
         #expect(key([:]) == "t\tx=1" && key(["tenant_id": nil, "session_id": "s"]) == "t\tx=1")
         #expect(key(["chard_client": "shop", "tenant_id": 7]) == "t\t[tenant_id=7,chard_client=shop] x=1")
+        let inherited: CeleryMap = [
+            "chard_client": "shop", "tenant_id": 7, "chard_inherited": "tenant_id,chard_client",
+        ]
+        #expect(key(inherited) == "t\t[tenant_id=7] x=1")
         #expect(key(["tenant_id": "7"]) == key(["tenant_id": 7]))
     }
 
@@ -67,6 +71,9 @@ struct KeyMeaningTests {
         let arguments = Self.arguments(["chard_client": "other"], headers: ["tenant_id": 7, "chard_client": "shop"])
         #expect(arguments.key(["tenant_id", "chard_client"]) == "tenant_id=7,chard_client=shop")
         #expect(arguments.has("tenant_id", value: "7") && arguments.has("chard_client", value: "shop"))
+
+        let child = Self.arguments(["tenant_id": 8], headers: ["tenant_id": 7, "chard_inherited": "tenant_id"])
+        #expect(child.key(["tenant_id"]) == "tenant_id=8" && !child.has("tenant_id", value: "7"))
         #expect(!arguments.has("tenant_id", value: "8"))
     }
 

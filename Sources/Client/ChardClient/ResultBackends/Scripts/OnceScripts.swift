@@ -3,17 +3,33 @@ import ChardRedis
 /// A step is a hash. `token` identifies the run that does it, `until` is when that run counts as dead (milliseconds since
 /// 1970), and `answer` is set when the step is done. The other fields describe it to operators.
 ///
-/// Keys: the step, and for a step with an owner the key that it had in format 3, which knew no owners.
+/// Keys: the step, and for a step with an owner the key that it had in format 3, which knew no owners. If the
+/// owner is inherited, a third key is the one that the task had without the inherited headers.
 package enum OnceScripts {
     static let all = [begin, renew, doubt, finish, leave, track, tracked, resolve]
 
     private static let clock = FlowScripts.clock
 
     /// A step without `format` is from an earlier release. It may belong to any owner, so it counts for all of them.
+    ///
+    /// A task whose whole owner is inherited used to have none, so it still shares steps with the tasks that have none. It
+    /// stores a step under their key, and `heir` then says which owner also uses it. Other owners keep to their own keys.
     private static let place = """
         local key = KEYS[1]
-        if KEYS[2] and redis.call('EXISTS', key) == 0 and redis.call('EXISTS', KEYS[2]) == 1
-          and redis.call('HEXISTS', KEYS[2], 'format') == 0 then key = KEYS[2] end
+        if KEYS[2] and redis.call('EXISTS', key) == 0 then
+          local shared = redis.call('HMGET', KEYS[2], 'format', 'heir')
+          if shared[2] == key or not shared[1] and redis.call('EXISTS', KEYS[2]) == 1 then
+            key = KEYS[2]
+          elseif KEYS[3] == KEYS[2] then
+            if not shared[2] then key = KEYS[2] end
+          elseif KEYS[3] and redis.call('EXISTS', KEYS[3]) == 1 then
+            key = KEYS[3]
+          end
+        end
+        local function create()
+          redis.call('HSET', key, 'format', 4)
+          if key ~= KEYS[1] then redis.call('HSET', key, 'heir', KEYS[1]) end
+        end
         local step = redis.call('HMGET', key, 'token', 'answer', 'until', 'reason', 'lifetime')
         local isOpen = step[1] == ARGV[1] and not step[2]
 
@@ -31,7 +47,7 @@ package enum OnceScripts {
               if not step[5] then redis.call('HSET', key, 'name', ARGV[5], 'lifetime', ARGV[3]) end
               return {'doubt', key, step[1]}
             end
-            if not step[3] then redis.call('HSET', key, 'format', 4) end
+            if not step[3] then create() end
             redis.call('HDEL', key, 'reason')
             redis.call('HSET', key, 'token', ARGV[1], 'until', now + ARGV[2], 'since', now, 'lifetime', ARGV[3],
               'name', unpack(ARGV, 5))
@@ -63,7 +79,7 @@ package enum OnceScripts {
     package static let finish = RedisScript(
         place + """
             if step[2] then return step[2] end
-            if not step[1] then redis.call('HSET', key, 'format', 4) end
+            if not step[1] then create() end
             redis.call('HSET', key, 'answer', ARGV[2])
             redis.call('PEXPIRE', key, ARGV[3])
             return ARGV[2]
