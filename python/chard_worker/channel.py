@@ -1,10 +1,12 @@
 """Frames to and from the worker. `Sources/Worker/ChardPython/PythonFrame.swift` is the other side."""
 
+import contextlib
 import enum
 import json
 import socket
 import struct
 import threading
+from collections import deque
 from datetime import datetime
 from typing import Any, NamedTuple
 
@@ -23,14 +25,16 @@ class Role(enum.IntEnum):
 # Plain numbers rather than enums: these are used for every task.
 RUN, INTERRUPT, REPLY, REQUEST = 1, 2, 3, 4
 SOFT_LIMIT, STOP, RECYCLE = 1, 2, 3
-MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT, BACKEND_IS_BROKER = 1, 2, 4, 8, 16
+#: An interruption with this bit has the number of a signal in its other bits.
+SIGNAL = 128
+MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT, BACKEND_IS_BROKER, REPORTS_START, MAY_REPEAT = 1, 2, 4, 8, 16, 32, 64
 SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
 ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
 
 #: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
 READ_SOCKET, FETCH_NOTICES = 40, 41
 
-_READY, _END, _CALL = 1, 2, 3
+_READY, _END, _CALL, _SIGNALLED = 1, 2, 3, 4
 _ORDER = struct.Struct(">IBIBI")
 _REPORT = struct.Struct(">IBI")
 _END_HEAD = struct.Struct(">IBIBBII")
@@ -93,6 +97,8 @@ class Channel:
         # The app may have set a default timeout for all sockets.
         self.socket.settimeout(None)
         self.sending = threading.Lock()
+        #: Frames that go out with the next one.
+        self._posted: deque[bytes] = deque(maxlen=1000)
         #: Received bytes that are not part of a returned order.
         self.buffer = b""
 
@@ -137,16 +143,28 @@ class Channel:
         self._send(b"".join(parts))
 
     def send_call(self, job: int, fields: dict[str, Any]) -> None:
-        """The field `attachments` holds bytes, which follow the JSON as they are."""
-        attachments = fields.pop("attachments", ())
-        parts = [one for part in (json.dumps(fields).encode(), *attachments) for one in (_LENGTH.pack(len(part)), part)]
-        self._send(b"".join([_REPORT.pack(sum(map(len, parts)) + 5, _CALL, job), *parts]))
+        self._send(_call(job, fields))
+
+    def post_call(self, job: int, fields: dict[str, Any]) -> None:
+        self._post(_call(job, fields))
+
+    def post_signalled(self, job: int) -> None:
+        self._post(_REPORT.pack(5, _SIGNALLED, job))
+
+    def _post(self, frame: bytes) -> None:
+        """Never waits for the lock, because a signal handler or a finalizer may have interrupted its holder."""
+        self._posted.append(frame)
+        if not self.sending.locked():
+            with contextlib.suppress(ConnectionError):
+                self._send(b"")
 
     def _send(self, frame: bytes) -> None:
         """Completes the frame before it raises a task's timeout. The worker would take the next frames for its rest."""
         counts: list[int] = []
         interruption = None
         with self.sending:
+            if self._posted:
+                frame = b"".join([*(self._posted.popleft() for _ in range(len(self._posted))), frame])
             while (sent := sum(counts)) < len(frame):
                 try:
                     # In one step, because a signal handler could raise before an assignment.
@@ -157,3 +175,10 @@ class Channel:
                     interruption = error
         if interruption:
             raise interruption
+
+
+def _call(job: int, fields: dict[str, Any]) -> bytes:
+    """The field `attachments` holds bytes, which follow the JSON as they are."""
+    attachments = fields.pop("attachments", ())
+    parts = [one for part in (json.dumps(fields).encode(), *attachments) for one in (_LENGTH.pack(len(part)), part)]
+    return b"".join([_REPORT.pack(sum(map(len, parts)) + 5, _CALL, job), *parts])

@@ -19,6 +19,13 @@ extension StateDocuments {
         )
     }
 
+    package func ages(of writes: [TaskWrite.Identity], to name: String) async throws(StateError) -> [Int?] {
+        let (key, log) = try await locateWithLog(name)
+        let arguments = writes.flatMap { [$0.id, $0.delivery.rawValue] }
+        let reply = try await evaluateWithLog(StateScripts.ages, key, log, arguments)
+        return (reply.array ?? []).map { $0.integer.flatMap { $0 < 0 ? nil : $0 } }
+    }
+
     package func commit(_ name: String, _ write: TaskWrite) async throws(StateError) -> TaskWrite.Outcome {
         let (key, log) = try await locateWithLog(name)
         var content: [UInt8] = []

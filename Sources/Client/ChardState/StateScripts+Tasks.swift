@@ -32,6 +32,15 @@ extension StateScripts {
             """
     )
 
+    /// `ARGV`: pairs of a write's ID and delivery. Returns each write's place in the log, or -1 if it is not applied.
+    static let ages = RedisScript(
+        isApplied + """
+            local places = {}
+            for i = 1, #ARGV, 2 do places[#places + 1] = applied(ARGV[i], ARGV[i + 1]) or -1 end
+            return places
+            """
+    )
+
     /// `ARGV`: `write`, `delete` or `expire`; tail; time to live; the expected version, `any` or `none`; the write's ID;
     /// delivery; fence, 0 for none; the write's former ID.
     ///

@@ -6,7 +6,7 @@ import ChardRedis
 /// `{status, version}`, the status as in ``StateReply``. A script that announces a change gets ``StateOptions/origin`` as a
 /// further, last argument.
 enum StateScripts {
-    static let all = [create, put, update, delete, expire, load, commit, retire]
+    static let all = [create, put, update, delete, expire, load, ages, commit, retire]
 
     /// What a script needs to know of the stored document: `version` and `writer`, nil where there is no document.
     private static let read = """

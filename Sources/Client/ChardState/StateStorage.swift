@@ -37,6 +37,8 @@ package protocol DocumentStorage: Sendable {
 
     /// Reads a document for a task, and whether a write of that task is applied already.
     func load(_ name: String, checking write: TaskWrite.Identity?) async throws(StateError) -> LoadedDocument
+    /// For each write that is applied already, a number that is greater for an older write.
+    func ages(of writes: [TaskWrite.Identity], to name: String) async throws(StateError) -> [Int?]
     /// Applies a task's write, unless it was applied before or its fence is stale. It is safe to repeat.
     func commit(_ name: String, _ write: TaskWrite) async throws(StateError) -> TaskWrite.Outcome
     /// The message that made these writes has finished, and will not be delivered again.

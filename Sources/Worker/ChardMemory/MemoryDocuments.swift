@@ -5,6 +5,8 @@ struct MemoryDocuments: DocumentStorage {
     struct WriteLog {
         var fence = 0
         var entries: Set<String> = []
+        /// The writes' IDs, oldest first.
+        var order: [String] = []
 
         func contains(_ write: TaskWrite.Identity) -> Bool {
             entries.contains(write.id + "r") || write.delivery != .first && entries.contains(write.id + "f")
@@ -70,6 +72,12 @@ struct MemoryDocuments: DocumentStorage {
         }
     }
 
+    func ages(of writes: [TaskWrite.Identity], to name: String) throws(StateError) -> [Int?] {
+        let key = try key(name)
+        let log = state.perform { $0.logs[key] ?? WriteLog() }
+        return writes.map { log.contains($0) ? log.order.lastIndex(of: $0.id).map { log.order.count - $0 } : nil }
+    }
+
     func commit(_ name: String, _ write: TaskWrite) throws(StateError) -> TaskWrite.Outcome {
         let key = try checkedKey(name, write.action)
         return state.perform { contents in
@@ -89,6 +97,7 @@ struct MemoryDocuments: DocumentStorage {
             }
             log.fence = max(log.fence, write.fence)
             log.entries.insert(id + (write.identity.delivery == .repeat ? "r" : "f"))
+            log.order.append(id)
             if write.condition == .absent { log.entries.insert(id + "c") }
             if outcome == .missing { log.entries.insert(id + "m") }
             contents.logs[key] = log

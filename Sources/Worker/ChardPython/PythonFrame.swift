@@ -22,15 +22,28 @@ package enum PythonFrame {
         case end = 2
         /// A running task asks for one of Chard's features, in JSON. Any contents after that are its attachments.
         case call = 3
+        /// A child of the prefork pool has got a signal to end that the worker has not sent. The job is 0 if it is idle.
+        case signalled = 4
     }
 
-    package enum Interruption: UInt8 {
+    package enum Interruption: Equatable {
         /// Raise `SoftTimeLimitExceeded`.
-        case softLimit = 1
+        case softLimit
         /// Raise an exception that the task is not expected to handle.
-        case stop = 2
+        case stop
         /// The child has reached its task or memory limit, which `worker_process_shutdown` reports.
-        case recycle = 3
+        case recycle
+        /// This signal is meant for the task. Only for a process that runs one task at a time.
+        case signal(Int32)
+
+        package var flags: UInt8 {
+            switch self {
+            case .softLimit: 1
+            case .stop: 2
+            case .recycle: 3
+            case .signal(let number): 128 | UInt8(truncatingIfNeeded: number)
+            }
+        }
     }
 
     package struct Flags: OptionSet {
@@ -46,6 +59,10 @@ package enum PythonFrame {
         package static let ignoresResult = Flags(rawValue: 8)
         /// See `FullServer`.
         package static let backendIsBroker = Flags(rawValue: 16)
+        /// The task's time limits begin when the child calls `started`.
+        package static let reportsStart = Flags(rawValue: 32)
+        /// An earlier delivery may have made the task's writes. Python does not see the headers that say so.
+        package static let mayRepeat = Flags(rawValue: 64)
     }
 
     /// Where the job's number is in an order.

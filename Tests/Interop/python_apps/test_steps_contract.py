@@ -164,6 +164,17 @@ def test_a_name_belongs_to_the_tenant_and_the_client(on):
         assert [pay(value, name=name, tenant_id=tenant), pay(-1, name=name, tenant_id=tenant)] == [value, value]
 
 
+def test_a_task_and_the_task_that_it_sends_share_a_step(on):
+    child = str(uuid4())
+    assert on.run("pay_and_send", on.name, child, headers={"tenant_id": 7, "chard_client": "web"}) == "parent"
+    assert eventually(lambda: on.notes("end", [child]), what="the end of the sent task") == ["parent"]
+
+
+def test_create_or_else_update_is_applied_once(on):
+    assert on.run("add_to_cart", on.name, crash="after_step") == "crashed"
+    assert on.redeliver() == ["tea"]
+
+
 def test_a_retry_keeps_its_steps_and_its_checkpoint(on):
     assert (on.run("pay_and_retry", on.name, headers={"tenant_id": 7}), on.effects) == ([0, "retried"], [0])
 

@@ -85,14 +85,55 @@ struct RerunWriteTests {
         #expect(try await worker.run(Export()) == [0, 1, 2, 3])
     }
 
-    @Test(arguments: 0..<2)
-    func afterACreationThatIsLeftOut(point: Int) async throws {
+    @Test(arguments: [(0, "start"), (1, "start"), (1, "")])
+    func afterACreationThatIsLeftOut(point: Int, step: String) async throws {
         let crash = Crash(at: point)
         let worker = try worker { context in
-            if try await context.session.read(as: [Int].self) == nil { try await context.session.create([0]) }
+            let session = context.session
+            if try await session.read(as: [Int].self) == nil { try await session.create([0], step: step) }
             try await context.append(1, crash)
         }
         #expect(try await worker.run(Export()) == [0, 1])
+    }
+
+    @Test(arguments: ["add", ""])
+    func createOrElseUpdateIsNeverAppliedTwice(step: String) async throws {
+        let crash = Crash(at: 0)
+        let worker = try worker { context in
+            do {
+                if try await context.session.read(as: [Int].self) == nil {
+                    try await context.session.create([1], step: step)
+                } else {
+                    try await context.session.update(default: [Int](), step: step) { $0.append(1) }
+                }
+            } catch let error as SharedStateError {
+                #expect(error.description.contains("this update of") && error.description.contains("the same step"))
+                try await context.session.update(default: [Int](), step: "error") { $0.append(-1) }
+            }
+            try crash.point()
+        }
+        #expect(try await worker.run(Export()) == (step.isEmpty ? [1, -1] : [1]))
+    }
+
+    @Test(arguments: 0..<4)
+    func withSeveralMethodsInTheSameOrder(point: Int) async throws {
+        let crash = Crash(at: point)
+        let worker = try worker { context in
+            try await context.session.create([0])
+            try await context.append(1, crash)
+            try await context.session.write([2])
+            try await context.append(3, crash)
+        }
+        #expect(try await worker.run(Export()) == [2, 3])
+    }
+
+    @Test func afterAWriteThatIsKnownToBeApplied() async throws {
+        let crash = Crash(at: 1)
+        let worker = try worker { context in
+            if try await !context.session.isApplied() { try await context.append(0, crash) }
+            try await context.session.write([1])
+        }
+        #expect(try await worker.run(Export()) == [1])
     }
 
     @Test func inARetryThatResumesAndIsRedelivered() async throws {

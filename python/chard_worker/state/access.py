@@ -32,5 +32,11 @@ class Access(Protocol):
     def is_applied(self, step: str, operation: Operation | None) -> bool:
         """Whether an earlier delivery of the running task has made this next write. None is an update or a write."""
 
+    def other_write(self, operation: Operation) -> tuple[Operation, bool] | None:
+        """The method of an earlier delivery's next write if it is another one, and whether this write followed it."""
+
+    def stop_comparing(self) -> None:
+        """The run leaves out writes on purpose, so `other_write` finds no more."""
+
     def commit(self, write: Write) -> int:
         """A write returns the version. Other actions return 1 if the document existed, and otherwise 0."""

@@ -16,6 +16,7 @@ logger = logging.getLogger(__name__)
 _ATTEMPTS = 3
 #: Only Chard workers own sessions.
 _NO_FENCE = 0
+_COMPARED: tuple[Operation, ...] = ("create", "update", "write", "delete")
 
 
 class DirectAccess:
@@ -44,7 +45,24 @@ class DirectAccess:
         series = [Series(self._name, operation, step, self._within) for operation in operations]
         ids = {id for one in series for id in self._task.next_ids(one) if id}
         with self._connection.use(self._key) as redis:
-            return any(redis.lpos(self._log, id + mark) is not None for id in ids for mark in "fr")
+            is_applied = any(redis.lpos(self._log, id + mark) is not None for id in ids for mark in "fr")
+        if is_applied and not step and not operation:
+            self.stop_comparing()
+        return is_applied
+
+    def other_write(self, operation: Operation) -> tuple[Operation, bool] | None:
+        if self._task is None or self._task.delivery == "first" or self._name in self._task.unordered:
+            return None
+        ids = {one: self._task.next_ids(Series(self._name, one, "", self._within))[0] for one in _COMPARED}
+        with self._connection.use(self._key) as redis:
+            log = [one.decode() for one in redis.lrange(self._log, 0, -1)]
+        ages = {one: log.index(id + mark) for one, id in ids.items() for mark in "fr" if id + mark in log}
+        oldest = max(ages, key=ages.__getitem__, default=operation)
+        return None if oldest == operation else (oldest, operation in ages)
+
+    def stop_comparing(self) -> None:
+        if self._task:
+            self._task.unordered.add(self._name)
 
     def commit(self, write: Write) -> int:
         with self._task.lock if self._task else contextlib.nullcontext():

@@ -13,7 +13,7 @@ from kombu.utils import json
 from ..calls import step_name
 from ..stored import check, restorer, to_plain
 from ..stored_changes import first_change
-from . import unknown_fields
+from . import branches, unknown_fields
 from .access import Access, Expected, Operation, Write
 from .connection import Connection
 from .encoding import encode
@@ -71,11 +71,14 @@ class Document(Generic[T]):
 
     def create(self, value: T, *, ttl: TimeToLive = None, step: StepName = "") -> int:
         """Returns the version, or raises `AlreadyExists`."""
-        return self._write("create", value, "none", ttl, step)
+        return self._commit("create", self._encode(value), "none", ttl, step)
 
     def write(self, value: T, *, if_version: int | None = None, ttl: TimeToLive = None, step: StepName = "") -> int:
         """Creates or replaces it, and returns the version. `if_version` may raise `VersionConflict` or `NotFound`."""
-        return self._write("write", value, _expected(if_version), ttl, step)
+        expected, text = _expected(if_version), self._encode(value)
+        if self._skips_for_other_write("write", step):
+            return stored.version if (stored := self._access().read(True)) else 0
+        return self._commit("write", text, expected, ttl, step)
 
     def update(
         self, change: Callable[[T], T | None], *, default: T | None = None, ttl: TimeToLive = None, step: StepName = ""
@@ -89,18 +92,14 @@ class Document(Generic[T]):
         If an earlier delivery of the task has made this update, it returns the current value, or raises `NotFound` if
         the document no longer exists.
         """
+        if self._skips_for_other_write("update", step):
+            return self._after_skipped_update()
         for attempt in range(_ATTEMPTS):
             raw = self._access().read(attempt > 0)
             stored = self._restored(raw) if raw else None
             if self._access().is_applied(_name(step), "update"):
-                # Only moves on to the task's next write: Redis skips this one, and no document has version 1.
-                self._commit("update", "null", 1, ttl, step)
-                if current := self.read(fresh=True):
-                    return current
-                raise NotFound(
-                    f"an earlier delivery of this task has updated the {self._kind} {self.id}, which has since been "
-                    "deleted or has expired; delete it in a later task, or catch this error"
-                )
+                self._skip("update", step)
+                return self._after_skipped_update()
             if stored is None and default is None:
                 raise NotFound(f"the {self._kind} {self.id} does not exist; create it, or pass default=")
             value = stored.value if stored else self._restore(json.loads(self._encode(default)))
@@ -124,7 +123,8 @@ class Document(Generic[T]):
 
     def delete(self, *, if_version: int | None = None, step: StepName = "") -> bool:
         """Returns whether it existed."""
-        return self._access().commit(Write("delete", _expected(if_version), step=_name(step))) > 0
+        write = Write("delete", _expected(if_version), step=_name(step))
+        return self._skips_for_other_write("delete", step) or self._access().commit(write) > 0
 
     def expire(self, ttl: Lifetime, *, step: StepName = "") -> bool:
         """Sets the time to live until the next write. Returns whether the document exists."""
@@ -176,8 +176,35 @@ class Document(Generic[T]):
                 return merged
         return text
 
-    def _write(self, operation: Operation, value: Any, expected: Expected, ttl: TimeToLive, step: StepName) -> int:
-        return self._commit(operation, self._encode(value), expected, ttl, step)
+    def _skips_for_other_write(self, operation: Operation, step: StepName) -> bool:
+        """Whether an earlier delivery has made another write instead of this one, which then counts as made."""
+        if _name(step) or not (found := self._access().other_write(operation)):
+            return False
+        other, is_followed = found
+        is_instead = branches.is_instead(operation, other)
+        if is_instead:
+            self._skip(other, "")
+        elif is_instead is not None:
+            self._access().stop_comparing()
+        elif not is_followed:
+            raise StateError(
+                f"cannot tell whether this {operation} of the {self._kind} {self.id} repeats the {other} that an "
+                "earlier delivery of the task has made; give both writes the same step= if the task makes one or the "
+                "other, and different steps if it makes both"
+            )
+        return bool(is_instead)
+
+    def _skip(self, operation: Operation, step: StepName) -> None:
+        """Only moves on to the task's next write: Redis skips this one, and no document has version 1."""
+        self._commit(operation, "null", 1, None, step)
+
+    def _after_skipped_update(self) -> Versioned[T]:
+        if current := self.read(fresh=True):
+            return current
+        raise NotFound(
+            f"an earlier delivery of this task has updated the {self._kind} {self.id}, which has since been "
+            "deleted or has expired; delete it in a later task, or catch this error"
+        )
 
     def _commit(self, operation: Operation, text: str, expected: Expected, ttl: TimeToLive, step: StepName) -> int:
         lifetime = None if ttl is None else milliseconds(ttl)

@@ -7,6 +7,7 @@ from dataclasses import asdict
 from typing import Any
 
 from ..calls import call_ids
+from ..channel import MAY_REPEAT
 from ..job import Job, Stopped
 from ..steps import enclosing_step
 from .access import Operation, Write
@@ -34,8 +35,21 @@ class WorkerAccess:
     def is_applied(self, step: str, operation: Operation | None) -> bool:
         return bool(_call(self._job, action="is_applied", step=step, operation=operation, **self._document))
 
+    def other_write(self, operation: Operation) -> tuple[Operation, bool] | None:
+        if not may_repeat(self._job):
+            return None
+        found = _call(self._job, action="other_write", operation=operation, **self._document)
+        return (found[0], found[1]) if found else None
+
+    def stop_comparing(self) -> None:
+        _call(self._job, action="stop_comparing", **self._document)
+
     def commit(self, write: Write) -> int:
         return int(_call(self._job, action=write.action, **asdict(write), **self._document))
+
+
+def may_repeat(job: Job) -> bool:
+    return bool(job.order.flags & MAY_REPEAT)
 
 
 def settings_of_worker(job: Job) -> Settings:

@@ -36,6 +36,8 @@ class TaskWrites:
         is_repeat = (request.delivery_info or {}).get("redelivered") or request.get("x-chard-again")
         self.delivery = "repeat" if is_repeat or request.get("x-chard-lease") else "first"
         self._former_writer = f"{request.id} {request.retries}" if is_repeat else None
+        #: The documents whose writes no longer follow the order of an earlier delivery.
+        self.unordered: set[str] = set()
         self._counts: Counter[tuple[str, str]] = Counter()
         #: Format 3 counted only by key and name.
         self._former_counts: Counter[tuple[str, str]] = Counter()

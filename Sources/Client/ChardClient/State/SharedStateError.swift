@@ -9,7 +9,7 @@ public struct SharedStateError: Error, Sendable, Hashable, CustomStringConvertib
     public enum Kind: Sendable, Hashable {
         /// Neither `state.url` nor a Redis result backend is set.
         case notConfigured
-        /// The ID is empty, is longer than 512 bytes, or contains a brace or a control character.
+        /// The ID is empty, is longer than 512 bytes, or contains a brace or a control character. Or a write needs a `step`.
         case invalidName
         /// The value cannot be encoded, or the lifetime is not positive.
         case invalidValue

@@ -29,7 +29,8 @@ final class PythonRunner: TaskRunner {
         case .notStarted: return start.report(ofUnstarted: run)
         case .takenOver(let reason): return RunReport(.rejected(TaskRejected(reason, requeue: true)))
         case .lost where run.state.withLock({ $0.stop == .shutdown }): return RunReport(.interrupted)
-        case .lost(let text): return RunReport(.failed(.workerLost(text), traceback: ""))
+        case .outOfMemory(let text) where isLate: return RunReport(.crashed(text))
+        case .lost(let text), .outOfMemory(let text): return RunReport(.failed(.workerLost(text), traceback: ""))
         }
     }
 
@@ -42,6 +43,7 @@ final class PythonRunner: TaskRunner {
         if start.events.isEnabled, run.known.rules.sendsEvents { flags.insert(.hasEvents) }
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }
         if sharesBackend, start.celery.results?.fullServer != nil { flags.insert(.backendIsBroker) }
+        if run.mayRepeatWrites { flags.insert(.mayRepeat) }
         return flags
     }
 

@@ -13,6 +13,8 @@ struct PythonStateCalls {
     private enum Action: String {
         case settings, read, write, delete, expire
         case isApplied = "is_applied"
+        case otherWrite = "other_write"
+        case stopComparing = "stop_comparing"
     }
 
     private enum Kind: String { case session, agent }
@@ -29,9 +31,19 @@ struct PythonStateCalls {
             let json = try PythonCalls.json(stored.value.bytes, of: "the value of \(id)")
             return ["value": .string(json), "version": .int(stored.version)]
         }
-        let step = try call.text("step")
         let operation = try call.optional("operation") { $0.stringValue.flatMap(WriteNumbers.Operation.init) }
         document.origin = (operation, try call.text("within"))
+        if action == .otherWrite {
+            let own: WriteNumbers.Operation = try call.choice("operation")
+            let other = try await document.using { try await document.otherWrite(before: own, $0) }
+            guard let other else { return .null }
+            return .array([.string(other.operation.rawValue), .bool(other.isFollowed)])
+        }
+        if action == .stopComparing {
+            try await document.using { document.stopComparing($0) }
+            return .null
+        }
+        let step = try call.text("step")
         if action == .isApplied { return .bool(try await document.isApplied(step: step)) }
         let (ttl, condition) = (
             try call.optional("ttl", Self.expiry) ?? .default, try call.required("expected", Self.condition)

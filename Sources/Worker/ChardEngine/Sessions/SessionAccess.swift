@@ -51,6 +51,10 @@ struct SessionAccess {
         return loaded
     }
 
+    func ages(of writes: [TaskWrite.Identity]) async throws -> [Int?] {
+        try await waitingForRedis { _ in try await storage.ages(of: writes, to: id) }
+    }
+
     // MARK: Writing
 
     /// Counts a write that `load` has found to be applied, and passes the document on.

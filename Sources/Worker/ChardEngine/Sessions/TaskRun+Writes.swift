@@ -37,12 +37,14 @@ extension TaskRun {
     }
 
     /// A task with a lease is taken over without the broker's redelivery flag.
+    var mayRepeatWrites: Bool { isRepeat || delivery.hold != nil }
+
     private func identity(_ place: WriteNumbers.Place, step: String) -> TaskWrite.Identity {
         var identity = TaskWrite.Identity(
             writer: stateWriter,
             step: place.series,
             number: place.number,
-            isRepeat: isRepeat || delivery.hold != nil
+            isRepeat: mayRepeatWrites
         )
         if isRepeat, isWriterNamed, let number = place.formerNumber {
             let writer = "\(message.id) \(message.retries) \(message.name)"

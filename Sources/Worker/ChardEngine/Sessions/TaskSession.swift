@@ -9,7 +9,8 @@ import ChardState
 /// Each write is applied once per message. If the message is redelivered, the task's first update is skipped if its first
 /// update was applied before, and so on. Writes are counted separately for each method, after each checkpoint and inside each
 /// `once` step. A task that chooses between writes must give each one a `step` name, which is then counted instead of the
-/// method. A retry is a new message, and writes again.
+/// method. Otherwise a redelivery that chooses another method throws `invalidName`. A retry is a new message, and writes
+/// again.
 ///
 /// Writes go to Redis before they return, and wait while Redis is unavailable. Reads come from the worker's cache if the
 /// task came through the session's partition. All methods throw ``SharedStateError``.
@@ -155,7 +156,9 @@ public struct TaskSession: Sendable {
             let operations: [WriteNumbers.Operation] = isOneSeries ? [.update] : [.update, .write]
             for operation in operations {
                 let identity = context.run.nextWrite(in: series(operation, step, of: access.key))
-                if identity.delivery != .first, try await access.load(checking: identity).isApplied { return true }
+                guard identity.delivery != .first, try await access.load(checking: identity).isApplied else { continue }
+                if !isOneSeries { stopComparing(access) }
+                return true
             }
             return false
         }
@@ -184,9 +187,10 @@ public struct TaskSession: Sendable {
         }
     }
 
+    var enclosingStep: String { origin?.within ?? TaskContext.enclosingSteps.last ?? "" }
+
     private func series(_ operation: WriteNumbers.Operation, _ step: String, of key: String) -> WriteNumbers.Series {
-        let within = origin?.within ?? TaskContext.enclosingSteps.last ?? ""
-        return WriteNumbers.Series(key: key, operation: origin?.operation ?? operation, step: step, within: within)
+        WriteNumbers.Series(key: key, operation: origin?.operation ?? operation, step: step, within: enclosingStep)
     }
 
     private func writing<Result>(
@@ -196,12 +200,13 @@ public struct TaskSession: Sendable {
     ) async throws -> Result {
         try await using { access in
             await context.run.prepareWrite(to: access, context.services)
+            if origin == nil, step.isEmpty { try await rejectOtherWrite(before: operation, access) }
             let series = series(operation, step, of: access.key)
             return try await context.run.numberingWrite(in: series) { try await body(access, $0) }
         }
     }
 
-    private func using<Result>(_ body: (SessionAccess) async throws -> Result) async throws -> Result {
+    func using<Result>(_ body: (SessionAccess) async throws -> Result) async throws -> Result {
         guard let id else {
             throw SharedStateError(
                 .noSession,

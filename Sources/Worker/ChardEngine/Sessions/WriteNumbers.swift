@@ -33,6 +33,8 @@ struct WriteNumbers {
     /// Since the last checkpoint. The keys are bytes, because Swift takes different spellings of a letter as equal.
     private var counts: [[UInt8]: Int] = [:]
     private var formerCounts: [[UInt8]: Int]? = [:]
+    /// The documents whose writes no longer follow the order of an earlier delivery.
+    private var unordered: Set<[UInt8]> = []
 
     func next(in series: Series) -> Place {
         let name = name(series)
@@ -60,6 +62,10 @@ struct WriteNumbers {
 
     /// The run may skip writes that an earlier delivery has made.
     mutating func leaveFormerNumbering() { formerCounts = nil }
+
+    func comparesOrder(of key: String) -> Bool { !unordered.contains(Array(key.utf8)) }
+
+    mutating func stopComparingOrder(of key: String) { unordered.insert(Array(key.utf8)) }
 
     /// The run has read its checkpoint. Only the first time counts, because later it reads its own.
     mutating func resume(from checkpoint: [UInt8]?, after previous: String) {

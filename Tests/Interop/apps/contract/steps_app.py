@@ -151,3 +151,22 @@ def pay_into_session(self, name, session_id):
     add("before")
     once(name, lambda: self.effect(add("inside") and 1), in_doubt=lambda: 1)
     return add("after")
+
+
+@task
+def pay_and_send(self, name, follow_up):
+    receipt = once(name, lambda: self.effect("parent"))
+    send = pay.apply if self.request.is_eager else pay.apply_async
+    send((name, "child"), task_id=follow_up, queue=self.request.delivery_info.get("routing_key"))
+    return receipt
+
+
+@task
+def add_to_cart(self, session_id):
+    cart = current_session()
+    if cart.read() is None:
+        cart.create(["tea"])
+    else:
+        cart.update(lambda items: [*items, "tea"])
+    once(session_id, lambda: self.effect(1), in_doubt=lambda: 1)
+    return cart.read(fresh=True).value
