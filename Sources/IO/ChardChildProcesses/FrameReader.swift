@@ -1,28 +1,44 @@
 /// Cuts a stream into frames: four bytes of length, big end first, then so many bytes.
 package struct FrameReader {
-    private var buffer: [UInt8] = []
-    private var start = 0
+    /// A damaged length must not allocate gigabytes. A longer frame grows as it arrives.
+    private static let largestReservation = 16 << 20
+
+    /// Complete frames, of which the first `taken` have been returned.
+    private var frames: [[UInt8]] = []
+    private var taken = 0
+    /// The frame that is arriving. It has its own array from the start, so that each byte is copied once.
+    private var partial: [UInt8] = []
+    private var length = 0
+    private var lengthBytes = 0
 
     package init() {}
 
-    package mutating func append(_ bytes: some Collection<UInt8>) {
-        if start == buffer.count {
-            buffer.removeAll(keepingCapacity: buffer.capacity < 1 << 20)
-            start = 0
-        } else if start > 1 << 16, start > buffer.count / 2 {
-            buffer.removeFirst(start)
-            start = 0
+    package mutating func append(_ bytes: ArraySlice<UInt8>) {
+        var rest = bytes
+        while true {
+            while lengthBytes < 4 {
+                guard let byte = rest.popFirst() else { return }
+                (length, lengthBytes) = (length << 8 | Int(byte), lengthBytes + 1)
+            }
+            if partial.isEmpty { partial.reserveCapacity(min(length, Self.largestReservation)) }
+            let piece = rest.prefix(length - partial.count)
+            partial.append(contentsOf: piece)
+            guard partial.count == length else { return }
+            frames.append(exchange(&partial, with: []))
+            (length, lengthBytes) = (0, 0)
+            rest = rest.dropFirst(piece.count)
         }
-        buffer.append(contentsOf: bytes)
     }
 
     /// The next whole frame; nil when more bytes must come first.
     package mutating func next() -> [UInt8]? {
-        guard buffer.count - start >= 4 else { return nil }
-        let length = buffer[start..<start + 4].reduce(0) { $0 << 8 | Int($1) }
-        guard buffer.count - start - 4 >= length else { return nil }
-        let frame = Array(buffer[start + 4..<start + 4 + length])
-        start += 4 + length
+        guard taken < frames.count else { return nil }
+        let frame = exchange(&frames[taken], with: [])
+        taken += 1
+        if taken == frames.count {
+            frames.removeAll(keepingCapacity: true)
+            taken = 0
+        }
         return frame
     }
 

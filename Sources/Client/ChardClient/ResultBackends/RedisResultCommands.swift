@@ -70,6 +70,11 @@ package struct RedisResultCommands: Sendable {
             commands += storeCommand(document[...], key: Array(key(of: id).utf8)[...], runBegan: runBegan).bytes
             return 1
         }
+        // Room for both commands at once, or the array would grow and copy a large document again after each part.
+        let size = firstHead.count + firstEnd.count + 2 * (keyPrefix.count + id.utf8.count + document.count + 64)
+        if commands.capacity - commands.count < size {
+            commands.reserveCapacity(max(2 * commands.capacity, commands.count + size))
+        }
         commands.append(contentsOf: firstHead)
         RESPWriter.append(prefix: keyPrefix, id, into: &commands)
         RESPWriter.append(document, into: &commands)

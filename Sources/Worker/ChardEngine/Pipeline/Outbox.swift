@@ -84,7 +84,7 @@ package final class Outbox: Sendable {
     ///   - now: Microseconds since 1970, UTC, for the date in the document.
     func append(_ item: Item, document: ResultDocument, isFirst: Bool, now: Int64) {
         guard let results else { return appendUnencoded(item, document) }
-        append(item) { state in
+        append(item, resultSize: document.result.count) { state in
             document.write(into: &state.scratch, now: now, stamp: &state.stamp)
             state.batch.replies += results.store(
                 state.scratch,
@@ -102,7 +102,7 @@ package final class Outbox: Sendable {
         guard let results else {
             return appendUnencoded(item, ResultDocument(taskID: id, status: .success, result: result))
         }
-        append(item) { state in
+        append(item, resultSize: result.count) { state in
             ResultDocument.writeSuccess(result, taskID: id, into: &state.scratch, now: now, stamp: &state.stamp)
             state.batch.replies += results.store(state.scratch, id: id, isFirst: true, into: &state.batch.commands)
         }
@@ -115,10 +115,13 @@ package final class Outbox: Sendable {
 
     /// - Parameter store: Writes a document, and the commands that store it.
     @inline(__always)
-    private func append(_ item: Item, _ store: (inout State) -> Void) {
+    private func append(_ item: Item, resultSize: Int = 0, _ store: (inout State) -> Void) {
         let count = state.withLock { state in
             state.scratch.removeAll(keepingCapacity: true)
+            // A large result is copied once, and a very large buffer is not kept for the life of the worker.
+            state.scratch.reserveCapacity(resultSize + 1024)
             store(&state)
+            if state.scratch.capacity > 8 << 20 { state.scratch = [] }
             state.batch.items.append(item)
             return state.batch.count
         }
