@@ -10,9 +10,9 @@ package final class CombinedMemory: Sendable {
     /// What the kernel reports about a process. Sizes are in KiB.
     struct Source: Sendable {
         var resident: @Sendable (Int32) -> Int? = { ChildProcess.residentKiB(of: $0) }
-        var proportional: @Sendable (Int32) -> Int? = { ControlGroup.number("Pss:", in: "/proc/\($0)/smaps_rollup") }
+        var proportional: @Sendable (Int32) -> Int? = { KernelFile.number("Pss:", in: "/proc/\($0)/smaps_rollup") }
         var parent: @Sendable (Int32) -> Int? = { pid in
-            let line = ControlGroup.lines("/proc/\(pid)/status").first { $0.hasPrefix("PPid:") }
+            let line = KernelFile.lines("/proc/\(pid)/status").first { $0.hasPrefix("PPid:") }
             return line?.split(separator: "\t").last.flatMap { Int($0) }
         }
     }

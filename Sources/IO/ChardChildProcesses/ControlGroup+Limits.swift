@@ -14,7 +14,7 @@ extension ControlGroup {
         cpu.folders.compactMap { folder -> Double? in
             let files = cpu.isUnified ? ["cpu.max"] : ["cpu.cfs_quota_us", "cpu.cfs_period_us"]
             // Without a limit, the quota is `max` or -1.
-            let words = files.flatMap { Self.lines("\(folder)/\($0)") }.flatMap { $0.split(separator: " ") }
+            let words = files.flatMap { KernelFile.lines("\(folder)/\($0)") }.flatMap { $0.split(separator: " ") }
             guard words.count >= 2, let quota = Int(words[0]), let period = Int(words[1]), quota > 0, period > 0
             else { return nil }
             return Double(quota) / Double(period)
@@ -31,7 +31,7 @@ extension ControlGroup {
     package var memoryLimit: Int? {
         // Version 1 also reports the limits of groups that a container cannot see, and a huge number for no limit.
         let limit = memory.isUnified ? lowest("memory.max") : statistics["hierarchical_memory_limit"]
-        guard let limit, limit > 0, let machine = Self.number("MemTotal:", in: root + "/proc/meminfo") else {
+        guard let limit, limit > 0, let machine = KernelFile.number("MemTotal:", in: root + "/proc/meminfo") else {
             return nil
         }
         return limit / 1024 < machine ? limit : nil
@@ -39,11 +39,16 @@ extension ControlGroup {
 
     /// Whether the group swaps at its memory limit, instead of losing a process.
     package var canSwap: Bool {
-        guard Self.number("SwapTotal:", in: root + "/proc/meminfo") ?? 0 > 0 else { return false }
+        guard KernelFile.number("SwapTotal:", in: root + "/proc/meminfo") ?? 0 > 0 else { return false }
         if memory.isUnified { return lowest("memory.swap.max") != 0 }
         let statistics = statistics
-        return memory.folders.first.flatMap { Self.value("\($0)/memory.swappiness") } != 0
+        return memory.folders.first.flatMap { KernelFile.number(in: "\($0)/memory.swappiness") } != 0
             && statistics["hierarchical_memsw_limit"] != statistics["hierarchical_memory_limit"]
+    }
+
+    /// Whether the kernel kills all of the group's processes when memory runs out, instead of only the largest.
+    package var isKilledAsWhole: Bool {
+        memory.isUnified && memory.folders.contains { KernelFile.number(in: "\($0)/memory.oom.group") == 1 }
     }
 
     /// The bytes that count towards an out-of-memory kill. Only this group's, even if the limit is that of a group
@@ -60,21 +65,21 @@ extension ControlGroup {
 
     /// The bytes of each process in the group, except this one, the `roots` and their descendants.
     package func processes(outside roots: [Int32]) -> [Int32: Int] {
-        let all = memory.folders.first.map { Self.lines("\($0)/cgroup.procs") }?.compactMap { Int32($0) } ?? []
+        let all = memory.folders.first.map { KernelFile.lines("\($0)/cgroup.procs") }?.compactMap { Int32($0) } ?? []
         let others = Set(all).subtracting(ProcessTree.members(of: roots)).subtracting([getpid()])
         return Dictionary(uniqueKeysWithValues: others.map { ($0, ProcessTree.ownAnonymousBytes(of: $0)) })
     }
 
-    private var statistics: [Substring: Int] {
+    var statistics: [Substring: Int] {
         var values: [Substring: Int] = [:]
-        for line in memory.folders.first.map({ Self.lines("\($0)/memory.stat") }) ?? [] {
+        for line in memory.folders.first.map({ KernelFile.lines("\($0)/memory.stat") }) ?? [] {
             guard let space = line.utf8.firstIndex(of: UInt8(ascii: " ")) else { continue }
             values[line[..<space]] = Int(line[space...].dropFirst())
         }
         return values
     }
 
-    private func lowest(_ file: String) -> Int? { memory.folders.compactMap { Self.value("\($0)/\(file)") }.min() }
-
-    private static func value(_ path: String) -> Int? { lines(path).first.flatMap { Int($0) } }
+    private func lowest(_ file: String) -> Int? {
+        memory.folders.compactMap { KernelFile.number(in: "\($0)/\(file)") }.min()
+    }
 }

@@ -13,12 +13,13 @@ package struct ControlGroup: Sendable {
 
     let memory: Controller
     let cpu: Controller
+    let cpuAccounting: Controller
     let root: String
 
     /// - Parameter root: The folder that contains `proc` and `sys`; empty for the real ones.
     package init(root: String = "") {
         // Each line is `ID:CONTROLLERS:PATH`. Version 2 names no controllers.
-        let entries = Self.lines(root + "/proc/self/cgroup")
+        let entries = KernelFile.lines(root + "/proc/self/cgroup")
             .map { $0.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false) }.filter { $0.count == 3 }
         func find(_ name: Substring, unified unifiedFile: String, legacy legacyFile: String) -> Controller {
             let legacy = entries.first { $0[1].split(separator: ",").contains(name) }
@@ -35,26 +36,16 @@ package struct ControlGroup: Sendable {
         memory = find("memory", unified: Self.eventsFile(isUnified: true), legacy: Self.eventsFile(isUnified: false))
         // In version 2, a group has `cpu.max` only if its parent has enabled the controller.
         cpu = find("cpu", unified: "cgroup.procs", legacy: "cpu.cfs_quota_us")
+        cpuAccounting = find("cpuacct", unified: "cgroup.procs", legacy: "cpuacct.usage")
         self.root = root
     }
 
     /// How many processes the kernel has killed for lack of memory: in the group, or else on the whole machine.
     package var outOfMemoryKills: Int? {
         let file = Self.eventsFile(isUnified: memory.isUnified)
-        return memory.folders.first.flatMap { Self.number("oom_kill", in: "\($0)/\(file)") }
-            ?? Self.number("oom_kill", in: root + "/proc/vmstat")
+        return memory.folders.first.flatMap { KernelFile.number("oom_kill", in: "\($0)/\(file)") }
+            ?? KernelFile.number("oom_kill", in: root + "/proc/vmstat")
     }
 
     private static func eventsFile(isUnified: Bool) -> String { isUnified ? "memory.events" : "memory.oom_control" }
-
-    /// The number after the name that begins a line.
-    static func number(_ name: String, in path: String) -> Int? {
-        let line = lines(path).first { $0.hasPrefix(name + " ") }
-        return line?.split(separator: " ").dropFirst().first.flatMap { Int($0) }
-    }
-
-    static func lines(_ path: String) -> [Substring] {
-        let text = try? String(contentsOfFile: path, encoding: .utf8)
-        return text?.utf8.split(separator: UInt8(ascii: "\n")).map { Substring($0) } ?? []
-    }
 }

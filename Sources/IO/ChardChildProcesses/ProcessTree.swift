@@ -34,6 +34,6 @@ package enum ProcessTree {
     }
 
     private static func numbers(in path: String) -> [Int] {
-        ControlGroup.lines(path).first?.split(separator: " ").compactMap { Int($0) } ?? []
+        KernelFile.lines(path).first?.split(separator: " ").compactMap { Int($0) } ?? []
     }
 }

@@ -30,7 +30,7 @@ package struct ProcessUsage: Sendable {
 
     /// Bytes of this process that are in memory now (`/proc/self/statm`); nil when the system does not say.
     package static var residentBytes: Int? {
-        guard let text = try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8) else { return nil }
+        guard let text = KernelFile.text("/proc/self/statm") else { return nil }
         let fields = text.split(separator: " ")
         guard fields.count > 1, let pages = Int(fields[1]) else { return nil }
         return pages * sysconf(Int32(_SC_PAGESIZE))

@@ -63,6 +63,32 @@ struct ControlGroupLimitsTests {
         }
     }
 
+    @Test func usageIsThatOfTheOwnGroupInBothVersions() throws {
+        let unified = [
+            "cpu.stat": "usage_usec 9000000", "cpu.pressure": "host", "unit/cgroup.procs": "1",
+            "unit/memory.events": "", "unit/cpu.stat": "usage_usec 1500000", "unit/cpu.pressure": "own",
+            "unit/memory.current": "900", "unit/memory.stat": "inactive_file 200",
+        ]
+        try withGroup("0::/unit", unified) { group in
+            #expect(group.cpuSeconds == 1.5 && group.cpuPressure == "own\n" && group.workingSet == 700)
+        }
+        let legacy = [
+            "cpuacct/cpuacct.usage": "9000000000", "cpuacct/unit/cpuacct.usage": "1500000000",
+            "memory/memory.usage_in_bytes": "9000", "memory/unit/memory.oom_control": "",
+            "memory/unit/memory.usage_in_bytes": "900", "memory/unit/memory.stat": "total_inactive_file 200",
+        ]
+        try withGroup("4:memory:/unit\n2:cpu,cpuacct:/unit", legacy) { group in
+            #expect(group.cpuSeconds == 1.5 && group.cpuPressure == nil && group.workingSet == 700)
+            #expect(!group.isKilledAsWhole)
+        }
+    }
+
+    @Test(arguments: [("0", "0", false), ("0", "1", true), ("1", "0", true)])
+    func aGroupIsKilledAsAWholeIfItOrOneAboveItSaysSo(above: String, own: String, expected: Bool) throws {
+        let files = ["pod/memory.oom.group": above, "pod/app/memory.oom.group": own, "pod/app/memory.events": ""]
+        try withGroup("0::/pod/app", files) { #expect($0.isKilledAsWhole == expected) }
+    }
+
     @Test(arguments: [(0, "max", false), (1024, "max", true), (1024, "0", false)])
     func swappingNeedsSwapSpaceAndPermission(swap: Int, limit: String, expected: Bool) throws {
         try withGroup("0::/", swap: swap, ["memory.events": "", "memory.swap.max": limit]) { group in

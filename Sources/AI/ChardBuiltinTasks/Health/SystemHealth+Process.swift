@@ -12,7 +12,7 @@ extension SystemHealth {
         return [
             "pid": .int(Int(ProcessInfo.processInfo.processIdentifier)),
             "resident_bytes": .int(resident),
-            "memory_limit_bytes": memoryLimit,
+            "memory_limit_bytes": ControlGroup.own.memoryLimit.map(CeleryValue.int) ?? .null,
             "threads": .int(try field("Threads", of: read("/proc/self/status"))),
             "open_files": .int(try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").count),
             "cpu_seconds": .double(rounded(usage.userTime + usage.systemTime)),
@@ -29,12 +29,6 @@ extension SystemHealth {
             throw Unknown(what: "the start time of this process")
         }
         return max(0, machine - start / Double(max(1, sysconf(Int32(_SC_CLK_TCK)))))
-    }
-
-    /// What the control group may use; null for all there is (`memory.max`, Linux's cgroup-v2.rst).
-    private static var memoryLimit: CeleryValue {
-        let text = try? read("/sys/fs/cgroup/memory.max")
-        return text.flatMap { Int($0.trimmingCharacters(in: .whitespacesAndNewlines)) }.map(CeleryValue.int) ?? .null
     }
 
     private static func rounded(_ seconds: Double) -> Double { (seconds * 1000).rounded() / 1000 }

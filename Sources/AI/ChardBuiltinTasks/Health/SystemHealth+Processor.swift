@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardChildProcesses
 import Foundation
 
 extension SystemHealth {
@@ -17,7 +18,7 @@ extension SystemHealth {
         }
         return [
             "cores": .int(max(1, ProcessInfo.processInfo.activeProcessorCount)),
-            "limit": cpuLimit,
+            "limit": ControlGroup.own.cpuLimit.map(CeleryValue.double) ?? .null,
             "busy_percent": percent(0, 1, 2, 5, 6, 7),
             "user_percent": percent(0, 1),
             "system_percent": percent(2, 5, 6),
@@ -32,12 +33,5 @@ extension SystemHealth {
         let numbers = line.split(separator: " ").dropFirst().prefix(8).compactMap { Int($0) }
         guard numbers.count == 8 else { throw Unknown(what: "/proc/stat") }
         return numbers
-    }
-
-    /// How many cores the control group may use; null for all (`cpu.max`, Linux's cgroup-v2.rst).
-    private static var cpuLimit: CeleryValue {
-        let numbers = (try? read("/sys/fs/cgroup/cpu.max"))?.split { $0.isWhitespace }.compactMap { Double($0) }
-        guard let numbers, numbers.count == 2, numbers[1] > 0 else { return .null }
-        return .double(numbers[0] / numbers[1])
     }
 }

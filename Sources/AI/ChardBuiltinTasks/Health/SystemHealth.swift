@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardChildProcesses
 import ChardServices
 import Foundation
 
@@ -67,7 +68,10 @@ enum SystemHealth {
         return value
     }
 
-    static func read(_ path: String) throws -> String { try String(contentsOfFile: path, encoding: .utf8) }
+    static func read(_ path: String) throws -> String {
+        guard let text = KernelFile.text(path) else { throw Unknown(what: path) }
+        return text
+    }
 
     struct Unknown: Error, CustomStringConvertible {
         var what: String

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardChildProcesses
 import Foundation
 import OrderedCollections
 
@@ -28,7 +29,7 @@ struct ReportCommand: ControlCommand {
     }
 
     private static var kernel: String {
-        let text = try? String(contentsOfFile: "/proc/sys/kernel/osrelease", encoding: .utf8)
+        let text = KernelFile.text("/proc/sys/kernel/osrelease")
         return text.map { $0.trimmingCharacters(in: .whitespacesAndNewlines) } ?? "unknown"
     }
 
