@@ -46,7 +46,8 @@ final class HTTPWatch: Sendable {
             let quiet = MonotonicTime(nanoseconds: lastHeard.load(ordering: .relaxed)).advanced(byNanoseconds: silence)
             let wait = min(end, quiet).nanoseconds(since: .now)
             guard wait > 0 else { return }
-            try await Task.sleep(for: .nanoseconds(wait))
+            // A cancelled sleep keeps its memory until it would have ended.
+            try await Task.sleep(for: min(.nanoseconds(wait), .seconds(10)))
         }
     }
 }

@@ -37,5 +37,11 @@ package struct SystemClock: EngineClock {
     package var now: MonotonicTime { .now }
     package var executor: (any TaskExecutor)? { nil }
 
-    package func sleep(for duration: Duration) async throws { try await Task.sleep(for: duration) }
+    /// Sleeps in steps, because a cancelled `Task.sleep` keeps its memory until it would have ended. With a timeout of
+    /// hours for each task, that adds up like a leak.
+    package func sleep(for duration: Duration) async throws {
+        let (end, step) = (ContinuousClock.now + duration, Duration.seconds(10))
+        while ContinuousClock.now + step < end { try await Task.sleep(for: step) }
+        try await Task.sleep(until: end)
+    }
 }

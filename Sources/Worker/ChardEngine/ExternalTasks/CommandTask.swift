@@ -74,7 +74,7 @@ package struct CommandTask: Sendable {
     ) async throws -> Value {
         guard let timeLimit else { return try await body() }
         let watch = Task.detached {
-            try await Task.sleep(for: timeLimit)
+            try await SystemClock().sleep(for: timeLimit)
             onLate()
             process.kill(SignalName.kill)
         }
