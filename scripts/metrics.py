@@ -52,7 +52,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_worker_container_memory_bytes": ("", "Memory that the container uses, without its cache. This and the "
                                                 "next two need a [memory limit](operate/container-limits.md)."),
         "chard_worker_container_memory_limit_bytes": ("", "The container's memory limit."),
-        "chard_worker_memory_paused": ("", "1 if the worker takes no new tasks because it is near that limit."),
+        "chard_worker_memory_paused": ("", "Always 0. The worker no longer pauses near that limit."),
         "chard_worker_app_info": ("app version", "Always 1. The labels identify the app and "
                                   "[its version](operate/monitor.md#the-apps-version)."),
         "chard_worker_duplicates_total": ("", "Deliveries of tasks that had already succeeded."),

@@ -355,7 +355,8 @@ def test_a_python_worker_stays_within_the_limits_of_its_pod(chard, client):
         log = other.kubectl("logs", pod)
         assert "concurrency 1 (prefork)" in log
         assert os.cpu_count() == 1 or "because the container's memory limit is 300 MiB" in log
-        with pytest.raises(WorkerLostError, match="the container was near its memory limit of 300 MiB"):
+        # On cgroup v1, the kernel kills only the child.
+        with pytest.raises(WorkerLostError, match="The kernel killed the process because memory ran out"):
             client.send_task("shop.grow", (600,), queue="small").get(timeout=WAIT)
         assert client.send_task("shop.add", (2, 3), queue="small").get(timeout=WAIT) == 5
         assert restarts(other) == {pod: 0}

@@ -51,6 +51,7 @@ def test_the_tightest_limit_decides(limits: Limits, count: int, word: str) -> No
 def test_the_default_is_a_setting_that_queues_yaml_outranks(describe: Describe) -> None:
     manifest = describe("cpu=3.0")
     assert manifest["arguments"] == ["worker"] and manifest["settings"]["worker"]["concurrency"] == 3
+    assert manifest["container"]["celery_concurrency"] == 64
     assert manifest["container"]["note"].startswith("concurrency is 3 instead of 64, because the container's CPU")
 
 

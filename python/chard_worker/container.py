@@ -1,6 +1,7 @@
 """Derives the prefork pool's default size from the container's limits.
 
-The worker reads the limits and passes them on: `Sources/Worker/ChardPython/PythonContainer.swift`.
+The worker reads the limits and passes them on: `Sources/Worker/ChardPython/PythonContainer.swift`. It corrects the size
+when it has measured the tasks: `Sources/Worker/ChardEngine/Memory/PoolGrowth.swift`.
 """
 
 import functools
@@ -19,7 +20,7 @@ _VARIABLE = "_CHARD_CONTAINER"
 _MIB = 1 << 20
 #: The least memory that is planned for a child, however small the app is.
 _SMALLEST_CHILD = 128 * _MIB
-#: The rest is for the worker itself, and for the margin that it keeps below the limit.
+#: The rest is for the worker itself, and for peaks.
 _USABLE = 0.8
 
 #: For the manifest. Filled when Celery sets up its worker.
@@ -88,8 +89,9 @@ def _fit(worker: Any, given: dict[str, float]) -> None:
     if _has_default_size(worker) and count < worker.concurrency:
         if extra := limits.async_children(count):
             reason += f"; async tasks get {extra} more {'child' if extra == 1 else 'children'}"
-        note = f"concurrency is {count} instead of {worker.concurrency}, because {reason}; set -c to override this"
-        _report.update(concurrency=count, note=note)
+        advice = "it grows if tasks need less; set -c to override this"
+        note = f"concurrency is {count} instead of {worker.concurrency}, because {reason}; {advice}"
+        _report.update(concurrency=count, note=note, celery_concurrency=worker.concurrency)
         worker.concurrency = count
 
 

@@ -14,8 +14,6 @@ struct Suspension: Sendable {
         case reload
         /// Its Python tasks could not sign their messages.
         case signing
-        /// Its container is near its memory limit.
-        case memory
     }
 
     var reasons: Set<Reason> = []

@@ -5,12 +5,12 @@ import os
 import re
 import signal
 import time
-import uuid
 from pathlib import Path
 
 import pytest
 from billiard.exceptions import WorkerLostError
 from support.event_monitor import EventMonitor
+from support.memory_cgroup import memory_cgroup
 from support.python_apps import WAIT, descendants, ended
 from support.waiting import eventually
 
@@ -60,27 +60,8 @@ def events(proj):
 
 @pytest.fixture
 def memory_group():
-    """A cgroup of 200 MiB below this process's own."""
-    own = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
-    parent = f"/sys/fs/cgroup/memory{own['memory']}" if "memory" in own else f"/sys/fs/cgroup{own['']}"
-    group = Path(parent, f"chard-test-{uuid.uuid4().hex[:8]}")
-    limits = {"memory.limit_in_bytes": 200 * MIB, "memory.swappiness": 0}
-    try:
-        group.mkdir()
-        for name, value in (limits if "memory" in own else {"memory.max": 200 * MIB, "memory.swap.max": 0}).items():
-            (group / name).write_text(str(value))
-    except OSError as error:
-        with contextlib.suppress(OSError):
-            group.rmdir()
-        pytest.skip(f"this user cannot create a memory cgroup: {error}")
-    yield group
-    eventually(lambda: not (group / "cgroup.procs").read_text(), what="an empty cgroup")
-    group.rmdir()
-
-
-def in_group(group, proj):
-    enter = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(group / "cgroup.procs")]
-    return [*enter, proj.chard, "-A", "proj", "worker"]
+    with memory_cgroup(200 * MIB) as group:
+        yield group
 
 
 def last(events, result, kind="task-succeeded"):
@@ -131,8 +112,10 @@ def test_the_version_follows_a_reload(proj, events):
 
 
 def test_only_the_kernels_kill_is_blamed_on_memory(memory_group, proj, events):
-    proj.write(APP, chard_memory_guard=False)
-    worker = proj.start("-c", "1", "-E", command=in_group(memory_group, proj))
+    worker = proj.start("-E", command=[*memory_group.enter, proj.chard, "-A", "proj", "worker"])
+    assert "concurrency 1 (prefork)" in worker.log()
+    assert os.cpu_count() == 1 or "because the container's memory limit is 200 MiB" in worker.log()
+    worker.wait_for_log("the memory guard is off for the limit of 200 MiB, because the kernel kills only the largest")
     devour = ended(proj.send("devour"))
     assert type(devour.result) is WorkerLostError
     assert re.fullmatch(
@@ -154,46 +137,13 @@ def test_only_the_kernels_kill_is_blamed_on_memory(memory_group, proj, events):
     assert "out_of_memory" not in last(events, again)
 
 
-def test_a_worker_stays_below_its_memory_limit(memory_group, proj, events):
-    """With 200 MiB, it pauses at 150 and kills at 175."""
+def test_a_pool_that_was_sized_to_its_container_grows(memory_group, proj):
     proj.write("""
-        kept = []
-
-        @app.task(name="grow")
-        def grow(mebibytes):
-            for _ in range(mebibytes):
-                kept.append(b"x" * (1 << 20))
-                time.sleep(0.005)
-            gate("grown")
+        import celery.worker.worker
+        os.cpu_count = celery.worker.worker.cpu_count = lambda: 2
     """)
-
-    def counters(*files):
-        texts = [(memory_group / name).read_text() for name in files if (memory_group / name).exists()]
-        return {name: int(value) for text in texts for name, value in map(str.split, text.splitlines())}
-
-    command = in_group(memory_group, proj)
-    by_default = proj.start(command=command)
-    assert "concurrency 1 (prefork)" in by_default.log()
-    assert os.cpu_count() == 1 or "because the container's memory limit is 200 MiB" in by_default.log()
-    by_default.stop()
-
-    worker = proj.start("-c", "2", "-E", command=command)
-    neighbour = proj.send("held")
-    proj.noted("held")
-    greedy = ended(proj.send("grow", 400))
-    assert type(greedy.result) is WorkerLostError
-    assert "Chard killed the process because the container was near its memory limit of 200 MiB" in str(greedy.result)
-    failed = last(events, greedy, "task-failed")
-    assert failed["out_of_memory"] is True and failed["memory"] > 50 * MIB
-    proj.open()
-    assert neighbour.get(timeout=WAIT) != failed["child"] and proj.call("add", 1, 2) == 3
-
-    used = counters("memory.stat")
-    leak = proj.send("grow", 160 - (used["active_anon"] + used["inactive_anon"]) // MIB)
-    worker.wait_for_log("taking no new tasks until memory is freed")
-    waiting = proj.send("add", 2, 3)
-    proj.open("grown")
-    assert ended(leak).successful() and waiting.get(timeout=WAIT) == 5
-    worker.wait_for_log("replacing the idle Python child")
-    worker.wait_for_log("taking tasks again: ")
-    assert counters("memory.events", "memory.oom_control")["oom_kill"] == 0
+    worker = proj.start(command=[*memory_group.enter, proj.chard, "-A", "proj", "worker"])
+    assert "concurrency is 1 instead of 2" in worker.log()
+    proj.send("held")
+    assert proj.call("add", 1, 2) == 3
+    worker.wait_for_log("raising the concurrency to 2")

@@ -25,7 +25,6 @@ extension WorkerCore {
         checks.append(.init("runners", runnersVerdict))
         checks.append(.init("work", troubles.verdict))
         if let python = pythonVerdict { checks.append(.init("python", python)) }
-        if let memory = memoryVerdict { checks.append(.init("memory", memory)) }
         if let redis = await redis { checks.append(.init("result_backend", redis)) }
         return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun)
     }

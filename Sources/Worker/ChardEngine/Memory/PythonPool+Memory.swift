@@ -1,6 +1,5 @@
 import ChardChildProcesses
 import ChardPython
-import Logging
 import Synchronization
 
 /// Measures the children for the ``MemoryPolicy``, and carries out its decisions.
@@ -9,17 +8,14 @@ extension PythonPool {
     package func measureChildren() -> [MemoryPolicy.Child] {
         let all = state.withLock { state in
             PythonRole.taskRoles.flatMap { state[$0].children }.compactMap { child in
-                child.fork.pid.map { (pid: $0, child: child) }
+                child.isKilled ? nil : child.fork.pid.map { (pid: $0, child: child) }
             }
         }
         return Dictionary(grouping: all) { $0.pid }.map { pid, roles in
             MemoryPolicy.Child(
                 pid: pid,
                 growth: roles[0].child.initialSize.map { max(0, ProcessTree.anonymousBytes(of: pid) - $0) } ?? 0,
-                isBusy: roles.contains { !$0.child.jobs.isEmpty },
-                isRetiring: roles[0].child.isRetiring,
-                isReplaceable: kind.forks,
-                hasRunTasks: roles.contains { $0.child.jobsDone > 0 }
+                isBusy: roles.contains { !$0.child.jobs.isEmpty }
             )
         }
     }
@@ -31,58 +27,36 @@ extension PythonPool {
             ?? child.main.loader.server.pid.map(ProcessTree.ownAnonymousBytes)
     }
 
-    package func apply(_ decision: MemoryPolicy.Decision, limit: Int) {
-        if let pid = decision.kill { killForMemory(pid, limit: limit) }
-        if let pid = decision.restart { restartIfIdle(pid) }
-        for pid in decision.replace where recycleIfIdle(pid) {
-            logger.warning("replacing the idle Python child \(pid): it has grown, and the container is low on memory")
-        }
-        if !decision.replace.isEmpty { maintain() }
-    }
-
-    /// Its tasks end as after a kill by the kernel.
-    private func killForMemory(_ pid: Int32, limit: Int) {
-        let size = ProcessTree.anonymousBytes(of: pid)
-        let forks = state.withLock { state in
-            var forks: [Fork] = []
-            for role in PythonRole.taskRoles {
-                for position in state[role].children.indices where state[role].children[position].fork.pid == pid {
-                    state[role].children[position].isKilled = true
-                    forks.append(state[role].children[position].fork)
-                }
+    /// Kills the child with its subprocesses. Returns false if it has exited, or was idle and has taken a task since.
+    package func killForMemory(_ victim: MemoryPolicy.Child, limit: Int) -> Bool {
+        let size = ProcessTree.anonymousBytes(of: victim.pid)
+        let forks = state.withLock { state -> [Fork] in
+            let places = PythonRole.taskRoles.flatMap { role in
+                state[role].children.indices.filter { state[role].children[$0].fork.pid == victim.pid }
+                    .map { (role: role, position: $0) }
             }
-            return forks
+            let children = places.map { state[$0.role].children[$0.position] }
+            guard victim.isBusy || children.allSatisfy(\.jobs.isEmpty) else { return [] }
+            for (role, position) in places { state[role].children[position].isKilled = true }
+            return children.map(\.fork)
         }
+        guard let first = forks.first else { return false }
         for fork in forks { fork.blameMemory(used: size, limit: limit) }
-        if let fork = forks.first { ProcessTree.kill(pid) { fork.kill() } }
+        ProcessTree.kill(victim.pid) { first.kill() }
+        return true
     }
 
-    /// The pool loads the app again when its main process has exited.
-    private func restartIfIdle(_ pid: Int32) {
-        let main = state.withLock { state -> PythonMainProcess? in
-            let isIdle = state.groups.allSatisfy { $0.running == 0 }
-            guard isIdle, !state.isDraining, let main = state.main, main.loader.server.pid == pid else { return nil }
-            for role in PythonRole.allCases {
-                for position in state[role].children.indices { state[role].children[position].isKilled = true }
-            }
-            state.counts.recycled += 1
-            return main
-        }
-        guard let main else { return }
-        logger.warning("restarting the app's idle main process: it has grown, and the container is low on memory")
-        main.loader.server.kill()
+    /// Whether this death would have ended Celery's whole worker, so that the broker redelivered its messages.
+    func wouldHaveEndedCelery(_ death: ProcessDeath) -> Bool {
+        death.guardedLimit != nil || death.isOutOfMemory && (death.isOfParent || !kind.forks)
     }
 
-    private func recycleIfIdle(_ pid: Int32) -> Bool {
-        state.withLock { state in
-            for role in PythonRole.taskRoles {
-                let position = state[role].children.firstIndex { $0.fork.pid == pid && $0.takesJobs && $0.jobs.isEmpty }
-                guard let position else { continue }
-                state[role].children[position].isRetiring = true
-                state.counts.recycled += 1
-                return true
-            }
-            return false
-        }
+    /// Why the worker leaves the memory limit to the kernel. Nil if it guards the limit.
+    static func reasonNotToGuardMemory(_ app: PythonApp) -> String? {
+        let group = ControlGroup.own
+        if !app.manifest.container.guardsMemory { return "chard_memory_guard is False" }
+        if !group.isKilledAsWhole { return "the kernel kills only the largest process here, not the whole container" }
+        if group.canSwap { return "the container may swap, so it can continue at its limit" }
+        return group.memoryUsage == nil ? "the cgroup's memory.stat cannot be read" : nil
     }
 }

@@ -34,6 +34,8 @@ enum PythonTaskExit: Sendable {
     case reported(PythonJobResult)
     /// Its process has exited. The text is that of Celery's `WorkerLostError`.
     case lost(String)
+    /// Like `lost`, but for a lack of memory that would have ended Celery's whole worker.
+    case outOfMemory(String)
     /// Another worker has taken over its session.
     case takenOver(String)
     case notStarted
