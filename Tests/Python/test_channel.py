@@ -28,14 +28,21 @@ class ShortReads:
 
 def test_the_numbers_are_those_of_swift():
     source = (ROOT / "Sources/Worker/ChardPython/PythonFrame.swift").read_text()
-    swift = {
-        name: int(number) for name, number in re.findall(r"(?:case|let) (\w+) = (?:Flags\(rawValue: )?(\d+)", source)
-    }
+    numbers = re.findall(r"(?:case|let) \.?(\w+)(?: =|:) (?:Flags\(rawValue: )?(\d+)", source)
+    swift = {name: int(number) for name, number in numbers}
     names = {"run": "RUN", "interrupt": "INTERRUPT", "reply": "REPLY", "request": "REQUEST", "softLimit": "SOFT_LIMIT"}
     names |= {"stop": "STOP", "recycle": "RECYCLE", "mayHandOver": "MAY_HAND_OVER", "isAcknowledgedLate": "LATE"}
     names |= {"hasEvents": "EVENTS", "ignoresResult": "IGNORE_RESULT"}
     assert {name: getattr(frames, own) for name, own in names.items()} == {name: swift[name] for name in names}
     assert (swift["ready"], swift["end"], swift["call"]) == (READY, END, CALL)
+
+
+def test_a_posted_call_does_not_wait_for_a_frame_that_is_being_sent(peer):
+    channel = peer.open_channel()
+    with channel.sending:
+        channel.post_call(7, {"name": "log"})
+    channel.send_ready()
+    assert [peer.report() for _ in range(2)] == [(CALL, 7, {"name": "log"}), (READY, 0, None)]
 
 
 def test_orders_survive_any_splitting_of_the_stream(peer):

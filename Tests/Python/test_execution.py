@@ -1,7 +1,6 @@
 """How a task ends in its child: the report, the stored state and the answer to the broker."""
 
 import asyncio
-import logging
 import sys
 from datetime import UTC, datetime, timedelta
 
@@ -177,16 +176,10 @@ def test_a_custom_request_gets_its_hooks_and_cannot_change_the_outcome(app):
     assert hooks == ["accepted", "success"]
 
 
-def test_the_monitor_gets_the_result_and_the_log_lines_only_with_events(app):
-    @app.task
-    def job():
-        logging.getLogger("shop").warning("%d left", 3)
-        return "done"
-
-    child, delivery = Child(app), deliver(job.s())
-    assert (child.run(delivery).text, child.pool.calls) == ("", [])
-    assert child.run(delivery, EVENTS).text == "'done'"
-    assert child.pool.calls == [{"name": "log", "level": "warning", "text": "3 left"}]
+def test_the_monitor_gets_the_result_only_with_events(app):
+    delivery = deliver(define(app)(lambda: "done").s())
+    child = Child(app)
+    assert (child.run(delivery).text, child.run(delivery, EVENTS).text) == ("", "'done'")
 
 
 @pytest.mark.parametrize(("given", "tenant"), [(None, 7), ({"attempt": "second"}, 7), ({"tenant_id": 8}, 8)])

@@ -14,7 +14,14 @@ from billiard.einfo import ExceptionInfo
 from celery import signals, states
 from celery.app import trace
 from celery.backends.base import Backend
-from celery.exceptions import InvalidTaskError, Reject, SoftTimeLimitExceeded, WorkerShutdown, WorkerTerminate
+from celery.exceptions import (
+    InvalidTaskError,
+    NotRegistered,
+    Reject,
+    SoftTimeLimitExceeded,
+    WorkerShutdown,
+    WorkerTerminate,
+)
 from celery.utils.log import get_logger
 from kombu import Exchange, Queue
 from kombu.exceptions import ContentDisallowed
@@ -156,7 +163,10 @@ class Executor:
         self._queues[name] = Queue(name, Exchange(name, "direct"), name, no_declare=True)
 
     def _undecodable(self, message: Message, error: Exception) -> End:
-        logger.error("Can't decode message body: %r [type:%r]", error, message.content_type, exc_info=True)
+        if isinstance(error, NotRegistered):
+            logger.error("Task %s was registered after this child started; register it at import", error.args[0])
+        else:
+            logger.error("Can't decode message body: %r [type:%r]", error, message.content_type, exc_info=True)
         try:
             if task_id := message.headers.get("id"):
                 backend = self._tasks.get(message.headers.get("task"), self._app).backend

@@ -11,7 +11,7 @@ from kombu.utils import json as kombu_json
 
 from . import WAIT
 
-READY, END, CALL = 1, 2, 3
+READY, END, CALL, SIGNALLED = 1, 2, 3, 4
 
 
 class Report(NamedTuple):

@@ -93,6 +93,9 @@ class ScriptedPool:
 
     def leave(self, job): ...
 
+    def post(self, job, fields):
+        self.send(job, fields)
+
     def send(self, job, fields):
         self.calls.append(fields)
 

@@ -26,6 +26,8 @@ class DirectPool:
 
     def send(self, job: Job, fields: dict[str, Any]) -> None: ...
 
+    def post(self, job: Job, fields: dict[str, Any]) -> None: ...
+
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
         with self._lock:
             self._run = self._run or self._new_run()

@@ -56,6 +56,9 @@ class SharedPool(abc.ABC):
     def send(self, job: Job, fields: dict[str, Any]) -> None:
         self._channel.send_call(job.order.job, fields)
 
+    def post(self, job: Job, fields: dict[str, Any]) -> None:
+        self._channel.post_call(job.order.job, fields)
+
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
         waiting: queue.Queue[dict[str, Any]] = queue.Queue()
         self._replies[fields["id"]] = waiting
