@@ -71,6 +71,29 @@ def test_a_pool_runs_a_task_and_the_process_ends_with_the_socket(app, tmp_path, 
     assert main.finish() == 0
 
 
+def test_a_task_can_start_a_session_and_its_app_can_reap_children(app, tmp_path):
+    source = """
+        from os import getpid, getsid, setsid
+
+        @app.task(name="detach")
+        def detach():
+            setsid()
+            return getsid(0) == getpid()
+
+        @signals.worker_before_create_process.connect
+        def reap(**_):
+            import signal
+            signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    """
+    main, delivery = Loaded(tmp_path, "worker", source, mode="run"), deliver(app.signature("detach"))
+    start_pool(main)
+    child, _ = start_role(main, 1, Role.TASKS)
+    child.send(channel.RUN, 5, channel.EVENTS, delivery.fields, delivery.body)
+    assert child.report().value.text == "True"
+    child.socket.close()
+    assert main.notice()[:2] == (EXITED, 1) and main.finish() == 0
+
+
 def test_a_killed_child_is_reported_and_the_main_process_still_serves(tmp_path):
     main = Loaded(tmp_path, "worker", mode="run")
     start_pool(main)

@@ -15,7 +15,7 @@ from chard_worker.pools import event_loop
 from chard_worker.pools.exclusive import ExclusivePool
 from chard_worker.pools.threads import ThreadPool
 from support import WAIT
-from support.frames import CALL, END, READY
+from support.frames import CALL, END, READY, SIGNALLED
 from support.tasks import define, deliver, executor_of
 
 
@@ -92,6 +92,76 @@ def test_exclusive_lets_a_task_handle_sigterm_as_under_celery(app, peer):
     order(peer, 1, job.s())
     serve_exclusive(app, peer).run_next()
     assert next_end(peer) == (1, channel.SUCCEEDED, "[15]")
+
+
+def test_exclusive_delivers_the_signal_to_an_asyncio_handler(app, peer):
+    async def wait():
+        stopped = asyncio.Event()
+        asyncio.get_running_loop().add_signal_handler(signal.SIGINT, stopped.set)
+        interrupt(peer, 1, channel.SIGNAL | signal.SIGINT)
+        return await asyncio.wait_for(stopped.wait(), WAIT)
+
+    order(peer, 1, define(app)(lambda: asyncio.run(wait())).s())
+    serve_exclusive(app, peer).run_next()
+    assert next_end(peer) == (1, channel.SUCCEEDED, "True")
+
+
+def run_as_child(app, peer, body):
+    """Returns the kinds of the reports before the job's end, and that end."""
+
+    def job():
+        try:
+            return body()
+        finally:
+            peer.socket.shutdown(socket.SHUT_WR)
+
+    order(peer, 1, define(app)(job).s())
+    ExclusivePool(peer.open_channel(), executor_of(app)).serve()
+    reports = [peer.report()]
+    while reports[-1].kind != END:
+        reports.append(peer.report())
+    return [one.kind for one in reports[1:-1]], (reports[-1].value.kind, reports[-1].value.text)
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT])
+@pytest.mark.parametrize("is_frame_first", [True, False])
+def test_a_childs_task_is_stopped_once_by_a_signal_with_its_frame(app, peer, number, is_frame_first):
+    cleanups = []
+
+    def body():
+        try:
+            if is_frame_first:
+                peer.send(INTERRUPT, 1, channel.SIGNAL | number)
+                signal.raise_signal(number)
+            else:
+                signal.raise_signal(number)
+                interrupt(peer, 1, channel.SIGNAL | number)
+            time.sleep(WAIT)
+        finally:
+            signal.raise_signal(number)
+            cleanups.append("complete")
+
+    assert run_as_child(app, peer, body)[1] == (channel.EXITED, f"exitcode {number - 256}")
+    assert cleanups == ["complete"]
+
+
+@pytest.mark.parametrize(
+    ("number", "reports"), [(signal.SIGTERM, [SIGNALLED]), (signal.SIGHUP, []), (signal.SIGINT, [])]
+)
+def test_a_child_leaves_a_signal_from_elsewhere_to_the_worker(app, peer, number, reports):
+    assert run_as_child(app, peer, lambda: signal.raise_signal(number)) == (reports, (channel.SUCCEEDED, "None"))
+
+
+def test_a_childs_task_that_has_handled_its_signal_is_not_stopped_later(app, peer):
+    def body():
+        seen = []
+        before = signal.signal(signal.SIGTERM, lambda *_: seen.append(bool(signal.signal(signal.SIGTERM, before))))
+        peer.send(INTERRUPT, 1, channel.SIGNAL | signal.SIGTERM)
+        signal.raise_signal(signal.SIGTERM)
+        signal.raise_signal(READ_SOCKET)
+        return seen
+
+    assert run_as_child(app, peer, body)[1] == (channel.SUCCEEDED, "[True]")
 
 
 @pytest.mark.parametrize("is_answered", [True, False])

@@ -3,6 +3,8 @@
 import atexit
 import contextlib
 import ctypes
+import faulthandler
+import functools
 import os
 import signal
 import sys
@@ -20,6 +22,7 @@ from .job import current_job
 from .pools.exclusive import ExclusivePool
 
 _PR_SET_PDEATHSIG = 1
+_EXIT_SECONDS = 60
 
 
 @dataclass
@@ -37,6 +40,24 @@ def die_with_parent(parent: int) -> None:
         os._exit(1)
 
 
+def allow_setsid() -> None:
+    """A child leads a process group, so that it can be killed with its subprocesses. `setsid` fails for a leader."""
+    setsid = os.setsid
+
+    @functools.wraps(setsid)
+    def leave_group_first() -> None:
+        if os.getpgrp() != os.getpid() or os.getsid(0) == os.getpid():
+            return setsid()
+        os.setpgid(0, os.getpgid(os.getppid()))
+        try:
+            setsid()
+        finally:
+            if os.getsid(0) != os.getpid():
+                os.setpgid(0, 0)
+
+    os.setsid = leave_group_first
+
+
 def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
     # The main process runs the handlers that were registered before the fork.
     atexit._clear()
@@ -47,6 +68,8 @@ def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
     except BaseException:
         traceback.print_exc(file=sys.__stderr__)
         status = 1
+    # Celery's children run no exit handlers, so one that hangs must not keep the child's place.
+    faulthandler.dump_traceback_later(_EXIT_SECONDS, exit=True, file=2)
     exit_process(status)
 
 
@@ -92,7 +115,8 @@ def _reset_signals_in_forks(channel: Channel) -> None:
     """A process that a task forks, as `multiprocessing` does, must end on SIGTERM and must not use the socket."""
 
     def reset() -> None:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        for number in signal.SIGTERM, signal.SIGQUIT:
+            signal.signal(number, signal.SIG_DFL)
         current_job.set(None)
         channel.socket.close()
 

@@ -81,8 +81,13 @@ class Forks:
     def _reap(self) -> None:
         for number, process in list(self._processes.items()):
             popen = process._popen
-            with contextlib.suppress(ChildProcessError):
+            try:
                 pid, status, usage = os.wait4(process.pid, os.WNOHANG)
+            except ChildProcessError:
+                # The app has reaped it. gevent's `waitpid` still knows the status.
+                if popen.poll() is None:
+                    popen.returncode = 1
+            else:
                 if pid:
                     popen.returncode = os.waitstatus_to_exitcode(status)
                     if popen.returncode:

@@ -1,8 +1,8 @@
 """The signal handlers of the main process. The worker decides what a signal means, whichever of the two gets it."""
 
+import faulthandler
 import os
 import signal
-import traceback
 from types import FrameType
 from typing import Any
 
@@ -15,12 +15,6 @@ from .main_loop import MainLoop
 from .worker_calls import worker_calls
 
 _FORWARDED = signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGHUP
-#: The functions that call the app's handlers and timers, and that log what those raise.
-_INTERRUPTIBLE = {("chard_worker.helper", "_handle"), ("kombu.asynchronous.hub", "fire_timers")}
-
-
-class HandlerTimeout(Exception):
-    """Raised in a receiver, handler, control command or timer that blocks the main process."""
 
 
 class MainSignals:
@@ -47,14 +41,14 @@ class MainSignals:
                     self._stop(notice["cold"], notice["number"], notice["exitcode"], frame)
                 elif notice["name"] == "stop":
                     self._deferred.append(notice)
+                elif notice["name"] == "stack":
+                    faulthandler.dump_traceback(2)
         finally:
             self._depth -= 1
             if not self._depth:
                 deferred, self._deferred = self._deferred, []
                 for notice in deferred:
                     self._stop(notice["cold"], None, notice["exitcode"], frame)
-        if frame and any(notice["name"] == "interrupt" for notice in notices) and _is_interruptible(frame):
-            raise HandlerTimeout("this code has blocked the worker's main process for too long")
 
     def _stop(self, is_cold: bool, number: int | None, exitcode: int, frame: FrameType | None) -> None:
         """What Celery's signal handlers do. As there, it runs in the middle of whatever the main thread is doing."""
@@ -86,8 +80,3 @@ def _reset_in_fork() -> None:
     if signal.getsignal(signal.SIGTERM) is _forward:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
     current_job.set(None)
-
-
-def _is_interruptible(frame: FrameType) -> bool:
-    callers = {(one.f_globals.get("__name__"), one.f_code.co_name) for one, _ in traceback.walk_stack(frame)}
-    return bool(callers & _INTERRUPTIBLE)

@@ -86,6 +86,13 @@ package final class Fork: Sendable {
         if let pid { server.signal(pid, signal) }
     }
 
+    /// Kills the process with the programs that it has started within `age`.
+    package func kill(withProgramsYoungerThan age: Duration) {
+        guard let pid, pid != server.pid, output.withLock({ $0.socket >= 0 }) else { return kill() }
+        wasKilled.store(true, ordering: .relaxed)
+        ProcessGroup.kill(pid, within: age)
+    }
+
     // MARK: The server's thread
 
     func started(as pid: Int32) {

@@ -88,6 +88,7 @@ public final class Worker: Service {
         let flowKeeping = Task { await core.flow.run() }
         let signingWatch = Task { await core.suspendWhilePythonCannotSign() }
         let memoryGuard = Task { await core.guardMemory() }
+        let poolGrowth = Task { await core.growPoolWithinLimits() }
         let review = Task {
             guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }
             ProcessUsage.letGoOfCode()
@@ -99,6 +100,7 @@ public final class Worker: Service {
             core.flow.close()
             signingWatch.cancel()
             memoryGuard.cancel()
+            poolGrowth.cancel()
             review.cancel()
             pythonSignals?.cancel()
             core.pool.processes.kill()
@@ -118,6 +120,7 @@ public final class Worker: Service {
                 await core.partitions?.start()
                 logger.notice("\(nodename) ready.")
                 ServiceManager.notifyReady()
+                ProcessUsage.letGoOfCode()
                 await shutdown.wait()
             } onGracefulShutdown: {
                 self.stop()
@@ -224,6 +227,7 @@ public final class Worker: Service {
 
     private func drain() async -> (Report, returning: Task<Void, Never>) {
         var report = Report()
+        let end = ContinuousClock.now + core.configuration.worker.gracePeriod
         await core.partitions?.stop()
         core.broker.isDraining.store(true, ordering: .relaxed)
         await withCheckedContinuation { continuation in core.broker.submit(.drain { continuation.resume() }) }
@@ -235,6 +239,7 @@ public final class Worker: Service {
         if await !runningTasksEnded() {
             for run in core.runs.running.all { run.stop(.shutdown) }
             _ = await waitUntil(.seconds(2)) { core.runs.running.count == 0 }
+            await core.waitForSignalledPythonTasks(until: end)
             await core.killPythonTasks()
             core.settlement.handBackLeases()
             await core.settlement.abandonRuns()

@@ -1,23 +1,32 @@
 """One job at a time on the main thread: the prefork and solo pools."""
 
 import contextlib
+import os
 import signal
 import threading
 from collections.abc import Iterator
 from types import FrameType
 from typing import Any
 
+from billiard.common import REMAP_SIGTERM
 from billiard.pool import EX_RECYCLE
 from celery.exceptions import SoftTimeLimitExceeded
 
-from ..channel import EVENTS, EXITED, INTERRUPT, READ_SOCKET, RECYCLE, REPLY, RUN, SOFT_LIMIT, Channel, Order
+from ..channel import EVENTS, EXITED, INTERRUPT, READ_SOCKET, RECYCLE, REPLY, RUN, SIGNAL, SOFT_LIMIT, Channel, Order
 from ..execution import Executor
 from ..job import Job, Stopped
 from ..usage import ProcessMeter, ThreadMeter
 
+#: Celery's children raise an exception for these, unless the task has a handler of its own.
+_RAISING = signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1
+
 
 class ExclusivePool:
-    """The worker interrupts a task with a frame that names it, followed by a signal to have the frame read."""
+    """The worker interrupts a task with a frame that names it, followed by a signal.
+
+    That is `READ_SOCKET`, or in the prefork pool the signal that the frame names. A service manager sends TERM and HUP
+    to every process, so these end a task only together with their frame.
+    """
 
     is_exclusive = True
 
@@ -34,11 +43,18 @@ class ExclusivePool:
         self._is_signalled = False
         #: What `worker_process_shutdown` reports.
         self.exit_code = 0
-        self._own_handlers: dict[signal.Signals, Any] = {}
+        self._own_handlers: dict[int, Any] = {}
+        self._is_child = False
+        #: Signals that have arrived without a frame. It may still be unread.
+        self._unexplained: set[int] = set()
 
     def serve(self) -> None:
         """Serves a child of the prefork pool."""
-        signal.signal(signal.SIGUSR1, self._on_usr1)
+        self._is_child = True
+        for number in _RAISING:
+            if number == signal.SIGUSR1 or signal.getsignal(number) is not signal.SIG_IGN:
+                signal.signal(number, self._on_raising_signal)
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
         self.remember_handlers()
         self.begin()
         while self.run_next():
@@ -66,7 +82,7 @@ class ExclusivePool:
 
     def remember_handlers(self) -> None:
         """Only a handler that is installed after this call counts as a task's own."""
-        self._own_handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGUSR1)}
+        self._own_handlers = {number: signal.getsignal(number) for number in signal.valid_signals()}
 
     def running(self, number: int) -> Job | None:
         return job if (job := self._job) and job.order.job == number else None
@@ -78,6 +94,10 @@ class ExclusivePool:
 
     def leave(self, job: Job) -> None:
         self._job = None
+        self._unexplained.clear()
+
+    def post(self, job: Job, fields: dict[str, Any]) -> None:
+        self._channel.post_call(job.order.job, fields)
 
     def send(self, job: Job, fields: dict[str, Any]) -> None:
         with self._using_socket():
@@ -91,7 +111,7 @@ class ExclusivePool:
             while order := self._channel.receive():
                 if order.kind == REPLY and (reply := order.value())["id"] == fields["id"]:
                     return dict(reply)
-                self._obey(order, job, None)
+                self._obey(order, job)
             raise Stopped(1)
 
     @contextlib.contextmanager
@@ -108,7 +128,7 @@ class ExclusivePool:
             if self._is_signalled:
                 signal.pthread_kill(threading.main_thread().ident or 0, READ_SOCKET)
 
-    def _on_signal(self, _number: int, frame: FrameType | None) -> None:
+    def _on_signal(self, _number: int, _frame: FrameType | None) -> None:
         self._is_signalled = True
         job = self._job
         if job is None or not self._busy.acquire(blocking=False):
@@ -119,21 +139,43 @@ class ExclusivePool:
         finally:
             self._busy.release()
         for order in orders:
-            self._obey(order, job, frame)
+            self._obey(order, job)
 
-    def _obey(self, order: Order, job: Job, frame: FrameType | None) -> None:
+    def _obey(self, order: Order, job: Job) -> None:
         if order.kind != INTERRUPT or order.job != job.order.job:
             return
-        # Celery sends these signals, which the task may handle or ignore.
-        number = signal.SIGUSR1 if order.flags == SOFT_LIMIT else signal.SIGTERM
-        handler = signal.getsignal(number)
-        if callable(handler) and handler is not self._own_handlers[number]:
-            handler(number, frame)
-        elif order.flags == SOFT_LIMIT:
-            raise SoftTimeLimitExceeded()
-        elif handler is not signal.SIG_IGN or handler is self._own_handlers[number]:
-            raise Stopped(-(256 - signal.SIGTERM))
+        number = _signal_of(order)
+        if order.flags & SIGNAL and self._is_child:
+            job.signals |= {number}
+            self.post(job, {"name": "alive"})
+            if number in self._unexplained:
+                self._unexplained.discard(number)
+                os.kill(os.getpid(), number)
+        elif signal.getsignal(number) not in (self._own_handlers[number], signal.SIG_DFL):
+            # The signal itself, because asyncio's handlers learn of it through a descriptor.
+            os.kill(os.getpid(), number)
+        else:
+            raise _exception_for(number)
 
-    def _on_usr1(self, _number: int, _frame: FrameType | None) -> None:
-        if self._job is not None:
-            raise SoftTimeLimitExceeded()
+    def _on_raising_signal(self, number: int, _frame: FrameType | None) -> None:
+        self._unexplained.discard(number)
+        self._on_signal(READ_SOCKET, None)
+        job = self._job
+        if job and (number in job.signals or number == signal.SIGUSR1):
+            job.signals -= {number}
+            raise _exception_for(number)
+        self._unexplained.add(number)
+        if number == signal.SIGQUIT or number == signal.SIGTERM and not REMAP_SIGTERM:
+            self._channel.post_signalled(job.order.job if job else 0)
+
+
+def _signal_of(order: Order) -> int:
+    """What Celery sends for this interruption."""
+    if order.flags & SIGNAL:
+        return order.flags & ~SIGNAL
+    return signal.SIGUSR1 if order.flags == SOFT_LIMIT else signal.SIGTERM
+
+
+def _exception_for(number: int) -> BaseException:
+    error: BaseException = SoftTimeLimitExceeded() if number == signal.SIGUSR1 else Stopped(number - 256)
+    return error

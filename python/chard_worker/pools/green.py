@@ -3,6 +3,7 @@
 import gevent
 
 from .. import stacks
+from ..channel import REPORTS_START
 from ..job import Job
 from .shared import SharedPool, exception_type
 
@@ -12,6 +13,8 @@ class GeventPool(SharedPool):
         gevent.spawn(lambda: self.finish(job, stacks.run_marked(self._executor.run, job)))
 
     def enter(self, job: Job) -> None:
+        if job.order.flags & REPORTS_START:
+            self.send(job, {"name": "started"})
         job.handle = gevent.getcurrent()
         if job.interruption:
             self.interrupt(job)

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardServices
 
 /// `hello`: a starting worker sends its revoked IDs, and gets this worker's IDs and logical clock.
 struct HelloCommand: ControlCommand {
@@ -45,5 +46,6 @@ struct ClockCommand: ControlCommand {
 struct PingCommand: ControlCommand {
     static let names = ["ping"]
 
-    func run(on core: WorkerCore) -> CeleryValue? { .ok("pong") }
+    /// Celery's worker is silent once its shutdown has begun, and deployments wait for a reply from its successor.
+    func run(on core: WorkerCore) -> CeleryValue? { core.python != nil && core.shutdown.hasBegun ? nil : .ok("pong") }
 }

@@ -9,10 +9,13 @@ extension Runs {
         run.stopWaitingForCode()
     }
 
-    /// Returns when the run's code has stopped, or a shutdown no longer waits for it. Returns at once if it excludes no task.
+    /// Returns when the run's code has stopped, or a shutdown no longer waits for it. Returns at once if it excludes no
+    /// task, unless it is a Python task that may be handling a signal.
     func waitForCode(of run: TaskRun) async {
-        guard run.excludesOthers, run.state.withLock({ $0.isCodeAwaited }) else { return }
-        if !run.delivery.lane.isPartition, !run.state.withLock({ exchange(&$0.hasLentSlot, with: true) }) {
+        let decidesItsEnd = (run.process as? PythonJob)?.state.withLock { !$0.isAbandoned } ?? false
+        guard run.excludesOthers || decidesItsEnd, run.state.withLock({ $0.isCodeAwaited }) else { return }
+        let lendsSlot = !decidesItsEnd && !run.delivery.lane.isPartition
+        if lendsSlot, !run.state.withLock({ exchange(&$0.hasLentSlot, with: true) }) {
             pool.lendSlot(of: run.delivery.lane)
         }
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardChildProcesses
 import Logging
 import Synchronization
 import Tracing
@@ -38,7 +39,11 @@ package final class Runs: EngineComponent {
     /// Stops the body of a claimed run, and kills its process if it has one.
     func stop(_ run: TaskRun, _ reason: TaskRun.Stop) {
         let hasProcess =
-            if case .terminated(let signal) = reason { run.terminateProcess(signal: signal) } else { run.killProcess() }
+            switch reason {
+            case .terminated(let signal): run.terminateProcess(signal: signal)
+            case .connectionLost where run.known.rules.isPython: run.terminateProcess(signal: SignalName.terminate)
+            default: run.killProcess()
+            }
         if !hasProcess { stuck.add(run) }
         run.stop(reason)
     }

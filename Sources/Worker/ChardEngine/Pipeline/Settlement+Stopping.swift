@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardChildProcesses
 import ChardIO
 import Logging
 import Synchronization
@@ -10,7 +11,12 @@ extension Settlement {
     /// Stops a run and settles it now, whatever its body does.
     package func end(_ run: TaskRun, _ stop: TaskRun.Stop, as outcome: Outcome) {
         // Claim it first, or a body that returns as soon as it is stopped would settle it with another outcome.
-        guard run.claimSettlement() else { return }
+        guard run.claimSettlement() else {
+            // A Python task that has had a signal may still be running.
+            let kills = stop == .shutdown || stop == .terminated(signal: SignalName.kill)
+            if kills, let job = run.process as? PythonJob { job.terminate(run, signal: SignalName.kill) }
+            return
+        }
         runs.stop(run, stop)
         Task(executorPreference: pool.runners) { [self] in
             await runs.inTrace(of: run) { await self.carryOut(RunReport(outcome), of: run, isCodeRunning: true) }
@@ -30,14 +36,19 @@ extension Settlement {
     func checkTimeLimits(of run: TaskRun, elapsed: Int64) {
         if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
             exceedHardLimit(run, hard)
-        } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds, run.state.withLock({ $0.stop == nil }) {
+        } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds {
+            guard run.state.withLock({ $0.stop == nil }) else { return exceedLimit(ofStopped: run, isHard: false) }
             logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
             run.stop(.softTimeLimit)
         }
     }
 
+    private func exceedLimit(ofStopped run: TaskRun, isHard: Bool) {
+        (run.process as? PythonJob)?.exceedLimit(isHard: isHard)
+    }
+
     private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
-        guard run.state.withLock({ !$0.isSettled }) else { return }
+        guard run.state.withLock({ !$0.isSettled }) else { return exceedLimit(ofStopped: run, isHard: true) }
         let hint =
             run.known.rules.pool == .processes
             ? "" : "; the task was cancelled, but its thread stays busy until it returns"

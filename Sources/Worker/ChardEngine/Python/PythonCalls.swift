@@ -42,6 +42,7 @@ final class PythonCalls: Sendable {
             let level = call["level"]?.stringValue.flatMap(Logger.Level.init(rawValue:)) ?? .info
             context.services.events.logged(context.run, level, call["text"]?.stringValue ?? "")
         case "alive": break
+        case "started": context.run.resume(elapsed: 0)
         case "children":
             let children = try? JSONParser.parse(Array((call["json"]?.stringValue ?? "").utf8)).arrayValue
             context.run.state.withLock { $0.children = children ?? [] }

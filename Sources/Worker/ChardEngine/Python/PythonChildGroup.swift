@@ -34,6 +34,8 @@ struct PythonChildGroup {
     var size: Int
     /// Whether a child runs one job at a time.
     let isExclusive: Bool
+    /// Whether a child is replaced only when it has exited. It may hold a port or a GPU that its successor needs.
+    let replacesAfterExit: Bool
     /// How many jobs may run in all.
     let maxJobs: Int
     /// Whether jobs wait, because the app is starting or stopping.
@@ -42,18 +44,21 @@ struct PythonChildGroup {
     var waiting: Deque<PythonJob> = []
     private(set) var running = 0
 
-    init(size: Int, isExclusive: Bool, maxJobs: Int = .max) {
+    init(size: Int, isExclusive: Bool, replacesAfterExit: Bool = false, maxJobs: Int = .max) {
+        self.replacesAfterExit = replacesAfterExit
         self.size = size
         self.isExclusive = isExclusive
         self.maxJobs = maxJobs
     }
 
-    var activeCount: Int { children.count { !$0.isRetiring } }
-    var isServing: Bool { size == 0 || children.contains(where: \.takesJobs) }
+    var missingCount: Int { size - children.count(where: keepsPlace) }
+    var isServing: Bool { size == 0 || children.contains { $0.takesJobs || replacesAfterExit && !$0.jobs.isEmpty } }
 
-    /// The lowest index that no active child has.
+    private func keepsPlace(_ child: Child) -> Bool { replacesAfterExit || !child.isRetiring }
+
+    /// The lowest index that no child keeps.
     var freeIndex: Int {
-        let used = Set(children.lazy.filter { !$0.isRetiring }.map(\.index))
+        let used = Set(children.filter(keepsPlace).map(\.index))
         return (0...).first { !used.contains($0) } ?? 0
     }
 

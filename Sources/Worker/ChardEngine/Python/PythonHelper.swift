@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardIO
 import ChardPython
 import Logging
 import OrderedCollections
@@ -33,7 +34,7 @@ package struct PythonHelper: Sendable {
         _ arguments: CeleryMap = [:],
         about message: PythonMessage? = nil
     ) async throws(Failure) -> PythonJobResult {
-        let watchdog = Watchdog(name)
+        let watchdog = Watchdog()
         let job = PythonJob(.helper, in: pool, observer: watchdog) { number in
             PythonFrame.order(.request, job: number, body: message?.body ?? []) { json in
                 JSONWriter.write([.string(name), .map(arguments), .null], into: &json)
@@ -49,9 +50,6 @@ package struct PythonHelper: Sendable {
         case .reported(let end) where end.kind == .unstored:
             throw Failure(description: end.text, isTransient: true, isOutage: end.answer == .requeue)
         case .reported(let end): return end
-        case .lost where job.state.withLock(\.isAbandoned):
-            let text = "the app's handler did not return within \(PythonPool.handlerLimit.secondsText) s"
-            throw Failure(description: text, isTransient: false)
         case .lost(let status):
             throw Failure(description: "the app's main process exited with \(status)", isTransient: true)
         case .withdrawn, .notAcknowledged: throw Failure(description: "the worker is shutting down", isTransient: false)
@@ -116,19 +114,18 @@ package struct PythonHelper: Sendable {
         return arguments.adding(defaults: task.defaults)
     }
 
-    /// The main process serves one request at a time, so a handler that hangs must not keep it.
+    /// The main process serves one request at a time, so a handler that hangs must not go unnoticed.
     private final class Watchdog: PythonJob.Observer {
-        private let name: String
         private let timer = Mutex<Task<Void, Never>?>(nil)
-
-        init(_ name: String) { self.name = name }
 
         func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void) {
             defer { begin(true) }
             timer.withLock {
-                $0 = Task {
+                $0 = Task { [since = MonotonicTime.now] in
                     guard (try? await Task.sleep(for: PythonPool.handlerLimit)) != nil else { return }
-                    await job.pool.interruptHandler(of: job, named: name)
+                    job.pool.reportBlocked(since: since)
+                    while (try? await Task.sleep(for: .seconds(3600))) != nil {}
+                    job.pool.state.withLock { if $0.blockedSince == since { $0.blockedSince = nil } }
                 }
             }
         }

@@ -1,4 +1,5 @@
 import ChardChildProcesses
+import ChardIO
 import ChardPython
 import Synchronization
 
@@ -39,8 +40,13 @@ final class PythonJob: Sendable {
         var continuation: CheckedContinuation<Completion, Never>?
         /// Set when a child has the job.
         var fork: Fork?
-        /// Whether its run was settled while the child still works on it.
+        var handedAt = MonotonicTime(nanoseconds: 0)
+        /// The last signal that was meant to end it.
+        var signal: Int32?
+        /// Whether the child need not be kept for it, because its outcome no longer counts.
         var isAbandoned = false
+        /// Whether its soft time limit has been raised.
+        var hasExceededSoftLimit = false
         /// Whether its child has sent a call for it since this was last cleared.
         var hasCalled = false
         var calls: PythonCalls?
@@ -72,6 +78,12 @@ final class PythonJob: Sendable {
 
     var fork: Fork? { state.withLock(\.fork) }
 
+    /// Kills its child. What earlier tasks have left running there goes on, as under Celery.
+    func killChild() {
+        let (fork, start) = state.withLock { ($0.fork, $0.handedAt) }
+        fork?.kill(withProgramsYoungerThan: .nanoseconds(MonotonicTime.now.nanoseconds - start.nanoseconds))
+    }
+
     /// Keeps what its run has used in that process, for the run's last event and the metrics.
     func record(_ measurement: RunMeasurement, in fork: Fork) {
         run?.state.withLock { ($0.measurement, $0.child) = (measurement, fork.pid) }
@@ -88,7 +100,16 @@ final class PythonJob: Sendable {
 
     /// Passes on why the run was stopped. The task may still handle a soft limit and return a result.
     func interrupt() {
-        pool.interrupt(self, run?.state.withLock(\.stop) == .softTimeLimit ? .softLimit : .stop)
+        let isSoft = run?.state.withLock(\.stop) == .softTimeLimit
+        if isSoft { state.withLock { $0.hasExceededSoftLimit = true } }
+        pool.interrupt(self, isSoft ? .softLimit : .stop)
+    }
+
+    /// Time limits still apply to a task that goes on after a revocation's signal.
+    func exceedLimit(isHard: Bool) {
+        guard state.withLock({ $0.signal != nil && !$0.isAbandoned }) else { return }
+        if isHard { return pool.kill(self) }
+        if !state.withLock({ exchange(&$0.hasExceededSoftLimit, with: true) }) { pool.send(.softLimit, to: self) }
     }
 }
 
@@ -109,5 +130,5 @@ extension PythonJob: RunProcess {
         }
     }
 
-    func terminate(_ run: TaskRun, signal: Int32) { pool.abandon(self, signal: signal) }
+    func terminate(_ run: TaskRun, signal: Int32) { pool.terminate(self, signal: signal) }
 }

@@ -32,8 +32,6 @@ final class PythonMainProcess: Sendable {
         var isStopping = false
         /// Whether the bootsteps have stopped and `worker_shutdown` has returned.
         var hasStopped = false
-        /// Whether a handler has not returned even after an interruption.
-        var isStuck = false
         var isClosed = false
         fileprivate var calls: Fork?
         fileprivate var notices: [CeleryValue] = []
@@ -84,8 +82,7 @@ final class PythonMainProcess: Sendable {
         notify(["name": "stop", "cold": .bool(isCold), "number": signal, "exitcode": .int(Int(exitCode))])
     }
 
-    /// Raises an exception in the handler that is running.
-    func interruptHandler() { notify(["name": "interrupt"]) }
+    func printStack() { notify(["name": "stack"]) }
 
     /// A notice must get through while the app's code runs, so a signal has the process fetch it.
     private func notify(_ notice: CeleryValue) {

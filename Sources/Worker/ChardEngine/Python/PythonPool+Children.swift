@@ -36,20 +36,18 @@ extension PythonPool {
         let (finished, unused) = state.withLock { state in
             let finished = PythonRole.allCases.flatMap { state[$0].takeFinished() }
             for role in PythonRole.allCases { startMissing(role, &state) }
-            // A blocked main process would never start, or end, anything but the children that already run.
-            let running = (state[.tasks].children + state[.asyncTasks].children).filter { $0.fork.pid != nil }
-            let served = state.groups.flatMap(\.children).filter { !$0.main.state.withLock(\.isStuck) }
-            let used = (running + served).map(\.main)
+            let used = state.groups.flatMap(\.children).map(\.main)
             return (finished, state.oldMains.filter { old in !used.contains { $0 === old } })
         }
         for main in unused { close(main) }
         for child in finished {
             child.fork.close()
-            Task { await killIfSlow(child) }
+            Task { await watchExit(of: child) }
         }
     }
 
-    private func killIfSlow(_ child: PythonChildGroup.Child) async {
+    /// Kills a child that only abandoned jobs keep alive. The app's shutdown handlers may take any time.
+    private func watchExit(of child: PythonChildGroup.Child) async {
         guard kind.forks else { return }
         let hasTasks = !child.jobs.isEmpty
         try? await Task.sleep(for: hasTasks ? Self.exitLimit : Self.handlerLimit)
@@ -57,17 +55,15 @@ extension PythonPool {
             (PythonRole.taskRoles.contains { state[$0].position(of: child.id) != nil }, state.isDraining)
         }
         guard isLeft else { return }
-        if !hasTasks {
-            // A shutdown has its own limit.
-            guard !isDraining else { return }
-            logger.error(
-                """
-                killing the Python child \(child.fork.pid ?? 0): its worker_process_shutdown receivers and exit \
-                handlers have taken \(Self.handlerLimit.secondsText) s
-                """
-            )
-        }
-        child.fork.kill()
+        if hasTasks { return child.fork.kill() }
+        // A shutdown reports this itself.
+        guard !isDraining else { return }
+        logger.warning(
+            """
+            the Python child \(child.fork.pid ?? 0) has not exited after \(Self.handlerLimit.secondsText) s; check \
+            worker_process_shutdown
+            """
+        )
     }
 
     func startMissing(_ role: PythonRole, _ state: inout State) {
@@ -75,7 +71,7 @@ extension PythonPool {
             MonotonicTime.now >= state.nextStart
         else { return }
         let starting = state[role].children.count { !$0.isReady }
-        for _ in 0..<max(0, min(state[role].size - state[role].activeCount, Self.maxStarting - starting)) {
+        for _ in 0..<max(0, min(state[role].missingCount, Self.maxStarting - starting)) {
             state.lastChild += 1
             let (id, index) = (state.lastChild, state[role].freeIndex)
             let callbacks = ForkServer.Callbacks(
@@ -120,7 +116,7 @@ extension PythonPool {
     }
 
     func becameReady(_ id: Int, _ role: PythonRole) {
-        let size = guardedMemoryLimit == nil || role == .helper ? nil : initialSize(of: id, role)
+        let size = whyMemoryIsUnguarded != nil || role == .helper ? nil : initialSize(of: id, role)
         state.withLock { state in
             if let position = state[role].position(of: id) {
                 state[role].children[position].isReady = true
@@ -135,7 +131,11 @@ extension PythonPool {
     private func exited(_ id: Int, _ role: PythonRole, _ end: FramedChild.End) {
         let (child, isStopped) = state.withLock { state -> (PythonChildGroup.Child?, Bool) in
             guard let position = state[role].position(of: id) else { return (nil, state.isStopped) }
-            let child = state[role].removeChild(at: position)
+            var child = state[role].removeChild(at: position)
+            // A revocation's signal may end the child.
+            if role == .tasks, kind.forks, child.jobs.values.contains(where: { $0.state.withLock(\.signal) != nil }) {
+                child.isRetiring = true
+            }
             if !child.wasReplaced, role != .helper { state.counts.lost += 1 }
             if !child.isRetiring, !child.isReady { postponeStarts(&state) }
             return (child, state.isStopped)
@@ -171,6 +171,7 @@ extension PythonPool {
         state.withLock { state in
             if state.isDraining { return nil }
             if state.main == nil { return "the app is reloading; check the log if this persists" }
+            if let since = state.blockedSince, kind.forks { return Self.blockedText(since: since) }
             if state.groups.allSatisfy(\.isServing) {
                 return state[.helper].isHeld ? "the app's bootsteps and worker_ready receivers have not finished" : nil
             }
@@ -183,8 +184,13 @@ extension PythonPool {
     /// Whether every kind of task has a child.
     package var hasChildren: Bool { state.withLock { $0.groups.allSatisfy(\.isServing) } }
 
-    /// Whether the missing children are expected to become ready.
-    package var isStarting: Bool { state.withLock { $0.main != nil && $0.failedStarts == 0 } }
+    /// Whether the ``problem`` is expected to pass, and has not held up tasks for long.
+    package var isProblemMinor: Bool {
+        state.withLock { state in
+            let holdsUpWork = !state[.helper].waiting.isEmpty || !state.groups.allSatisfy(\.isServing)
+            return state.main != nil && state.failedStarts == 0 && (state.blockedSince == nil || !holdsUpWork)
+        }
+    }
 
     package var metrics: [HealthMetric] {
         let (ready, counts) = state.withLock { state in

@@ -25,7 +25,7 @@ extension PythonPool {
         }
     }
 
-    /// How long the app's handlers may take, except at startup and during the worker's shutdown.
+    /// After this time, a handler of the app is reported as slow.
     static let handlerLimit = Duration.seconds(60)
 
     package func start(_ host: Host) async {
@@ -74,7 +74,7 @@ extension PythonPool {
         old.send(.poolStopped)
         maintain()
         let end = ContinuousClock.now + Self.handlerLimit
-        while !old.hasExited, !old.state.withLock({ $0.hasStopped || $0.isStuck }) {
+        while !old.hasExited, !old.state.withLock(\.hasStopped) {
             guard ContinuousClock.now < end else {
                 let limit = Self.handlerLimit.secondsText
                 return logger.error("the old code's shutdown handlers are still running after \(limit) s; not waiting")
@@ -86,14 +86,11 @@ extension PythonPool {
     /// Lets an old main process exit, because its last child has.
     func close(_ old: PythonMainProcess) {
         guard old.close() else { return }
-        let isStuck = old.state.withLock(\.isStuck)
         let timer = Task { [logger] in
-            if !isStuck {
-                try await Task.sleep(for: Self.handlerLimit)
-                logger.error(
-                    "killing the old code's main process: its cleanup has taken \(Self.handlerLimit.secondsText) s"
-                )
-            }
+            try await Task.sleep(for: Self.handlerLimit)
+            logger.error(
+                "killing the old code's main process: its cleanup has taken \(Self.handlerLimit.secondsText) s"
+            )
             old.loader.server.kill()
         }
         old.loader.exit.onBegin { [self] in
@@ -108,6 +105,12 @@ extension PythonPool {
     /// The present main process, and those of older code that have not exited.
     package var mainProcesses: [Int32] {
         state.withLock { [$0.main].compactMap(\.self) + $0.oldMains }.compactMap(\.loader.server.pid)
+    }
+
+    /// Passes on a signal that the app may have a handler for.
+    package func forward(_ signal: Int32) {
+        guard let main = state.withLock(\.main), main.state.withLock(\.isReady) else { return }
+        main.loader.server.signal(signal)
     }
 
     // MARK: The broker connection
@@ -178,39 +181,27 @@ extension PythonPool {
             return host?.stop(false) ?? ()
         }
         logger.error("the app's main process exited with \(status); loading the app again")
-        Task { [self] in await replace(nil) }
+        Task { [self] in await replace() }
     }
 
-    /// Deals with a request that has taken too long.
-    func interruptHandler(of job: PythonJob, named name: String) async {
-        let running = { self.state.withLock { s in s[.helper].position(of: job).map { s[.helper].children[$0].main } } }
-        guard let main = running() else { return }
-        logger.error(
-            """
-            the app's main process has not answered (\(name)) for \(Self.handlerLimit.secondsText) s; interrupting \
-            the receiver, handler, command or timer that it is running
-            """
-        )
-        main.interruptHandler()
-        guard (try? await Task.sleep(for: Self.exitLimit)) != nil, running() != nil else { return }
-        // A shutdown has its own limit.
-        guard !main.state.withLock(\.isStopping) else { return }
-        logger.error("the app's main process is still blocked; replacing it")
-        job.state.withLock { $0.isAbandoned = true }
-        main.state.withLock { $0.isStuck = true }
-        guard kind.forks else { return main.loader.server.kill() }
-        // Its children finish their tasks first.
-        state.withLock { state in
-            guard let position = state[.helper].position(of: job) else { return }
-            _ = state[.helper].removeChild(at: position)
+    /// Reports a request that has taken too long. The app's code may still finish, so it is not interrupted.
+    func reportBlocked(since: MonotonicTime) {
+        let main = state.withLock { state in
+            state.blockedSince = since
+            return state.main
         }
-        job.finish(.lost("a blocked handler"))
-        Task { [self] in await replace(main) }
+        logger.warning("\(Self.blockedText(since: since)); its stack follows")
+        main?.printStack()
     }
 
-    private func replace(_ main: PythonMainProcess?) async {
+    static func blockedText(since: MonotonicTime) -> String {
+        let seconds = (MonotonicTime.now.nanoseconds - since.nanoseconds) / 1_000_000_000
+        return "the app's code has blocked its main process for \(seconds) s"
+    }
+
+    private func replace() async {
         var delay = Duration.seconds(1)
-        let isNeeded = { self.state.withLock { $0.main === main && !$0.isStopped } }
+        let isNeeded = { self.state.withLock { $0.main == nil && !$0.isStopped } }
         while isNeeded() {
             do {
                 let loader = try await PythonLoader.start(app.program, .run)

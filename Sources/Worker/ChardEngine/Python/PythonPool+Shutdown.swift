@@ -11,13 +11,19 @@ extension PythonPool {
     /// Sets `celery.worker.state.should_stop`, sends `worker_shutting_down` for a signal, and stops the bootsteps that
     /// Celery stops before its pool.
     package func beginShutdown(isCold: Bool, signal: Int32? = nil, exitCode: Int32 = 0) {
-        state.withLock(\.main)?.stop(isCold: isCold, signal: signal, exitCode: exitCode)
+        let main = state.withLock { state in
+            state.isEnding = true
+            return state.main
+        }
+        main?.stop(isCold: isCold, signal: signal, exitCode: exitCode)
     }
 
     /// Lets the children run their shutdown handlers, and then the main process. Call it after the tasks have ended.
     ///
-    /// - Parameter isOverdue: Whether the cleanup should be cut off. It gets ``exitLimit`` in any case.
-    package func stop(isOverdue: () -> Bool) async {
+    /// - Parameters:
+    ///   - limitsThreads: Whether the app's threads get only ``handlerLimit``, because they may never end.
+    ///   - isOverdue: Whether the cleanup should be cut off. It gets ``exitLimit`` in any case.
+    package func stop(limitsThreads: Bool, isOverdue: () -> Bool) async {
         drain()
         beginShutdown(isCold: false)
         let roles = PythonRole.taskRoles
@@ -41,14 +47,18 @@ extension PythonPool {
             return state.oldMains + [state.main].compactMap(\.self)
         }
         for main in mains { main.send(.poolStopped) }
-        let haveStopped = { mains.allSatisfy { $0.hasExited || $0.state.withLock { $0.hasStopped || $0.isStuck } } }
+        let haveStopped = { mains.allSatisfy { $0.hasExited || $0.state.withLock(\.hasStopped) } }
         if await wait(for: "bootsteps and shutdown receivers", isOverdue, haveStopped) {
             for main in mains { _ = main.close() }
             let haveExited = { self.state.withLock { $0.main == nil } && mains.allSatisfy(\.hasExited) }
-            _ = await wait(for: "threads and exit handlers", isOverdue, haveExited)
+            let end = ContinuousClock.now + Self.handlerLimit
+            _ = await wait(for: "threads and exit handlers", { isOverdue() || limitsThreads && .now >= end }, haveExited)
         }
         kill()
     }
+
+    /// How many children of the prefork pool are still running a task.
+    package var busyChildCount: Int { kind.forks ? state.withLock { $0[.tasks].running } : 0 }
 
     private func wait(for work: String, _ isOverdue: () -> Bool, _ isDone: () -> Bool) async -> Bool {
         let start = ContinuousClock.now
@@ -58,8 +68,8 @@ extension PythonPool {
             if waited >= Self.exitLimit, isOverdue() || Task.isCancelled {
                 logger.error(
                     """
-                    cutting off the app's \(work) after \(waited.components.seconds) s, because the shutdown is cold or \
-                    worker.grace_period is over
+                    cutting off the app's \(work) after \(waited.components.seconds) s, because the shutdown is cold, \
+                    worker.grace_period is over, or the worker is restarting
                     """
                 )
                 return false

@@ -6,7 +6,7 @@ import Foundation
 import Logging
 import Synchronization
 
-/// Dispatches jobs to Python children, and stops them. Its extensions manage the processes.
+/// Dispatches jobs to Python children. Its extensions stop jobs and manage the processes.
 ///
 /// A child of the prefork pool gets its next task only when it is idle. So a short task never waits behind a long one,
 /// and a crash affects only the task that was running.
@@ -22,6 +22,10 @@ package final class PythonPool: Sendable {
         /// While the worker is connected, the argument of the `connected` order.
         var connection: UInt32?
         var lastChild = 0
+        /// Since when the main process has not answered a request, once that is too long.
+        var blockedSince: MonotonicTime?
+        /// Whether the worker has been asked to stop.
+        var isEnding = false
         var isDraining = false
         var isStopped = false
         var isKilled = false
@@ -39,13 +43,13 @@ package final class PythonPool: Sendable {
         }
     }
 
-    /// How long a task or a child may take to exit before it is killed.
+    /// How long cleanup may take once its time is up.
     static let exitLimit = Duration.seconds(10)
 
     package let app: PythonApp
     package let kind: PythonManifest.Pool
-    /// The container's memory limit at startup, if the worker is to stay below it.
-    package let guardedMemoryLimit: Int?
+    /// Nil if the worker guards its container's memory limit.
+    package let whyMemoryIsUnguarded: String?
     let settings: WorkerSettings
     let logger: Logger
     let state: Mutex<State>
@@ -63,12 +67,15 @@ package final class PythonPool: Sendable {
         settings = configuration.worker
         self.logger = logger
         let group = ControlGroup.own
-        let isGuarded = app.manifest.container.guardsMemory && !group.canSwap && group.memoryUsage != nil
-        guardedMemoryLimit = isGuarded ? group.memoryLimit : nil
+        whyMemoryIsUnguarded = Self.reasonNotToGuardMemory(app)
         let loops = kind.forks ? min(size, group.cores(of: ProcessInfo.processInfo.activeProcessorCount)) : 1
         let hasAsyncTasks = python.tasks.contains { $0.asyncConcurrency != nil }
         let groups = [
-            PythonChildGroup(size: kind.forks ? size : 1, isExclusive: kind.runsOneTaskPerChild),
+            PythonChildGroup(
+                size: kind.forks ? size : 1,
+                isExclusive: kind.runsOneTaskPerChild,
+                replacesAfterExit: kind.forks
+            ),
             PythonChildGroup(
                 size: hasAsyncTasks ? loops : 0,
                 isExclusive: false,
@@ -116,112 +123,15 @@ package final class PythonPool: Sendable {
     }
 
     private func hand(_ job: PythonJob, to fork: Fork) {
+        let now = MonotonicTime.now
         fork.send(job.frame)
-        job.state.withLock { $0.fork = fork }
         // A stop that came earlier could not reach the child.
-        guard job.run?.state.withLock({ $0.stop != nil }) == true else { return }
-        if job.state.withLock(\.isAbandoned) { send(.stop, job, fork, wakes: false) } else { job.interrupt() }
-    }
-
-    // MARK: Stopping jobs
-
-    /// Raises an exception in a running job, or withdraws one that waits.
-    func interrupt(_ job: PythonJob, _ interruption: PythonFrame.Interruption) {
-        guard let fork = job.fork else { return withdraw(job) }
-        let (isRunning, isExclusive) = state.withLock {
-            ($0[job.role].position(of: job) != nil, $0[job.role].isExclusive)
+        let signal = job.state.withLock { state in
+            (state.fork, state.handedAt) = (fork, now)
+            return state.signal
         }
-        guard isRunning, !job.state.withLock(\.isAbandoned) else { return }
-        send(interruption, job, fork, wakes: isExclusive)
-    }
-
-    private func send(_ interruption: PythonFrame.Interruption, _ job: PythonJob, _ fork: Fork, wakes: Bool) {
-        fork.send(PythonFrame.order(.interrupt, job: job.number, flags: interruption.rawValue))
-        // A child that runs one job at a time reads its socket only when the signal arrives. The frame names the job,
-        // so a late signal cannot hit the next one.
-        if wakes { fork.kill(PythonSignal.readSocket) }
-    }
-
-    private func withdraw(_ job: PythonJob) {
-        let wasWaiting = state.withLock { state in
-            state[job.role].waiting.firstIndex { $0 === job }.map { state[job.role].waiting.remove(at: $0) } != nil
-        }
-        if wasWaiting { job.finish(.withdrawn) }
-    }
-
-    /// Ends a job whose outcome no longer counts. Its child is replaced if the job has had it to itself.
-    func abandon(_ job: PythonJob, signal: Int32) {
-        job.state.withLock { $0.isAbandoned = true }
-        let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
-            guard let position = state[job.role].position(of: job) else { return nil }
-            let isExclusive = state[job.role].isExclusive
-            if job.role == .asyncTasks, kind.forks { state[job.role].children[position].overdue.insert(job.number) }
-            if isExclusive, kind.forks { state[job.role].children[position].isRetiring = true }
-            return (state[job.role].children[position].fork, isExclusive)
-        }
-        guard let (fork, isExclusive) = found else { return withdraw(job) }
-        if signal == SIGUSR1 {
-            send(.softLimit, job, fork, wakes: isExclusive)
-        } else if !isExclusive || signal == SIGTERM || signal == SIGINT {
-            // Children ignore these two signals, because service managers send them to every process.
-            send(.stop, job, fork, wakes: isExclusive)
-        } else {
-            fork.kill(signal)
-        }
-        maintain()
-        Task { [self] in
-            try? await Task.sleep(for: Self.exitLimit)
-            killAbandoned(job)
-        }
-    }
-
-    /// Kills a job at its hard time limit. As under Celery, a prefork child first gets a moment for its `finally` blocks.
-    func kill(_ job: PythonJob) {
-        let fork = state.withLock { state -> Fork? in
-            guard kind.forks, job.role == .tasks, let position = state[.tasks].position(of: job) else { return nil }
-            // Its socket stays open, so that it is still there to be killed with the processes that it has started.
-            state[.tasks].children[position].isClosed = true
-            state[.tasks].children[position].isRetiring = true
-            return state[.tasks].children[position].fork
-        }
-        abandon(job, signal: fork == nil ? SIGKILL : SIGTERM)
-        guard let fork else { return }
-        Task {
-            try? await Task.sleep(for: .milliseconds(500))
-            fork.kill()
-        }
-    }
-
-    /// An abandoned job is still running: its child is killed once no other job needs it.
-    private func killAbandoned(_ job: PythonJob) {
-        let found = state.withLock { state -> (fork: Fork, isExclusive: Bool)? in
-            guard let position = state[job.role].position(of: job) else { return nil }
-            if kind.forks { state[job.role].children[position].isRetiring = true }
-            return (state[job.role].children[position].fork, state[job.role].isExclusive)
-        }
-        guard let (fork, isExclusive) = found else { return }
-        if isExclusive { return fork.kill() }
-        let fate =
-            job.role == .asyncTasks ? "its child is killed if it blocks the event loop" : "only prefork can kill a task"
-        logger.error(
-            """
-            Task \(job.run?.message.label ?? "") is still running \(Self.exitLimit.secondsText) s after it was \
-            stopped; \(fate)
-            """
-        )
-        maintain()
-        if job.role == .asyncTasks { Task { await killIfLoopIsBlocked(by: job, fork) } }
-    }
-
-    /// The loop replies to each interruption. While it does, its other tasks can finish.
-    private func killIfLoopIsBlocked(by job: PythonJob, _ fork: Fork) async {
-        let isRunning = { self.state.withLock { $0[job.role].position(of: job) != nil } }
-        while isRunning() {
-            job.state.withLock { $0.hasCalled = false }
-            send(.stop, job, fork, wakes: false)
-            try? await Task.sleep(for: .seconds(3))
-            if isRunning(), !job.state.withLock(\.hasCalled) { return fork.kill() }
-        }
+        if let signal { return send(.signal(signal), to: job) }
+        if job.run?.state.withLock({ $0.stop != nil }) == true { job.interrupt() }
     }
 
     /// Returns the tasks that wait for a child, and accepts no more.
@@ -245,6 +155,7 @@ package final class PythonPool: Sendable {
         }
         switch report {
         case .ready: becameReady(id, role)
+        case .signalled: signalled(id, during: number)
         case .end:
             guard let end = PythonJobResult(&frame) else { return discard(id, role) }
             ended(number, as: end, in: id, role)
@@ -275,7 +186,7 @@ package final class PythonPool: Sendable {
                 state[role].children[position].isRetiring = true
                 if isUsedUp {
                     state.counts.recycled += 1
-                    let flags = PythonFrame.Interruption.recycle.rawValue
+                    let flags = PythonFrame.Interruption.recycle.flags
                     state[role].children[position].fork.send(PythonFrame.order(.interrupt, job: number, flags: flags))
                 }
             }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardIO
 import ChardPython
 import Synchronization
 
@@ -8,11 +9,16 @@ final class PythonPoolExecutor: PythonExecutor {
     private struct Progress: PythonJob.Observer {
         let executor: PythonPoolExecutor
         let start: RunStart
+        let awaitsReport: Bool
 
         func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void) {
             guard let run = job.run else { return begin(true) }
             executor.began(job, run)
-            start.announce(run, then: begin)
+            guard awaitsReport else { return start.announce(run, then: begin) }
+            start.announce(run) { mayBegin in
+                run.pause()
+                begin(mayBegin)
+            }
         }
 
         func job(_ job: PythonJob, didCall json: [UInt8], attachments: [[UInt8]]) {
@@ -25,6 +31,7 @@ final class PythonPoolExecutor: PythonExecutor {
     private let services: TaskServices
     private let publisher: PythonPublisher
     private let reportsReceived: Bool
+    private let lastResponse = Atomic<Int64>(0)
 
     init(_ helper: PythonHelper, _ services: TaskServices) {
         (self.helper, self.services, pool) = (helper, services, services.pool)
@@ -35,7 +42,11 @@ final class PythonPoolExecutor: PythonExecutor {
     func run(_ run: TaskRun, flags: PythonFrame.Flags, start: RunStart) async -> PythonTaskExit {
         let message = PythonMessage(run.delivery, run.message)
         let role: PythonRole = run.known.task.python?.asyncConcurrency == nil ? .tasks : .asyncTasks
-        let progress = Progress(executor: self, start: start)
+        // Under gevent, no task starts while another does not yield.
+        let mayBeBlocked = helper.pool.kind == .gevent
+        let awaitsReport = mayBeBlocked && (run.hardTimeLimit ?? run.softTimeLimit) != nil
+        let flags = awaitsReport ? flags.union(.reportsStart) : flags
+        let progress = Progress(executor: self, start: start, awaitsReport: awaitsReport)
         let job = PythonJob(role, in: helper.pool, run: run, observer: progress) { number in
             PythonFrame.order(.run, job: number, flags: flags.rawValue, body: message.body) {
                 message.writeJSON(into: &$0)
@@ -44,12 +55,14 @@ final class PythonPoolExecutor: PythonExecutor {
         run.attach(job)
         defer { run.attach(nil) }
         if reportsReceived { await helper.notify("received", about: message) }
+        if mayBeBlocked { await waitUntilResponsive() }
         guard run.state.withLock({ $0.stop == nil }) else { return .notStarted }
         let completion = await withTaskCancellationHandler {
             await helper.pool.perform(job)
         } onCancel: {
             interrupt(job, run)
         }
+        if mayBeBlocked, case .reported = completion { noteResponse() }
         let calls = job.state.withLock { $0.calls.take() }
         calls?.end()
         if case .withdrawn = completion { return .notStarted }
@@ -63,8 +76,18 @@ final class PythonPoolExecutor: PythonExecutor {
         case .lost(let text): (status, memory) = (text, job.fork?.death.sentence ?? "")
         }
         if let takeover = calls?.takeover { return .takenOver(takeover.description) }
-        return .lost("Worker exited prematurely: \(status) Job: \(job.number).\(memory)")
+        let text = "Worker exited prematurely: \(status) Job: \(job.number).\(memory)"
+        return job.fork.map { helper.pool.wouldHaveEndedCelery($0.death) } == true ? .outOfMemory(text) : .lost(text)
     }
+
+    /// A blocked process must not get a task, because that would be acknowledged and might never start.
+    private func waitUntilResponsive() async {
+        guard MonotonicTime.now.nanoseconds - lastResponse.load(ordering: .relaxed) > 50_000_000 else { return }
+        _ = try? await helper.request("ping")
+        noteResponse()
+    }
+
+    private func noteResponse() { lastResponse.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }
 
     private func began(_ job: PythonJob, _ run: TaskRun) {
         let lane = run.delivery.lane
