@@ -31,7 +31,7 @@ DOCUMENTED = set(
     """.split()
 )
 #: Private names of the standard library and Sentry, and those that the package gives to objects of its own.
-NOT_BORROWED = {"_replace", "_items", "_worker", "_queue", "_fields", "_fut_waiter", "_sock"}
+NOT_BORROWED = {"_replace", "_items", "_worker", "_queue", "_fields", "_fut_waiter", "_sock", "_target"}
 NOT_BORROWED |= {"_placed_lines", "_expression", "_is_term", "_self_wrapper"}
 ALL_ENTRIES = """
 from chard_worker import patches

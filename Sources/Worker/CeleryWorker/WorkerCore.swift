@@ -12,12 +12,14 @@ final class WorkerCore: WorkerComponent {
     let partitions: PartitionMember?
     /// Handles a signal that was sent to the app's main process.
     let onPythonSignal = Mutex<(@Sendable (Int32) -> Void)?>(nil)
+    /// Whether a reload has become a restart, and the app has threads that may never end.
+    let restartsBesideThreads = Atomic<Bool>(false)
     let control: ControlPlane
     let shutdown = Shutdown()
     let coldShutdown = Shutdown()
     let suspension = Mutex(Suspension())
-    /// Nil unless a memory limit is guarded.
-    let memoryPolicy = Mutex<MemoryPolicy?>(nil)
+    /// How many children the memory guard has killed.
+    let memoryKills = Atomic<Int>(0)
 
     init(
         celery: Celery,

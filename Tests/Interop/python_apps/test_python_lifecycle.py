@@ -279,18 +279,33 @@ def test_a_tasks_subprocess_dies_with_the_worker(proj, pool):
     eventually(lambda: not any(map(is_alive, tools)))
 
 
+def test_a_killed_task_takes_only_its_own_subprocesses_with_it(proj):
+    proj.write("""
+        import subprocess
+
+        @app.task(name="convert")
+        def convert(waits):
+            tool = subprocess.Popen(["sleep", "120"])
+            note("tool", tool.pid)
+            tool.wait() if waits else time.sleep(0.2)
+    """).start("-c", "1")
+    proj.call("convert", False)
+    killed = proj.send("convert", True)
+    [earlier], [own] = proj.noted("tool", 2)
+    killed.revoke(terminate=True, signal="SIGKILL")
+    eventually(lambda: not is_alive(own))
+    assert proj.call("add", 1, 2) == 3 and is_alive(earlier)
+    os.kill(earlier, signal.SIGKILL)
+
+
 BLOCKING = """
 from celery.worker.control import control_command
 
 @control_command()
-def block(state, is_deaf=False):
+def block(state):
     note("blocked")
-    while not is_open("unblock"):
-        try:
-            time.sleep(0.01)
-        except Exception:
-            if not is_deaf:
-                raise
+    gate("unblock")
+    note("unblocked")
 """
 
 
@@ -310,38 +325,92 @@ def test_a_child_is_killed_and_its_exit_noticed_while_the_main_process_is_blocke
 
 
 @pytest.mark.limit(240)
-@pytest.mark.parametrize("is_deaf", [False, True])
-def test_a_handler_that_hangs_is_interrupted_or_its_process_replaced(proj, is_deaf):
+def test_code_that_blocks_the_main_process_is_reported_but_not_stopped(proj):
     worker = proj.write(BLOCKING).start("-c", "1")
-    main, running = descendants(worker.pid)[0], proj.send("held")
-    proj.noted("held")
-    proj.client.control.broadcast("block", {"is_deaf": is_deaf})
-    worker.wait_for_log("replacing it" if is_deaf else "HandlerTimeout", timeout=100)
-    assert proj.client.control.inspect(limit=1, timeout=WAIT).conf()
-    proj.open()
-    assert ended(running).state == "SUCCESS" and proj.call("add", 1, 2) == 3
-    eventually(lambda: is_alive(main) != is_deaf)
+    main = descendants(worker.pid)[0]
+    proj.client.control.broadcast("block")
+    worker.wait_for_log("has blocked its main process for 6", timeout=100)
+    worker.wait_for_log(" in block\n")
+    assert proj.call("add", 1, 2) == 3
+    proj.open("unblock")
+    proj.noted("unblocked")
+    assert proj.client.control.inspect(limit=1, timeout=WAIT).conf() and is_alive(main)
 
 
 @pytest.mark.on_rabbitmq
-def test_a_reload_runs_the_old_shutdown_before_the_new_startup(proj):
+def test_a_reload_of_an_app_with_startup_code_follows_celerys_order(proj):
     source = """
-        signals.worker_shutdown.connect(lambda **_: note("life", "shutdown", {0!r}), weak=False)
-        signals.worker_ready.connect(lambda **_: note("life", "ready", {0!r}), weak=False)
-        signals.task_prerun.connect(lambda **_: note("life", "task", {0!r}), weak=False)
+        for name in "worker_init", "worker_shutdown", "task_postrun":
+            getattr(signals, name).connect(lambda name=name, **_: note("life", name, {0!r}), weak=False)
     """
     worker = proj.write(source.format("old")).start("-c", "2")
     old, running = descendants(worker.pid), proj.send("held")
     proj.noted("held")
     proj.write(source.format("new"))
     worker.signal(signal.SIGHUP)
-    proj.noted("life", 3)
-    assert proj.call("add", 1, 2) == 3
-    expected = [["ready", "old"], ["task", "old"], ["shutdown", "old"], ["ready", "new"], ["task", "new"]]
-    assert proj.notes("life") == expected
+    worker.wait_for_log("have finished: the app has a receiver of worker_init")
+    worker.wait_for_log("waiting for 1 running tasks")
+    assert proj.client.control.inspect(limit=1, timeout=WAIT).active() and not proj.client.control.ping(timeout=0.5)
     proj.open()
-    assert running.get(timeout=WAIT) in old
-    eventually(lambda: not any(map(is_alive, old)))
+    assert running.get(timeout=WAIT) in old and proj.call("add", 1, 2) == 3
+    before = [["worker_init", "old"], ["task_postrun", "old"], ["worker_shutdown", "old"]]
+    assert proj.noted("life", 5) == [*before, ["worker_init", "new"], ["task_postrun", "new"]]
+    assert not any(map(is_alive, old))
+
+
+def test_a_child_is_replaced_only_after_its_exit_and_knows_a_task_of_a_bootstep(proj):
+    proj.write("""
+        from celery import bootsteps
+        from celery.worker.components import Pool
+
+        class Plugin(bootsteps.StartStopStep):
+            def start(self, worker):
+                @app.task(name="plugged")
+                def ends_its_child():
+                    os.kill(os.getpid(), signal.SIGTERM)
+                    gate("never")
+
+        Pool.requires = (*Pool.requires, Plugin)
+        signals.worker_process_init.connect(lambda **_: note("life", "init"), weak=False)
+
+        @signals.worker_process_shutdown.connect
+        def release(**_):
+            time.sleep(0.3)
+            note("life", "shutdown")
+    """).start("-c", "1")
+    assert type(ended(proj.send("plugged")).result).__name__ == "WorkerLostError"
+    assert proj.call("add", 1, 2) == 3 and proj.notes("life") == [["init"], ["shutdown"], ["init"]]
+
+
+def test_a_task_that_handles_its_signal_decides_when_it_ends(proj):
+    worker = proj.write("""
+        @app.task(name="saves")
+        def saves(name):
+            signal.signal(signal.SIGTERM, lambda *_: note("handled", name))
+            note("began", name)
+            gate(name)
+            return "saved"
+    """).start("-c", "4")
+    slow, limited, killed = proj.send("saves", "slow"), proj.send("saves", "a", time_limit=8), proj.send("saves", "b")
+    proj.noted("began", 3)
+    proj.client.control.revoke([slow.id, limited.id, killed.id], terminate=True)
+    proj.noted("handled", 3)
+    killed.revoke(terminate=True, signal="SIGKILL")
+    worker.wait_for_log(f"{slow.id}] is still running 10 s after it was stopped")
+    eventually(lambda: active_ids(proj) == [slow.id])
+    cancelled = proj.send("saves", "cold")
+    proj.noted("began", 4)
+    worker.signal(signal.SIGQUIT)
+    worker.wait_for_log("waiting for 2 tasks to handle the signal")
+    proj.open("slow"), proj.open("cold")
+    worker.wait()
+    stored = [proj.client.backend.get_task_meta(one.id, cache=False) for one in (slow, limited, killed, cancelled)]
+    assert [one["status"] for one in stored] == ["SUCCESS", "REVOKED", "REVOKED", "SUCCESS"]
+
+
+def active_ids(proj):
+    [tasks] = proj.client.control.inspect(limit=1, timeout=WAIT).active().values()
+    return [task["id"] for task in tasks]
 
 
 def test_a_new_child_does_not_use_the_main_processs_backend_client(proj):

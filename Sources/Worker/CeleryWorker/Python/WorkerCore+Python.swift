@@ -6,7 +6,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// The Python app's part in the worker's life: startup, reloads, health and remote control.
+/// The Python app's part in the worker's life: startup, shutdown, health and remote control.
 extension WorkerCore {
     /// Starts the app's bootsteps and children. Returns when the children can take tasks or a shutdown has begun.
     func startPython() async {
@@ -51,9 +51,9 @@ extension WorkerCore {
         return await waitDuringStartup { isConsuming.hasBegun }
     }
 
-    private var versionNote: String { appVersion.map { "; app version \($0)" } ?? "" }
+    var versionNote: String { appVersion.map { "; app version \($0)" } ?? "" }
 
-    private func waitDuringStartup(until isDone: () -> Bool) async -> Bool {
+    func waitDuringStartup(until isDone: () -> Bool) async -> Bool {
         while !shutdown.hasBegun, !isDone() {
             guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return false }
         }
@@ -88,7 +88,26 @@ extension WorkerCore {
     /// Waits for the app's cleanup, within the grace period of a shutdown that began at `start`.
     func stopPython(since start: ContinuousClock.Instant) async {
         let end = start + configuration.worker.gracePeriod
-        await python?.pool.stop { coldShutdown.hasBegun || ContinuousClock.now >= end }
+        let limitsThreads = restartsBesideThreads.load(ordering: .relaxed) && !ShutdownRequest.isMade
+        await python?.pool.stop(limitsThreads: limitsThreads) { coldShutdown.hasBegun || ContinuousClock.now >= end }
+    }
+
+    /// As under Celery, the prefork pool's tasks take their time to handle the signal of a cold shutdown.
+    func waitForSignalledPythonTasks(until end: ContinuousClock.Instant) async {
+        guard let pool = python?.pool, pool.busyChildCount > 0, .now < end else { return }
+        logger.warning(
+            """
+            waiting for \(pool.busyChildCount.counted("task")) to handle the signal; send INT or QUIT again to exit \
+            at once
+            """
+        )
+        let lastChance = ContinuousClock.now + .seconds(3)
+        while pool.busyChildCount > 0, .now < end, (try? await Task.sleep(for: .milliseconds(20))) != nil {
+            for run in runs.running.all where .now > lastChance && pool.isUnresponsive(run) {
+                settlement.end(run, .shutdown, as: .interrupted)
+            }
+        }
+        for _ in 0..<200 where runs.running.count > 0 { try? await Task.sleep(for: .milliseconds(10)) }
     }
 
     /// Kills the tasks that ignore a cold shutdown, while the main process can still store their state.
@@ -100,45 +119,7 @@ extension WorkerCore {
 
     var pythonVerdict: ProcessHealth.Verdict? {
         guard let pool = python?.pool else { return nil }
-        return pool.problem.map { pool.isStarting ? .impaired($0) : .failing($0) } ?? .fine
-    }
-
-    /// With `--reload`, calls `reload` after each change of the app's files, until the worker stops.
-    func watchSources(_ reload: () -> Void) async {
-        guard let pool = python?.pool, let sources = pool.app.sources else { return }
-        guard await waitDuringStartup(until: { pool.hasStarted }) else { return }
-        while let change = await sources.nextChange(isOver: { [shutdown] in shutdown.hasBegun }) {
-            logger.notice("\(change)")
-            reload()
-        }
-    }
-
-    /// Imports the app again and replaces the children. Returns true if that is not enough and the worker must restart.
-    func reloadPython() async -> Bool {
-        guard let pool = python?.pool, let settings = configuration.python else { return true }
-        do {
-            guard let loader = try await importSecondCopy(of: pool.app) else {
-                logger.notice("restarting when the running tasks have finished: no memory for a second copy of the app")
-                return true
-            }
-            pool.app.sources?.add(loader.sources)
-            if pool.kind.forks, loader.manifest == pool.app.manifest, !settings.haveFilesChanged(configuration.file) {
-                await pool.adopt(loader)
-                guard await waitDuringStartup(until: { pool.isReady }) else { return false }
-                logger.notice("reloaded the app; running tasks finish with the old code\(versionNote)")
-                return false
-            }
-            loader.server.kill()
-            try AppSettings.read(loader.manifest)
-            logger.notice("restarting when the running tasks have finished, to apply the changes")
-            return true
-        } catch is CancellationError {
-            return false
-        } catch {
-            let action = pool.app.sources == nil ? "send HUP again" : "save the file"
-            logger.error("\(error)\nThe worker keeps running the old code. Fix the error and \(action).")
-            return false
-        }
+        return pool.problem.map { pool.isProblemMinor ? .impaired($0) : .failing($0) } ?? .fine
     }
 
     // MARK: Remote control

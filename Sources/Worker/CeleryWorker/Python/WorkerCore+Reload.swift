@@ -1,0 +1,60 @@
+import CeleryProtocol
+import ChardChildProcesses
+import ChardPython
+import ChardServices
+import Logging
+import Synchronization
+
+/// Reloads the Python app. `python/chard_worker/reloading.py` decides whether the old and the new code may overlap.
+extension WorkerCore {
+    /// With `--reload`, calls `reload` after each change of the app's files, until the worker stops.
+    func watchSources(_ reload: () -> Void) async {
+        guard let pool = python?.pool, let sources = pool.app.sources else { return }
+        guard await waitDuringStartup(until: { pool.hasStarted }) else { return }
+        while let change = await sources.nextChange(isOver: { [shutdown] in shutdown.hasBegun }) {
+            logger.notice("\(change)")
+            reload()
+        }
+    }
+
+    /// Imports the app again and replaces the children. Returns true if that is not enough and the worker must restart.
+    func reloadPython() async -> Bool {
+        guard let python, let settings = configuration.python else { return true }
+        let pool = python.pool
+        // No reply means that the main process has exited or the worker is stopping.
+        let old = try? await python.value("inspect_for_reload")
+        guard !shutdown.hasBegun else { return false }
+        let obstacle = old?["obstacle"]?.stringValue
+        func restart(_ reason: String) -> Bool {
+            logger.notice("restarting when the running tasks have finished: \(reason)")
+            restartsBesideThreads.store(old?["has_lasting_threads"]?.boolValue == true, ordering: .relaxed)
+            return true
+        }
+        do {
+            if let obstacle, old?["allows_second_import"]?.boolValue != true { return restart(obstacle) }
+            guard let loader = try await importSecondCopy(of: pool.app) else {
+                return restart("no memory for a second copy of the app")
+            }
+            pool.app.sources?.add(loader.sources)
+            let isUnchanged = loader.manifest == pool.app.manifest && !settings.haveFilesChanged(configuration.file)
+            guard pool.kind.forks, isUnchanged, obstacle == nil else {
+                loader.server.kill()
+                try AppSettings.read(loader.manifest)
+                let others = isUnchanged ? "only the prefork pool has children" : "tasks or settings have changed"
+                return restart(obstacle ?? others)
+            }
+            await pool.adopt(loader)
+            guard await waitDuringStartup(until: { pool.isReady }) else { return false }
+            logger.notice("reloaded the app; running tasks finish with the old code\(versionNote)")
+            return false
+        } catch let needed as PythonLoader.RestartNeeded {
+            return restart(needed.reason)
+        } catch is CancellationError {
+            return false
+        } catch {
+            let action = pool.app.sources == nil ? "send HUP again" : "save the file"
+            logger.error("\(error)\nThe worker keeps running the old code. Fix the error and \(action).")
+            return false
+        }
+    }
+}
