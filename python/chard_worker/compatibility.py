@@ -64,9 +64,27 @@ def _problems(worker: Any) -> Iterator[str]:
         yield f"the custom consumer {qualname(type(worker.consumer))} cannot replace Chard's"
 
 
-def notes(worker: Any) -> Iterator[str]:
-    """Hooks that are never called, although the rest of their class works."""
+def notes(worker: Any, pool: str) -> Iterator[str]:
+    yield from _enforced_limits(worker, pool)
+    # Hooks that are never called, although the rest of their class works.
     for kind in sorted({request_class(task) for task in worker.app.tasks.values()}, key=qualname):
         for method in ("execute_using_pool", "execute", "revoked", "terminate"):
             if getattr(kind, method) is not getattr(Request, method):
                 yield f"{qualname(kind)}.{method} is not called: Chard starts and stops tasks itself"
+
+
+def _enforced_limits(worker: Any, pool: str) -> Iterator[str]:
+    """An app may have time limits that its tasks have always exceeded, because they never applied."""
+    ignored = {"prefork": (), "gevent": ("soft_time_limit",)}.get(pool, ("soft_time_limit", "time_limit"))
+    for limit in ignored:
+        tasks = sorted(name for name, task in worker.app.tasks.items() if getattr(task, limit))
+        if getattr(worker, limit):
+            where = "all tasks"
+        elif tasks:
+            where = ", ".join(tasks[:5]) + (f" and {len(tasks) - 5} more" if len(tasks) > 5 else "")
+        else:
+            continue
+        yield (
+            f"Chard enforces the {limit} of {where}, which Celery's {pool} pool ignores; raise or remove a limit that "
+            "is too short"
+        )

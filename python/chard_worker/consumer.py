@@ -12,7 +12,7 @@ from celery.worker.heartbeat import Heart
 from kombu import Queue
 from kombu.asynchronous import Hub
 
-from . import redis_transport
+from . import redis_transport, reloading
 from .in_process import build_tracers
 from .main_loop import MainLoop
 from .stand_ins import Unavailable, add_properties, is_celerys, replace_step
@@ -43,8 +43,9 @@ class ConsumerSteps:
         self._older_timers: set[Any] = set()
         self._step_timers: set[Any] = set()
 
-    def install(self, runs_tasks: bool) -> None:
+    def install(self, runs_tasks: bool, report_late_tasks: Callable[[], None]) -> None:
         consumer = self._consumer
+        consumer.update_strategies = report_late_tasks
         for step in filter(is_celerys, consumer.steps):
             name = type(step).__name__
             if name == "Connection":
@@ -124,6 +125,8 @@ class ConsumerSteps:
                 signals.worker_ready.send(sender=consumer)
             else:
                 callback(consumer)
+            reloading.remember_startup_threads()
+        consumer.update_strategies()
         self._check_shutdown()
         worker_calls.ask("ready")
 

@@ -36,6 +36,9 @@ class InProcess:
         channel = Channel(descriptor)
         if role is Role.TASKS and self._setup.pool == "solo":
             self._start_solo(channel)
+        elif self._setup.pool == "gevent":
+            # The app may have left threads unpatched.
+            sys.modules["gevent"].spawn(self._serve, number, role, channel)
         else:
             own_threads.start(self._serve, number, role, channel)
 

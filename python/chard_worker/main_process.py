@@ -26,6 +26,7 @@ from .consumer import ConsumerSteps
 from .forks import Forks
 from .helper import Helper
 from .in_process import InProcess
+from .late_tasks import LateTasks
 from .loader import Loader
 from .main_loop import MainLoop
 from .main_signals import MainSignals
@@ -63,7 +64,7 @@ class MainProcess:
     def _start(self, manifest: dict[str, Any], setup: Setup) -> None:
         worker, self._setup = self._worker, setup
         stand_ins.replace_pool(worker, setup.runs_beat, start=self._start_pool, stop=self._stop_pool)
-        self._consumer.install(runs_tasks=setup.pool != "prefork")
+        self._consumer.install(setup.pool != "prefork", LateTasks(worker).report)
         compatibility.name_steps_in_errors(worker)
         # Again, because switching the user clears it.
         children.die_with_parent(self._loader.parent)

@@ -85,6 +85,31 @@ def test_pools_without_children_run_in_the_process_that_imported_the_app(proj, p
     assert proj.call("add", 1, 2) == 3
 
 
+def test_an_app_can_patch_and_choose_gevent_itself(proj):
+    proj.write(
+        """
+        @app.task(name="block")
+        def block():
+            note("blocks")
+            while not is_open():
+                gevent.monkey.get_original("time", "sleep")(0.01)
+        """,
+        worker_pool="gevent",
+    )
+    source = proj.folder / "proj.py"
+    source.write_text("import gevent.monkey; gevent.monkey.patch_all()\n" + source.read_text())
+    proj.start("-c", "3")
+    held = proj.send("held", "other")
+    assert proj.call("add", 1, 2) == 3 and proj.noted("held")
+    # Time limits do not count the wait behind a task that does not yield.
+    proj.send("block")
+    proj.noted("blocks")
+    limited = proj.send("add", 1, 2, time_limit=2)
+    stays(lambda: limited.state == "PENDING", 2.5)
+    proj.open(), proj.open("other")
+    assert ended(held).state == ended(limited).state == "SUCCESS"
+
+
 @pytest.mark.parametrize("pool, late", [("prefork", False), ("prefork", True), ("threads", False)])
 @pytest.mark.on_rabbitmq
 def test_async_tasks_run_together_each_with_its_own_request(proj, pool, late):

@@ -19,6 +19,8 @@ package struct AppSettings: Sendable {
 
     package let manifest: PythonManifest
     package let tasks: [PythonTask]
+    /// The app's queues and routes, without those of queues.yaml.
+    package let catalogue: QueueCatalogue
     /// Whether Chard and the app store results in the same Redis, in the same format.
     package private(set) var sharesBackend = false
     private let broker: BrokerSettings
@@ -33,6 +35,7 @@ package struct AppSettings: Sendable {
         self.fileText = fileText
         let (own, tasks) = try Self.read(manifest)
         self.tasks = tasks
+        catalogue = own.catalogue
         signing = own.signing
         encryption = own.encryption
         (broker, backend, deployment) = (own.broker, own.resultBackend, own.environment)
@@ -52,6 +55,10 @@ package struct AppSettings: Sendable {
         let tasks = PythonTask.all(in: manifest, context: context)
         try context.throwProblems()
         return (own, tasks)
+    }
+
+    package static func tasks(in manifest: PythonManifest) throws(ConfigurationError) -> [PythonTask] {
+        try read(manifest).1
     }
 
     /// The environment without Celery's own variables, which the app has read already. They may name what only Python

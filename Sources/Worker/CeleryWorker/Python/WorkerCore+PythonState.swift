@@ -16,6 +16,7 @@ extension WorkerCore {
             return ControlCommands.run(request, on: self)
         case "active": return .array(runs.running.all.map { infos.forPython($0.message, run: $0) })
         case "waiting": return .array(waitingMessages.reserved.map { infos.forPython($0, run: nil) })
+        case "add_tasks": pool.addPythonTasks(arguments["tasks"]?.mapValue ?? [:])
         case "totals": return .map(StatsCommand.totals(self))
         case "is_revoked": return .bool(ids.allSatisfy(revocations.contains))
         case "add_revoked": revocations.merge(arguments["ids"])

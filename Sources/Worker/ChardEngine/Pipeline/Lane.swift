@@ -6,12 +6,9 @@ package final class Lane: Sendable {
     package let queue: QueueSettings
     /// The name as it comes with each message.
     let nameBytes: [UInt8]
-    private let list: [KnownTask]
-    private let places: [String: Int]
-    /// The place of the task that was looked up last.
-    private let last = Atomic<Int>(0)
+    private let firstTable: LaneTasks
     private let turnQueue: [UInt8]
-    let tasks: [String: KnownTask]
+    var tasks: [String: KnownTask] { table.byName }
     /// For messages that name no known task.
     let rules: TaskRules
     /// Each lane has a channel of its own: delivery tags count per channel, so that a slow queue's unfinished messages
@@ -26,16 +23,15 @@ package final class Lane: Sendable {
 
     /// How many of its slots hold runs with a lease, for which the broker need not wait.
     let leased = Atomic<Int>(0)
-    let hasPythonTasks: Bool
-    let hasFlowRules: Bool
-    let hasRateLimits: Bool
+    var hasPythonTasks: Bool { table.hasPythonTasks }
+    var hasFlowRules: Bool { table.hasFlowRules }
+    var hasRateLimits: Bool { table.hasRateLimits }
     /// Whether a task of the queue may have a lease.
-    let hasLeases: Bool
+    var hasLeases: Bool { table.hasLeases }
     /// Whether a task of the queue may be acknowledged before it runs, so that no prefetch bounds what is not stored yet.
-    package let hasEarlyAcknowledgements: Bool
+    package var hasEarlyAcknowledgements: Bool { table.hasEarlyAcknowledgements }
 
-    /// Messages of async Python tasks that may run, unacknowledged, beside those that hold slots.
-    private let asyncPlaces: Int
+    private var table: LaneTasks { firstTable.newest }
 
     /// Whether somebody has paused the queue.
     package let isPaused = Atomic<Bool>(false)
@@ -63,14 +59,13 @@ package final class Lane: Sendable {
         return max(1, queue.concurrency + extraSlots.load(ordering: .relaxed))
     }
 
-    /// Like `tasks[name]`. Messages of one task often follow each other, and comparing a name costs less than hashing it.
+    /// Like `tasks[name]`, but faster.
     @inline(__always)
-    func task(named name: String) -> KnownTask? {
-        let place = last.load(ordering: .relaxed)
-        if place < list.count, list[place].task.name == name { return list[place] }
-        guard let found = places[name] else { return nil }
-        last.store(found, ordering: .relaxed)
-        return list[found]
+    func task(named name: String) -> KnownTask? { table.task(named: name) }
+
+    /// Call it when the registry has gained tasks.
+    func updateTasks(_ registry: TaskRegistry, _ catalogue: QueueCatalogue) {
+        firstTable.replace(with: LaneTasks(queue, registry, catalogue))
     }
 
     /// Whether a message came through the turn queue.
@@ -110,7 +105,7 @@ package final class Lane: Sendable {
     /// Where all tasks have leases, no more either: their messages are answered when they start.
     package var prefetch: UInt16 {
         if rules.isLeased { return UInt16(clamping: slots) }
-        return queue.prefetch == 0 ? 0 : UInt16(clamping: max(queue.prefetch, slots) + keptPlaces + asyncPlaces)
+        return queue.prefetch == 0 ? 0 : UInt16(clamping: max(queue.prefetch, slots) + keptPlaces + table.asyncPlaces)
     }
 
     /// In powers of two, as a consumer must begin anew for each change.
@@ -138,23 +133,6 @@ package final class Lane: Sendable {
         nameBytes = Array(queue.name.utf8)
         channel = Self.firstChannel + UInt16(index)
         rules = TaskRules(queue: queue)
-        var tasks: [String: KnownTask] = [:]
-        for task in registry.all {
-            let settings = catalogue.settings(forTask: task.name)
-            tasks[task.name] = KnownTask(
-                task: task,
-                rules: TaskRules(queue: queue, task: task, settings: settings)
-            )
-        }
-        self.tasks = tasks
-        list = Array(tasks.values)
-        places = Dictionary(uniqueKeysWithValues: list.enumerated().map { ($1.task.name, $0) })
-        let late = tasks.values.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
-        asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
-        hasPythonTasks = tasks.values.contains(where: \.rules.isPython)
-        hasFlowRules = tasks.values.contains { $0.rules.flow != nil }
-        hasRateLimits = tasks.values.contains { $0.rules.rateLimit != nil }
-        hasLeases = tasks.values.contains(where: \.rules.isLeased)
-        hasEarlyAcknowledgements = tasks.values.contains { $0.rules.delivery == .atMostOnce }
+        firstTable = LaneTasks(queue, registry, catalogue)
     }
 }

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardPython
+import Logging
 import OrderedCollections
 
 extension TaskRules {
@@ -29,10 +30,11 @@ extension Celery {
 
     /// Registers the tasks of the Python app. Celery's built-in tasks are always Python's, because they call other
     /// tasks inline.
-    func registerPythonTasks() {
-        guard let python = configuration.python else { return }
+    func registerPythonTasks() { register(configuration.python?.tasks ?? []) }
+
+    fileprivate func register(_ tasks: [PythonTask]) {
         let overrides = PythonApp.current?.overridesSwiftTasks == true
-        for task in python.tasks where overrides || registry[task.name]?.type == nil {
+        for task in tasks where overrides || registry[task.name]?.type == nil {
             let registered = RegisteredTask(
                 name: task.name,
                 options: task.options,
@@ -45,6 +47,19 @@ extension Celery {
                 return Array("null".utf8)
             }
             registry.register(registered)
+        }
+    }
+}
+
+extension WorkerPool {
+    /// Adds the tasks that the app has registered since its manifest, for example in a bootstep.
+    package func addPythonTasks(_ tasks: CeleryMap) {
+        guard let manifest = python?.app.manifest else { return }
+        do {
+            celery.register(try AppSettings.tasks(in: manifest.with(tasks: tasks)))
+            for lane in lanes.all { lane.updateTasks(celery.registry, configuration.catalogue) }
+        } catch {
+            logger.error("registering the tasks \(tasks.keys.joined(separator: ", ")): \(error)")
         }
     }
 }

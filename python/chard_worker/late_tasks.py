@@ -1,0 +1,20 @@
+"""Reports the tasks that the app registers after its manifest, for example in a bootstep."""
+
+from typing import Any
+
+from . import manifest
+from .in_process import build_tracers
+from .worker_calls import worker_calls
+
+
+class LateTasks:
+    def __init__(self, worker: Any) -> None:
+        self._worker = worker
+        self._known = set(worker.app.tasks)
+
+    def report(self) -> None:
+        """As under Celery, a child of the prefork pool knows only those that were registered before it started."""
+        if names := sorted(set(self._worker.app.tasks) - self._known):
+            self._known.update(names)
+            build_tracers(self._worker)
+            worker_calls.ask("add_tasks", tasks=manifest.of_tasks(self._worker.app, names))
