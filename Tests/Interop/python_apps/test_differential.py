@@ -43,7 +43,8 @@ def runs(request, tmp_path, new_redis, pool, celery, broker):
 
     python = PYTHONS[celery]
     environment = {**clean_environment(), "CHARD_PYTHON": python, "C_FORCE_ROOT": "1"}
-    commands = {"celery": [python, "-m", "celery"], "chard": [CHARD]}
+    # The script, because HUP cannot restart `python -m celery`.
+    commands = {"celery": [python, os.path.join(os.path.dirname(python), "celery")], "chard": [CHARD]}
     both = [Run(kind, commands[kind], pool, tmp_path / kind, *servers(), environment) for kind in commands]
     yield both
     for run in both:

@@ -26,6 +26,7 @@ from celery.worker.request import Request
 OPTIONS = json.loads(os.environ["PROBE"])
 MAIN = os.getpid()
 RECORD = os.open("record", os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+HANDLED = signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2
 #: The receivers and handlers that can rely on the state that the backend has.
 SEE_STATE = {"on_success", "on_failure", "on_retry", "after_return", "task_success", "task_failure", "task_retry"}
 #: The other keys of these arguments name the process or the program.
@@ -224,6 +225,34 @@ def is_first_run(task):
     return not task.request.retries and not task.request.delivery_info["redelivered"]
 
 
+class Unprintable:
+    def __str__(self):
+        record("__str__")
+        raise AttributeError("no customer")
+
+
+class MaskingFormatter(logging.Formatter):
+    def format(self, entry):
+        text = super().format(entry).replace("1234", "****")
+        if entry.name == "shop":
+            record("formatted", text=text)
+        return text
+
+
+if OPTIONS["own_handlers"]:
+
+    @signals.after_setup_logger.connect
+    def mask(logger, **_):
+        for handler in logger.handlers:
+            handler.setFormatter(MaskingFormatter())
+
+    @signals.worker_ready.connect
+    def handle_in_main_process(**_):
+        for number in signal.SIGUSR1, signal.SIGUSR2:
+            signal.signal(number, lambda number, _: record("main handler", signal=number))
+        record("main handlers installed")
+
+
 class Actions:
     """What a task does. The task's argument names one."""
 
@@ -269,6 +298,16 @@ class Actions:
         if os.getpid() != MAIN:
             signal.signal(signal.SIGTERM, signal.SIG_IGN)
         wait_for_gate(task)
+
+    def handle_signals(task):
+        for number in HANDLED:
+            signal.signal(number, lambda number, _: record("handler", task.request.id, signal=number))
+        record("handlers installed", task.request.id)
+        wait_for_gate(task)
+
+    def log(task):
+        logging.getLogger("shop").info("card %s", "1234")
+        logging.getLogger("shop").info("order %s", Unprintable())
 
     def crash(task):
         if is_first_run(task):

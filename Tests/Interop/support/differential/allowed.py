@@ -175,6 +175,9 @@ ROWS = {
             celery=NEWEST,
         ),
     ],
+    "HUP": [
+        Allowed(["own_handlers"], ["worker"], only_in_chard("import import_modules atexit")),
+    ],
     "The exit status after a cold shutdown": [
         Allowed([*COLD, "soft_shutdown", "remapped_term"], ["worker"], ["final exit.status: 0 -> 1"]),
     ],

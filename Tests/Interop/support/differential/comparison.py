@@ -37,6 +37,8 @@ def sequences(run):
     found, children = defaultdict(list), defaultdict(list)
     for one in events:
         event, task, role = one["event"], one["task"], one.get("role", "final")
+        if task in run.unstored:
+            one["details"].pop("stored", None)
         entry = f"{role} {event}", one["details"]
         if event in run.ignored:
             continue

@@ -16,6 +16,7 @@ from ..waiting import eventually
 
 PROBE = Path(__file__).resolve().parents[2] / "apps" / "probe"
 PROBE_OPTIONS = {"failures": {}, "ready_seconds": 0, "own_logging": False, "timers": False, "exit_wait": 1}
+PROBE_OPTIONS["own_handlers"] = False
 WAIT = 45
 
 
@@ -37,6 +38,8 @@ class Run:
         self.sent = []
         #: Tasks whose events come from several threads at once.
         self.unordered = set()
+        #: Tasks whose stored state is a matter of timing.
+        self.unstored = set()
         #: Events that are a matter of timing in Celery's own worker.
         self.ignored = set()
         #: What the test has seen from outside, as events.
@@ -85,7 +88,7 @@ class Run:
         for event, queue in ("queued", self.queue), ("dead-lettered", f"{self.queue}.dead"):
             for _ in range(self.bare.ready(queue)):
                 self.observed.append({"event": event, "task": self.bare.take(queue)[0].correlation_id, "details": {}})
-        for name in self.sent:
+        for name in (name for name in self.sent if name not in self.unstored):
             stored = self.stored(name)
             details = {"status": stored["status"], "result": stored["result"], "children": stored.get("children")}
             details["traceback"] = bool(stored.get("traceback"))

@@ -4,7 +4,7 @@ Starting a worker costs most, so a scenario has as many cases as can share one.
 """
 
 from datetime import UTC, datetime
-from signal import SIGINT, SIGKILL, SIGQUIT, SIGTERM
+from signal import SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2
 
 from ..waiting import stays
 
@@ -234,6 +234,64 @@ def lost_connection(run):
     run_to_end(run, "after connection loss")
     run.control("shutdown", reply=False)
     run.finish()
+
+
+# Signals
+
+
+@scenario("prefork", celery=["5.7"])
+def own_handlers(run):
+    """The app's signal handlers and log formatter, each signal of a revocation, and HUP while a task runs."""
+    start(run, "-E", own_handlers=True)
+    run.wait_for("main handlers installed")
+    for count, number in enumerate([SIGUSR1, SIGUSR2], 1):
+        run.signal(number)
+        run.wait_for("main handler", count=count)
+    run.send("logs", "log")
+    run.wait_for("task_postrun", "logs")
+    # USR2 comes first, because later children inherit the main process's handler.
+    for number in SIGUSR2, SIGINT, SIGUSR1, SIGTERM, SIGHUP, SIGQUIT, SIGKILL:
+        revoke_unhandled(run, number)
+    for number in SIGINT, SIGUSR1, SIGTERM, SIGHUP, SIGQUIT, SIGUSR2:
+        revoke_handled(run, number)
+    hold(run, "running at HUP")
+    run.signal(SIGHUP)
+    run.until(lambda: not run.is_consuming(), "the consumer to be cancelled")
+    run.open("running at HUP")
+    run.wait_for("main handlers installed", count=2)
+    run_to_end(run, "after HUP")
+    stop(run)
+
+
+def revoke(run, name, number):
+    run.control("revoke", task_id=run.id(name), terminate=True, signal=number.name)
+    run.wait_for("task_revoked", name)
+
+
+def revoke_unhandled(run, number):
+    """A child ignores INT, raises a soft time limit for USR1, and exits for the others."""
+    name, children = number.name, run.count("worker_process_init")
+    hold(run, name)
+    if number == SIGUSR1:
+        # The task's own state and REVOKED are stored at the same time.
+        run.unstored.add(name)
+    revoke(run, name, number)
+    if number == SIGINT:
+        run.open(name)
+    if number in (SIGINT, SIGUSR1):
+        run.wait_for("task_postrun", name)
+    else:
+        run.wait_for("worker_process_init", count=children + 1)
+
+
+def revoke_handled(run, number):
+    name = f"handled {number.name}"
+    hold(run, name, action="handle_signals")
+    run.wait_for("handlers installed", name)
+    revoke(run, name, number)
+    run.wait_for("handler", name)
+    run.open(name)
+    run.wait_for_state(name, "SUCCESS")
 
 
 # Failed startup
