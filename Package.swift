@@ -47,8 +47,8 @@ let sources: Layers = [
         ChardMonitorModel ChardOutbox ChardPostgres ChardRedis ChardSharding ChardTenantStore
         """,
         "ChardGateway": """
-        CeleryWorker ChardAdmin ChardChildProcesses ChardCrypto ChardHTTP ChardIO ChardNIOTLS ChardPostgres ChardPython
-        ChardRedis ChardServices ChardStores ChardWeb ProcessEngine NIOCore NIOHTTP1 NIOPosix
+        CeleryWorker ChardAdmin ChardCrypto ChardHTTP ChardIO ChardNIOTLS ChardPostgres ChardPython ChardRedis
+        ChardServices ChardStores ChardWeb ProcessEngine NIOCore NIOHTTP1 NIOPosix
         """,
     ],
     "AI": [
@@ -125,10 +125,12 @@ let sources: Layers = [
         ChardRedis ChardServices ChardState ChardStores DequeModule Logging OrderedCollections Tracing
         """,
         "ChardMemory": "ChardClient ChardIO ChardState ChardStores OrderedCollections",
-        "ChardPython": "CeleryProtocol ChardChildProcesses ChardIO ChardServices ChardSettings OrderedCollections",
+        "ChardPython": """
+        CeleryProtocol ChardChildProcesses ChardClient ChardIO ChardServices ChardSettings Logging OrderedCollections
+        """,
         "ChardServices": """
-        CeleryProtocol ChardClient ChardConsul ChardCrypto ChardHTTP ChardIO ChardRedis ChardSettings Logging
-        OrderedCollections
+        CeleryProtocol ChardChildProcesses ChardClient ChardConsul ChardCrypto ChardHTTP ChardIO ChardRedis
+        ChardSettings Logging OrderedCollections
         """,
         "ChardStores": """
         CeleryProtocol ChardClient ChardCompression ChardCrypto ChardIO ChardRedis DequeModule OrderedCollections

@@ -9,6 +9,7 @@ from celery import Task, signals
 from celery.backends.cache import CacheBackend
 from chard_worker.gateway.results import Results
 from chard_worker.gateway.sending import Builder, Refused
+from chard_worker.outbox import recording
 from support.tasks import Child, deliver
 
 ID = str(uuid.uuid4())
@@ -138,3 +139,44 @@ def test_only_the_gateways_tasks_are_stored_despite_ignore_result(app, version, 
     task_id = ID[:14] + version + ID[15:]
     Child(app).run(deliver(quiet.s(), task_id=task_id, root_id=task_id, **options))
     assert app.backend.get_task_meta(task_id)["status"] == expected
+
+
+def sent_headers():
+    seen = []
+    signals.before_task_publish.connect(lambda headers, **_: seen.append(headers), weak=False)
+    return seen
+
+
+@pytest.mark.parametrize("objection", ["arguments", "duplicate", "eager"])
+def test_a_sender_that_insists_gets_a_message_with_the_options_of_the_task(app, objection):
+    class Once(Task):
+        def apply_async(self, *args, **options):
+            return None if objection == "duplicate" else super().apply_async(*args, **options)
+
+    def fail():
+        pytest.fail("it must not run")
+
+    app.conf.task_always_eager = objection == "eager"
+    app.task(name="add", base=Once, queue="own", expires=60, time_limit=5)(fail)
+    seen, args = sent_headers(), [1] if objection == "arguments" else []
+    [row] = Builder(app, None).build("add", json.dumps([args, {}, {}]), {"task_id": ID}, None, insists=True)
+    assert (row["queue"], row["ttl"], seen[0]["timelimit"]) == ("own", 60, [5, None])
+
+
+def test_a_sender_that_insists_writes_json_for_a_task_that_the_app_lacks(app):
+    app.conf.update(task_serializer="pickle", task_routes={"*": "all"})
+    [row] = Builder(app, None).build("swift.task", "[[7], {}, {}]", {"task_id": ID}, None, insists=True)
+    assert (row["queue"], json.loads(b64decode(row["envelope"]["body"]))[0]) == ("all", [7])
+
+
+def test_a_refusal_affects_neither_other_calls_nor_later_tasks(app):
+    task, seen = app.task(name="add")(nothing), sent_headers()
+    calls = [
+        {"task": "add", "call": json.dumps([args, {}, {}]), "options": {"task_id": "order-7"}, "own_queue": None}
+        for args in ([], [1])
+    ]
+    built, refused = Builder(app, None).build_all(calls)
+    assert len(built["rows"]) == 1 and refused["refused"].startswith("TypeError")
+    with recording.record():
+        task.delay()
+    assert [headers["id"] == "order-7" for headers in seen] == [True, False]

@@ -23,17 +23,21 @@ from celery.platforms import maybe_drop_privileges, parse_gid, parse_uid
 
 from . import (
     celery_worker,
+    client_options,
     container,
+    detach,
     environment,
     manifest,
     patches,
     redis_transport,
+    reloading,
+    secret_files,
     signing,
     sources,
     tls,
     worker_state,
 )
-from .children import Setup, exit_process
+from .children import Setup, allow_setsid, exit_process
 from .command_line import CommandLine
 from .loader import Loader
 from .main_process import MainProcess
@@ -49,32 +53,36 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
     if line.command == "beat" and line.rest[:1] == ["run"]:
         del line.rest[0]
     is_daemon = line.command == "worker" or line.command == "beat" and all(word[:1] == "-" for word in line.rest[:1])
-    # After a failed import, an ordinary exit would wait for the app's threads, and the next save would never be loaded.
-    reloads = line.command == "worker" and "--reload" in line.rest
+    is_daemon = is_daemon and mode != "send"
+    serves = mode in ("run", "reload")
+    # After a failed import, an ordinary exit would wait for the app's threads, and so would the worker.
+    fail = reloading.abort if mode == "reload" else exit_process
     if not is_daemon:
         # Standard output belongs to the command, not to what the app prints.
         os.dup2(2, 1)
     try:
-        _read_secret_files()
+        secret_files.read()
         celery_worker.disable()
         environment.install()
         tls.install()
         signing.follow_celery()
         if is_daemon:
-            _load_daemon(line, loader, serves=mode == "run")
-        elif mode == "gateway":
+            _install_detach(arguments, loader)
+            reloading.install(loader, is_second_copy=mode == "reload")
+            _load_daemon(line, loader, serves)
+        elif mode in ("gateway", "send"):
             patches.verify(patches.GATEWAY)
             # Not before: importing it patches Celery's producer.
             from . import gateway
 
-            _load(line, lambda app: gateway.serve(app, loader))
+            _load(line, lambda app: gateway.serve(app, loader, is_gateway=mode == "gateway"))
         elif mode == "result":
             patches.verify(patches.GATEWAY)
             from . import foreign_result
 
             _load(line, lambda app: foreign_result.report(app, loader, *line.rest[-3:]))
         else:
-            _load(line, lambda app: loader.report(manifest.of_app(app, line, for_file=mode == "export")))
+            _load(line, lambda app: _run_client(app, line, loader, mode))
     except (Unsupported, patches.IncompatibleLibrary) as error:
         loader.report({"error": str(error)})
     except click.UsageError as error:
@@ -84,34 +92,34 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             # With the status of `sys.exit` in the app, or of its failed import.
             if not isinstance(end.__context__, click.ClickException):
                 loader.report({"exits": True})
-            if reloads:
-                if isinstance(end.code, str):
-                    print(end.code, file=sys.stderr)
-                exit_process(end.code if isinstance(end.code, int) else int(end.code is not None))
-            raise
-        if line.command == "worker" and mode == "run":
+            if isinstance(end.code, str):
+                print(end.code, file=sys.stderr)
+            fail(end.code if isinstance(end.code, int) else int(end.code is not None))
+        if line.command == "worker" and serves:
             # An ordinary exit joins the app's threads, runs its exit handlers and flushes its files.
             raise
     except Exception:
-        if loader.has_reported or not reloads:
+        if loader.has_reported:
             raise
         traceback.print_exc()
-        exit_process(1)
+        fail(1)
     loader.exit()
 
 
-def _read_secret_files() -> None:
-    """Chard takes both URLs from files too, such as Docker secrets, and the app must use the same servers."""
-    for name in manifest.URL_VARIABLES.values():
-        if not (path := os.environ.get(f"{name}_FILE")):
-            continue
-        if os.environ.get(name):
-            raise Unsupported(f"give either {name} or {name}_FILE, not both")
-        try:
-            os.environ[name] = Path(path).read_text("utf-8-sig").strip()
-        except (OSError, UnicodeError) as error:
-            raise Unsupported(f"reading {name}_FILE: {error}") from None
-        del os.environ[f"{name}_FILE"]
+def _run_client(app: Any, line: CommandLine, loader: Loader, mode: str) -> None:
+    loader.report(described := _describe_client(app, line, for_file=mode == "export"))
+    if mode == "run" and line.command == "call" and "for_celery" not in described:
+        patches.verify(patches.GATEWAY)
+        from . import gateway
+
+        gateway.serve_after_manifest(app, loader)
+
+
+def _describe_client(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
+    client_options.add_variables(line)
+    if client_options.is_for_celery(line):
+        return {"protocol": manifest.PROTOCOL, "for_celery": True}
+    return manifest.of_app(app, line, for_file) | {"command_listing": client_options.listing(line.command)}
 
 
 def _load(line: CommandLine, use: Callable[[Any], None]) -> None:
@@ -125,12 +133,19 @@ def _load(line: CommandLine, use: Callable[[Any], None]) -> None:
     _run_celery([*line.globals, "chard-describe"])
 
 
+def _install_detach(arguments: list[str], loader: Loader) -> None:
+    def report(*_: Any, **__: Any) -> NoReturn:
+        command, notes = detach.plan(arguments)
+        loader.report({"protocol": manifest.PROTOCOL, "replacement": command, "notes": notes})
+        loader.exit()
+
+    worker_command.detach = beat_command.detached = report
+
+
 def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     own = line.take(_CHARD_OPTIONS)
     async_concurrency = line.take_value("--async-concurrency")
     reloads = line.command == "worker" and bool(line.take({"--reload": False}))
-    if line.take({"-D": False, "--detach": False}):
-        raise click.UsageError("--detach is not supported; run Chard in the foreground under systemd or in a container")
 
     def describe(worker: Any) -> tuple[dict[str, Any], Setup]:
         try:
@@ -138,6 +153,7 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
             if reloads:
                 described["arguments"].append("--reload")
                 described["sources"] = sources.roots()
+            detach.discard_errors()
             return described, setup
         except (Unsupported, patches.IncompatibleLibrary) as error:
             loader.report({"error": str(error)})
@@ -153,6 +169,7 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     if serves and line.command == "worker":
         _join_terminal()
         worker_state.install()
+        allow_setsid()
     if redis_transport.lacks_library():
         _refuse_redis_connections()
     container.install()

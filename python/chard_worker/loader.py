@@ -31,10 +31,12 @@ class LoaderOrder(NamedTuple):
 
 
 class Loader:
-    def __init__(self) -> None:
+    def __init__(self, descriptor: int = _DESCRIPTOR) -> None:
         self.parent = os.getppid()
-        self.socket = socket.socket(fileno=_DESCRIPTOR)
+        self.socket = socket.socket(fileno=descriptor)
         self.socket.set_inheritable(False)
+        # The app may have set a default timeout for all sockets.
+        self.socket.settimeout(None)
         self.has_reported = False
         self._sending = threading.Lock()
 

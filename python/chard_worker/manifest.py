@@ -14,7 +14,7 @@ from celery import signals
 from celery.exceptions import SecurityError
 from celery.utils.nodenames import node_format
 
-from . import async_tasks, code_version, compatibility, container, environment, patches, signing, tls
+from . import async_tasks, code_version, compatibility, container, environment, monkey_patching, patches, signing, tls
 from .celery_request import has_own_request
 from .children import Setup
 from .command_line import CommandLine
@@ -22,13 +22,13 @@ from .control import own_commands
 from .direct import notes as way_back
 from .parameter_types import type_of
 from .parameters import of_task as task_parameters
+from .secret_files import URL_VARIABLES
 from .settings import Translation, Unsupported, option_rules, translate
 from .settings.backend import class_and_url
-from .worker_options import WorkerOptions
+from .worker_options import WorkerOptions, unused_daemon_options
 
 #: Changes with the manifest or the frames.
 PROTOCOL = 2
-URL_VARIABLES = {"broker": "CELERY_BROKER_URL", "result_backend": "CELERY_RESULT_BACKEND"}
 _SIGNALS = ("task_received", "task_rejected", "task_unknown")
 _DEFAULT_ASYNC_CONCURRENCY = 100
 _FIRST_DIRECTORY = os.getcwd()
@@ -37,7 +37,7 @@ _FIRST_DIRECTORY = os.getcwd()
 def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
     _sign_by_variables(app)
     translation = translate(app, for_file=for_file)
-    manifest = _common(translation, [line.command, *line.rest] if line.command else [])
+    manifest = _common(app, translation, [line.command, *line.rest] if line.command else [])
     if line.command == "check":
         option_rules.check_values(translation.tasks)
         _check_backend_class(app)
@@ -54,6 +54,7 @@ def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
 def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
     app, pool = worker.app, compatibility.pool_name(worker)
     compatibility.check(worker)
+    monkey_patching.follow(worker, pool)
     _sign_by_variables(app)
     signals.celeryd_after_setup.send(sender=worker.hostname, instance=worker, conf=app.conf)
     # First: translating the routes adds their queues to the app's.
@@ -62,7 +63,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     option_rules.check_values(translation.tasks)
     translation.settings.setdefault("worker", {}).update(options.settings)
     notes = translation.notes
-    notes += [*options.notes(), *compatibility.notes(worker), *patches.verify_loaded_app()]
+    notes += [*options.notes(), *compatibility.notes(worker, pool), *patches.verify_loaded_app()]
     notes += way_back.of_worker(app, translation.settings.get("result_backend", {}), own_options)
     beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
     if beat_reasons:
@@ -70,7 +71,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     arguments = ["worker", *options.arguments(), *own_options, *(["-B"] if worker.beat and not beat_reasons else [])]
     asynchronous = _async_tasks(app, pool, notes)
     count = sum(not name.startswith("celery.") for name in app.tasks)
-    manifest = _common(translation, arguments) | _daemon_options(worker.hostname)
+    manifest = _common(app, translation, arguments) | _daemon_options(worker.hostname)
     manifest |= {
         "summary": f"app {app.main or '__main__'}: {count} {'task' if count == 1 else 'tasks'}, "
         f"Celery {celery.__version__}, {sys.executable}, concurrency {options.concurrency} ({pool})",
@@ -87,6 +88,11 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
     return manifest, Setup(worker, pool, asynchronous, runs_beat=bool(beat_reasons))
+
+
+def of_tasks(app: Any, names: list[str]) -> dict[str, Any]:
+    options = translate(app).tasks
+    return {name: _task(app.tasks[name], options.get(name, {}), False) for name in names}
 
 
 def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
@@ -116,10 +122,13 @@ def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, A
     if beat.loglevel != logging.WARNING:
         arguments.append(f"--loglevel={logging.getLevelName(beat.loglevel)}")
     if beat.schedule != "celerybeat-schedule":
-        translation.notes.append("the schedule file is not used: Chard's beat keeps the last runs in Redis")
-    if getattr(beat, "remote_control", None):
-        translation.notes.append("Chard's beat does not answer remote control; use its health port")
-    return _common(translation, arguments) | _daemon_options("celery")
+        translation.notes.append("the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis")
+    if getattr(beat, "remote_control", None) or getattr(beat, "hostname", None):
+        translation.notes.append(
+            "Chard's beat does not answer remote control (--enable-remote-control, --hostname); use its health port"
+        )
+    translation.notes += unused_daemon_options()
+    return _common(beat.app, translation, arguments) | _daemon_options("celery")
 
 
 def _check_backend_class(app: Any) -> None:
@@ -140,12 +149,14 @@ def _sign_by_variables(app: Any) -> bool:
         raise Unsupported(f"applying the CHARD_SIGNING_ variables to the app: {error}") from None
 
 
-def _common(translation: Translation, arguments: list[str]) -> dict[str, Any]:
+def _common(app: Any, translation: Translation, arguments: list[str]) -> dict[str, Any]:
     return {
         "protocol": PROTOCOL,
         "arguments": arguments,
         "settings": translation.settings,
         "notes": translation.notes,
+        "task_names": list(translation.tasks),
+        "has_routes": bool(app.conf.task_routes),
         "content_types": sorted(translation.content_types),
         "shares_backend": translation.shares_backend,
         "foreign_backend": translation.has_foreign_backend,

@@ -26,7 +26,7 @@ package enum BuiltinWorker {
             celery.configuration.section(ProcessSettings.self).url != nil
         {
             celery.logger.notice(
-                "a worker with -A does not drive durable processes. Also run `chard worker -Q \(ProcessEngine.queue)`"
+                "this worker does not drive durable processes. Also run `chard -A APP worker -Q \(ProcessEngine.queue)`"
             )
         }
         try await options.run(celery, companion: companion)

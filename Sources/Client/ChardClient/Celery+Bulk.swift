@@ -31,7 +31,14 @@ extension Celery {
     @discardableResult
     public func send(_ calls: [TaskCall]) async throws -> [String] {
         let (drafts, queues) = try drafts(of: calls)
-        return try await send(drafts, to: queues, timeout: calls.lazy.compactMap(\.options.confirmTimeout).first)
+        var forApp: [String: SendOptions] = [:]
+        if let app = appSender {
+            for (call, draft) in zip(calls, drafts) where app.builds(call.name, as: call.options.appRole) {
+                forApp[draft.id] = call.options
+            }
+        }
+        let timeout = calls.lazy.compactMap(\.options.confirmTimeout).first
+        return try await send(drafts, to: queues, forApp: forApp, timeout: timeout)
     }
 
     /// Routes and encodes a task, for a caller that publishes it itself.

@@ -101,7 +101,7 @@ public final class Celery: Sendable {
         return try await send(drafts, task: T.name, options).map { AsyncResult(id: $0, results: resultStore) }
     }
 
-    /// Sends a task by its name, as Celery's `send_task` does.
+    /// Sends a task by its name, as Celery's `send_task` does. With `-A`, a Python task's own options apply.
     @discardableResult
     public func send(
         _ name: String,
@@ -109,7 +109,7 @@ public final class Celery: Sendable {
         kwargs: CeleryMap = [:],
         _ options: SendOptions = SendOptions()
     ) async throws -> AsyncResult<CeleryValue> {
-        let id = try await send([draft(name, args: args, kwargs: kwargs, options)], task: name, options)[0]
+        let id = try await send([TaskCall(name, args: args, kwargs: kwargs, options)])[0]
         return AsyncResult(id: id, results: resultStore)
     }
 
@@ -174,17 +174,32 @@ public final class Celery: Sendable {
         return try await send(drafts, to: queues, timeout: options.confirmTimeout)
     }
 
-    func send(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws -> [String] {
-        guard let chain = middleware.chain else { return try await sendPrepared(drafts, to: queues, timeout: timeout) }
-        return try await chain.send(drafts, to: queues) { try await self.sendPrepared($0, to: queues, timeout: timeout) }
+    /// - Parameter forApp: By task ID, the options of the tasks whose messages the Python app builds.
+    func send(
+        _ drafts: [TaskMessage.Draft],
+        to queues: [String],
+        forApp: [String: SendOptions] = [:],
+        timeout: Duration?
+    ) async throws -> [String] {
+        guard let chain = middleware.chain else { return try await sendPrepared(drafts, to: queues, forApp, timeout) }
+        return try await chain.send(drafts, to: queues) { try await self.sendPrepared($0, to: queues, forApp, timeout) }
     }
 
-    private func sendPrepared(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws -> [String] {
+    private func sendPrepared(
+        _ drafts: [TaskMessage.Draft],
+        to queues: [String],
+        _ forApp: [String: SendOptions],
+        _ timeout: Duration?
+    ) async throws -> [String] {
+        func send(_ drafts: [TaskMessage.Draft], to queues: [String]) async throws {
+            guard !forApp.isEmpty else { return try await sendAll(drafts, to: queues, timeout: timeout) }
+            try await sendWithApp(drafts, to: queues, given: forApp, timeout: timeout)
+        }
         guard hasUniqueTasks else {
-            try await sendAll(drafts, to: queues, timeout: timeout)
+            try await send(drafts, to: queues)
             return drafts.map(\.id)
         }
-        return try await sendUnique(drafts, to: queues) { try await sendAll($0, to: $1, timeout: timeout) }
+        return try await sendUnique(drafts, to: queues) { try await send($0, to: $1) }
     }
 
     private func sendAll(_ drafts: [TaskMessage.Draft], to queues: [String], timeout: Duration?) async throws {

@@ -86,9 +86,10 @@ final class OutboxDrain {
         var tasks: [OutboxTask] = []
         var invalid: [OutboxTable.Refusal] = []
         tasks.reserveCapacity(rows.count)
-        for row in rows {
+        let built = try await celery.appSender?.build(rows.map { OutboxTask.appCall(for: $0, celery) }, for: celery)
+        for (place, row) in rows.enumerated() {
             do {
-                var task = try OutboxTask(row, celery)
+                var task = try OutboxTask(row, celery, built: try built?[place].get())
                 if row.created <= takeover || doubtful.contains(row.id) { task.markAsRepeat() }
                 tasks.append(task)
             } catch  where !(error is SigningError) {
@@ -96,6 +97,11 @@ final class OutboxDrain {
             }
         }
         try await declarations.prepare(tasks)
+        // An overridden `apply_async` may send further tasks, which have no row.
+        for built in tasks.compactMap(\.built) where built.messages.count > 1 {
+            try await celery.appSender?.declare(built.topologies, with: celery)
+            try await celery.publish(Array(built.messages.dropFirst()))
+        }
         return try await publish(tasks, invalid: invalid)
     }
 
@@ -191,6 +197,7 @@ final class OutboxDrain {
             )
         }
         await celery.announce(sent.lazy.compactMap(\.outgoing))
+        await celery.announce(sent.compactMap(\.built))
     }
 }
 

@@ -24,12 +24,17 @@ struct OutboxTask: Sendable {
     let topology: MessageTopology
     /// For the `task-sent` event. Python apps put their own events into the outbox.
     let outgoing: EncodedTask?
+    let built: AppMessages?
     private(set) var message: BrokerMessage
 
-    init(_ row: OutboxRow, _ celery: Celery) throws {
-        self.row = row
+    /// - Parameter built: What the app of `-A` has built for the row's `appCall`.
+    init(_ row: OutboxRow, _ celery: Celery, built: AppMessages? = nil) throws {
+        (self.row, self.built) = (row, built)
         let ttl = try Self.timeToLive(row)
-        if let args = row.args {
+        if let built {
+            (message, outgoing) = (celery.configuration.catalogue.addressed(built.messages[0]), nil)
+            topology = built.isOwnQueue ? .configured(queue: built.queue) : built.topologies[0]
+        } else if let args = row.args {
             let outgoing = try celery.outgoing(try Self.call(row, args: args, ttl: ttl))
             (message, topology, self.outgoing) = (outgoing.message, .configured(queue: outgoing.queue), outgoing)
         } else {
@@ -47,6 +52,15 @@ struct OutboxTask: Sendable {
         // Every relay gives a row the same token.
         let name = MessageToken.name(from: "outbox", String(row.id), row.taskID, String(row.created))
         if message.mandatory { message.request(MessageToken(name: name)) }
+    }
+
+    /// Nil unless the row comes from SQL, is valid, and names a task whose message the app builds.
+    static func appCall(for row: OutboxRow, _ celery: Celery) -> AppCall? {
+        guard let args = row.args, celery.appSender?.builds(row.name) == true,
+            let call = try? call(row, args: args, ttl: try timeToLive(row)),
+            let queue = try? celery.outgoing(call).queue
+        else { return nil }
+        return AppCall(call, id: call.options.id ?? row.taskID, headers: call.options.headers, queue: queue)
     }
 
     /// An earlier attempt or relay may have sent it.
@@ -83,7 +97,8 @@ struct OutboxTask: Sendable {
             options.eta = Timestamp(microsecondsSince1970: Int64((eta * 1e6).rounded()))
         }
         options.expires = ttl
-        options.priority = UInt8(clamping: row.priority)
+        // 0 is the default of the column.
+        if row.priority != 0 { options.priority = UInt8(clamping: row.priority) }
         return TaskCall(row.name, args: args, kwargs: kwargs, options)
     }
 }

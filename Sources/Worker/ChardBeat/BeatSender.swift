@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardIO
 import ChardStores
+import OrderedCollections
 
 /// Sends the message of one run, as Celery's beat does (`celery/beat.py`, `apply_async`): an ordinary task message with
 /// the header `celery_beat_task`.
@@ -44,8 +45,16 @@ struct BeatSender: Sendable {
         if isBackfill || entry.overlap != .allow { options.headers[Celery.watchedHeader] = true }
         // A result is the quickest sign that a run has ended, and the only one that it has succeeded.
         if isBackfill || entry.overlap != .allow, celery.results != nil { options.ignoreResult = false }
+        options.appRole = Self.appRole(for: entry, celery, isWatched: isBackfill || entry.overlap != .allow)
         options.confirmTimeout = min(celery.configuration.broker.publishTimeout, .seconds(10))
         return try await celery.send(entry.task, args: entry.args, kwargs: entry.kwargs, options).id
+    }
+
+    /// The entries of the app's `beat_schedule` have their tasks' options already. A watched run is searched in its queue.
+    static func appRole(for entry: BeatEntry, _ celery: Celery, isWatched: Bool) -> SendOptions.AppRole {
+        let ofApp = celery.configuration.python?.manifest.settings["beat"]?["entries"]?[entry.name]
+        if ofApp?["task"]?.stringValue == entry.task { return .unused }
+        return isWatched ? .buildsForKnownQueue : .builds
     }
 
     /// A worker has stored something for it.

@@ -27,6 +27,7 @@ package final class EngineResources: Sendable {
         tokens = MessageTokens(context)
         pool = WorkerPool(context, broker, events: events, hasThreads: embedding?.isStepped != true)
         python = pool.python.map { PythonHelper($0, context) }
+        python?.buildMessages(for: context.celery)
         outbox = Outbox(
             results: context.celery.results?.commands,
             keepsDocuments: embedding != nil,

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardChildProcesses
+import ChardClient
 import ChardServices
 import ChardSettings
 import Foundation
@@ -70,10 +71,15 @@ package final class PythonApp: Sendable {
             !isChild && line.asksForReload && program.arguments.contains("worker")
             ? SourceWatch(directory: line.workingDirectory ?? ".", searchPath: searchPath) : nil
         let loader = try await start(program, isChild ? .describe : .run, retryingAfter: sources)
+        if loader.manifest.isForCelery {
+            await loader.exit.wait()
+            throw program.handOver()
+        }
         if !isChild { try await prepareProcess(loader) }
         let app = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram, sources: sources)
         loaded.withLock { $0 = app }
         AppSettings.loaded.withLock { $0 = loader.manifest }
+        if !isChild { AppSender.connect.withLock { $0 = { app.connection(for: $0) } } }
         return Array(loader.manifest.arguments.dropFirst(isWorkerProgram ? 1 : 0))
     }
 

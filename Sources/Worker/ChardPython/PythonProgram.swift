@@ -28,19 +28,44 @@ package struct PythonProgram: Sendable {
     package enum Mode: String {
         /// Report the app, and stay to fork children if the command is `worker`.
         case run
+        /// Like `run`, but stop after the import if the app could notice that older code is still running.
+        case reload
         /// Only report the app.
         case describe
         /// Report the app as settings for a file.
         case export
         /// Stay to build messages and read results for the gateway.
         case gateway
+        /// Stay to build messages for another sender.
+        case send
         /// Report a task's state from the app's result backend.
         case result
+        /// Run one of Celery's own commands.
+        case celery
     }
+
+    /// Replaces this program with Celery's command line. Returns only if that fails.
+    ///
+    /// - Parameter unknown: The error to show if Celery does not have the command either.
+    package func handOver(unknown: String? = nil) -> CeleryError {
+        let request = request(.celery)
+        let own = ProcessInfo.processInfo.environment
+        // The workers that `multi` starts find their own settings.
+        var environment = GlobalOptions(arguments).command == "multi" ? own : request.environment
+        environment[Self.programVariable] = ProcessImage.path
+        environment["_CHARD_UNKNOWN_COMMAND"] = unknown
+        for name in own.keys where environment[name] == nil { unsetenv(name) }
+        for (name, value) in environment where own[name] != value { setenv(name, value, 1) }
+        return .notRunning("\(OwnProcess.replace(with: request.arguments)); \(advice)")
+    }
+
+    /// For `--detach` and `multi`, which start this executable again.
+    private static let programVariable = "_CHARD_PROGRAM"
 
     func request(_ mode: Mode) -> SpawnRequest {
         let start = Self.script.map { [$0] } ?? ["-m", "chard_worker"]
         var environment = ProcessInfo.processInfo.environment
+        environment[Self.programVariable] = ProcessImage.path
         let deployment = DeploymentEnvironment.beforeImport(arguments: arguments, variables: environment)
         environment[DeploymentEnvironment.variable] = mode == .export ? nil : deployment.name
         environment[DeploymentEnvironment.variable + ConfigKeys.fileSuffix] = nil
@@ -53,7 +78,7 @@ package struct PythonProgram: Sendable {
             environment: environment
         )
         // For `breakpoint()`. Other commands read their input themselves.
-        request.inheritsInput = mode == .run && arguments.contains("worker")
+        request.inheritsInput = (mode == .run || mode == .reload) && arguments.contains("worker")
         return request
     }
 

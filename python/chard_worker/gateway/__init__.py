@@ -1,9 +1,11 @@
 """The app's part of `chard -A proj gateway`: it builds messages and reads results, so that all its settings apply.
 
-`Sources/Apps/ChardGateway/App/AppProcess.swift` is the other side. Each request gets one reply, in any order.
+Chard's other senders use it for their messages. `Sources/Worker/ChardPython/AppProcess.swift` is the other side. Each
+request gets one reply, in any order.
 """
 
 import json
+import os
 import struct
 import time
 from collections.abc import Callable
@@ -22,16 +24,16 @@ _LENGTH = struct.Struct(">I")
 _THREADS = 4
 
 
-def serve(app: Any, connection: Loader) -> None:
-    """Returns when the gateway closes the socket."""
+def serve(app: Any, connection: Loader, is_gateway: bool = True) -> None:
+    """Returns when the sender closes the socket."""
     # A task would otherwise run in this process.
     app.conf.task_always_eager = False
     results = Results(app)
-    replies = Replies(app) if results.kind == "replies" else None
+    replies = Replies(app) if is_gateway and results.kind == "replies" else None
     # Separate threads, so that a result backend that hangs does not stop the sending.
     senders, readers = (ThreadPoolExecutor(_THREADS, initializer=app.set_current) for _ in range(2))
     operations: dict[str, tuple[ThreadPoolExecutor, Callable[..., Any]]] = {
-        "build": (senders, sending.Builder(app, replies.queue if replies else None).build),
+        "build_all": (senders, sending.Builder(app, replies.queue if replies else None).build_all),
         "states": (readers, results.states),
         "mark_revoked": (readers, results.mark_revoked),
     }
@@ -47,16 +49,21 @@ def serve(app: Any, connection: Loader) -> None:
             threads.submit(_answer, connection, number, time.monotonic() + seconds, operation, arguments)
 
 
+def serve_after_manifest(app: Any, loader: Loader) -> None:
+    """`chard call` passes a socket if it needs a message, so that the app is imported only once."""
+    if order := loader.receive():
+        loader.report_fork(order.number, os.getpid())
+        serve(app, Loader(order.descriptors[0]), is_gateway=False)
+
+
 def _answer(
     connection: Loader, number: int, deadline: float, operation: Callable[..., Any], arguments: dict[str, Any]
 ) -> None:
     reply: dict[str, Any]
     try:
         if time.monotonic() > deadline:
-            raise TimeoutError("the gateway no longer waits for the reply")
+            raise TimeoutError("the sender no longer waits for the reply")
         reply = {"value": operation(**arguments)}
-    except sending.Refused as refusal:
-        reply = {"refused": str(refusal), "conflict": refusal.is_conflict}
     except BaseException as error:
         reply = {"failed": f"{type(error).__name__}: {error}"}
     django_connections.close_old()

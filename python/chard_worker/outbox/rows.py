@@ -55,8 +55,10 @@ def make_row(
         }
     except (ValueError, struct.error, AMQPError) as error:
         raise ValueError(f"cannot enqueue {name}: {error}") from error
+    message_id = headers.get("id") or fields.get("id")
     return {
-        "task_id": _uuid(headers.get("id") or fields.get("id")),
+        "task_id": _uuid(message_id),
+        "message_id": str(message_id),
         "name": name,
         "queue": queues[0].name if queues else exchange_name or routing_key,
         "ttl": expiration,

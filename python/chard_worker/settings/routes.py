@@ -1,7 +1,7 @@
 """Each queue's `routes`.
 
-Under `-A`, Python code sends with the app's own router. These routes are for what Chard sends: beat, `chard call` and
-Swift tasks. Patterns are copied where Chard reads them alike; for every known task, the router's answer is final.
+Under `-A`, messages are sent with the app's own router. These routes are for beat's entries, and for programs without
+`-A`. Patterns are copied where Chard reads them alike; for every known task, the router's answer is final.
 """
 
 from collections.abc import Iterator, Mapping, Sequence

@@ -93,9 +93,10 @@ struct TaskRepetition: Sendable {
         }
         defer { monitor.changes.announce(.tasks) }
         var options = SendOptions(queue: queue)
-        (options.id, options.shadow) = (claim.newID, shadow)
+        (options.id, options.shadow, options.appRole) = (claim.newID, shadow, .decides)
         if let original = self.options {
-            (options.priority, options.serializer) = (original.priority, original.serializer ?? .json)
+            options.priority = original.priority
+            if let serializer = original.serializer { options.serializer = serializer }
             options.hardTimeLimit = original.timeLimit.map { .seconds($0) }
             options.softTimeLimit = original.softTimeLimit.map { .seconds($0) }
         }
@@ -108,6 +109,10 @@ struct TaskRepetition: Sendable {
             return new
         } catch {
             try? await monitor.history.amend(claim, of: id, newID: nil)
+            if error is AppRefusal {
+                let redaction = monitor.redaction.hidingSecrets(args: .array(args), kwargs: .map(kwargs), of: name)
+                throw PageError.badRequest(redaction.text("Cannot retry the task: \(error)"))
+            }
             throw PageError.unavailable(
                 "The retry was not confirmed: \(error). If the broker has received it anyway, it runs as "
                     + "\(claim.newID). Search for that ID before you retry again."

@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardHistory
 import ChardMonitorModel
+import HTTPTypes
 import OrderedCollections
 import Synchronization
 
@@ -34,7 +35,9 @@ struct SendTask: Action {
         }
         let task = monitor.catalog.description(of: form.name)
         var posting = try form.posting(for: task, monitor.redaction)
-        posting.options.serializer = try Self.serializer(monitor.celery.configuration)
+        if monitor.celery.appSender?.has(form.name) != true {
+            posting.options.serializer = try Self.serializer(monitor.celery.configuration)
+        }
         posting.options.queue = posting.options.queue ?? monitor.reportedQueue(of: form.name)
         self.posting = posting
 
@@ -58,7 +61,8 @@ struct SendTask: Action {
         do {
             id = try await posting.send(form.name, monitor).id
         } catch let error as APIError {
-            throw PageError.unavailable(redaction.text(error.text))
+            let text = redaction.text(error.text)
+            throw error.status == .badRequest ? PageError.badRequest(text) : PageError.unavailable(text)
         }
         receipt.id.withLock { $0 = id }
         await record(posting, id: id, by: identity, in: monitor)
@@ -93,7 +97,7 @@ struct SendTask: Action {
         monitor.changes.announce(.tasks)
     }
 
-    /// JSON, unless the app's `accept_content` lacks it. Signed and encrypted messages contain JSON.
+    /// For a task that the app lacks: JSON, unless the app's `accept_content` lacks it. Signed and encrypted messages contain JSON.
     private static func serializer(_ configuration: WorkerConfiguration) throws(PageError) -> ContentType {
         guard let accepted = configuration.python?.manifest.contentTypes, configuration.signing == nil else {
             return .json

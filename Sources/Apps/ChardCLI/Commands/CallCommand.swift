@@ -56,13 +56,13 @@ struct CallCommand: AsyncParsableCommand {
         name: .long,
         help: """
             The priority, from 0 to 255. On RabbitMQ, higher runs first if the queue has max_priority. On Redis, 0 \
-            runs first and 9 last.
+            runs first and 9 last. Default: the task's own.
             """
     )
-    var priority: UInt8 = 0
+    var priority: UInt8?
 
-    @Option(name: .long, help: "The serializer: json, msgpack or yaml.")
-    var serializer = "json"
+    @Option(name: .long, help: "The serializer: json, msgpack or yaml. Default: the task's own, or json.")
+    var serializer: String?
 
     @Option(name: .long, help: "The task's ID. Default: a new UUID.")
     var taskID: String?
@@ -133,18 +133,17 @@ struct CallCommand: AsyncParsableCommand {
     }
 
     private func options() throws -> SendOptions {
-        guard let type = ContentType(serializer: serializer), [.json, .msgpack, .yaml].contains(type) else {
-            throw ValidationError("--serializer must be json, msgpack or yaml, not \(serializer)")
-        }
         if ignoreResult, waiting.wait != nil {
             throw ValidationError("--wait needs a result and cannot be used with --ignore-result")
         }
-        var options = SendOptions(
-            queue: queue,
-            countdown: countdown?.duration,
-            expires: expires?.duration,
-            priority: priority
-        )
+        var options = SendOptions(queue: queue, countdown: countdown?.duration, expires: expires?.duration)
+        if let priority { options.priority = priority }
+        if let serializer {
+            guard let type = ContentType(serializer: serializer), [.json, .msgpack, .yaml].contains(type) else {
+                throw ValidationError("--serializer must be json, msgpack or yaml, not \(serializer)")
+            }
+            options.serializer = type
+        }
         if agent != nil, queue != nil {
             throw ValidationError("--agent selects the queue and cannot be used with --queue")
         }
@@ -158,8 +157,9 @@ struct CallCommand: AsyncParsableCommand {
         options.agentID = agent
         options.sessionID = session
         options.id = taskID
-        options.serializer = type
-        options.ignoreResult = ignoreResult ? true : nil
+        // --wait needs a result, also of a task that stores none by default.
+        options.ignoreResult = ignoreResult ? true : waiting.wait == nil ? nil : false
+        options.appRole = .decides
         return options
     }
 

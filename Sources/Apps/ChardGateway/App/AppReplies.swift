@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardPython
 import ChardRedis
 import ChardServices
 import Synchronization

@@ -1,6 +1,7 @@
 import CeleryWorker
 import ChardCrypto
 import ChardIO
+import ChardPython
 import ChardRedis
 import Synchronization
 

@@ -13,7 +13,6 @@ final class TaskBackend: Sendable {
         var lastConfirm = MonotonicTime(nanoseconds: 0)
         var app: String?
         var isChecked = false
-        var declared: Set<MessageTopology> = []
     }
 
     let name: String
@@ -22,8 +21,7 @@ final class TaskBackend: Sendable {
     let results: RedisResults
     /// Nil without `-A`.
     let app: AppProcess?
-    /// The app's queues and routes, without those of queues.yaml.
-    let appRoutes: QueueCatalogue?
+    let sender: AppSender?
     let states: TaskStates
     /// Nil with `-A`, because the app's settings are known then.
     let survey: WorkerSurvey?
@@ -43,8 +41,12 @@ final class TaskBackend: Sendable {
         timeout = context.settings.timeout
         let urls = context.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
         let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
-        app = context.celery.configuration.python?.gatewayRequest(in: other).map { AppProcess($0, context: context) }
-        appRoutes = try context.celery.configuration.python.map { try AppSettings.read($0.manifest).0.catalogue }
+        if let python = context.celery.configuration.python, let request = python.gatewayRequest(in: other) {
+            let process = AppProcess(.new(request), for: context.celery, clock: context.clock, timeout: timeout)
+            (app, sender) = (process, AppSender(python) { try await process.build($0) })
+        } else {
+            (app, sender) = (nil, nil)
+        }
         states = TaskStates(results, app: app, context: context)
         survey =
             app == nil && context.settings.checksTaskNames ? WorkerSurvey(environment.celery, context: context) : nil
@@ -89,15 +91,12 @@ final class TaskBackend: Sendable {
 
     func publish(_ tasks: [TaskMessages]) async throws(BrokerError) {
         do throws(BrokerError) {
-            try await declare(tasks.flatMap(\.topologies))
+            try await sender?.declare(tasks.flatMap(\.topologies), with: celery)
             try await celery.publish(tasks.flatMap(\.messages), timeout: timeout)
             status.withLock { $0.lastConfirm = .now }
         } catch {
-            status.withLock { status in
-                // The cause may be that someone has deleted one of them.
-                status.declared = []
-                if error.endsConnection || error.kind == .blocked { status.broker = error }
-            }
+            sender?.forgetDeclarations()
+            if error.endsConnection || error.kind == .blocked { status.withLock { $0.broker = error } }
             throw error
         }
         let events = tasks.flatMap(\.events)
@@ -105,17 +104,6 @@ final class TaskBackend: Sendable {
         try? await withDeadline(timeout, "sending events", clock: celery.clock) {
             await self.celery.announce(tasks.compactMap(\.encoded))
             if !events.isEmpty { try await self.celery.publish(events, timeout: self.timeout) }
-        }
-    }
-
-    /// A user who may not declare a queue may still be able to publish to it.
-    private func declare(_ topologies: [MessageTopology]) async throws(BrokerError) {
-        for topology in topologies where !status.withLock({ $0.declared.contains(topology) }) {
-            do { try await topology.declare(with: celery) } catch { if error.endsConnection { throw error } }
-            status.withLock { status in
-                if status.declared.count >= 10_000 { status.declared = [] }
-                status.declared.insert(topology)
-            }
         }
     }
 

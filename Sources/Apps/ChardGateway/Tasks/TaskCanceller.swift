@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardPython
 import ChardStores
 
 /// Cancels a task in one environment. It also works while no worker is running.

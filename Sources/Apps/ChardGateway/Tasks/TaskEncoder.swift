@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardPython
 import ChardStores
 
 /// The messages of one task.
@@ -32,7 +33,7 @@ struct TaskEncoder {
     func checkQueue(of call: TaskCall) throws(Problem) {
         let configuration = backend.celery.configuration
         if let name = call.options.queue, configuration.broker.isRedis,
-            ReservedNames.isKey(name, in: configuration.broker.redis), backend.appRoutes?[name] == nil,
+            ReservedNames.isKey(name, in: configuration.broker.redis), backend.sender?.routes[name] == nil,
             !configuration.catalogue.queues.contains(where: { $0.name == name })
         {
             throw Problem(.invalid, "the queue's name is a key that Celery or Chard uses in Redis; choose another")
@@ -98,45 +99,19 @@ struct TaskEncoder {
         id: String,
         _ textHeaders: [(name: String, value: String)]
     ) async throws -> TaskMessages? {
-        let (call, celery) = (submission.call, backend.celery)
-        var headers = call.options.headers
+        var (call, headers) = (submission.call, submission.call.options.headers)
         if let session = call.options.sessionID { headers[ClientPolicy.sessionKey] = .string(session) }
         for (name, value) in textHeaders { headers[name] = .string(value) }
-        var options: CeleryMap = ["task_id": .string(id)]
-        options["countdown"] = call.options.countdown.map { .double($0.secondsValue) }
-        options["eta"] = call.options.eta.map { .string($0.iso) }
-        options["expires"] = call.options.expires.map { .double($0.secondsValue) }
-        if submission.hasPriority { options["priority"] = .int(Int(call.options.priority)) }
-        let (chosen, routes) = (try queue(of: call), backend.appRoutes)
-        var ownQueue = CeleryValue.null
-        if call.options.queue == chosen, routes?[chosen] != nil {
-            options["queue"] = .string(chosen)
-        } else if call.options.queue != nil || chosen != routes?.queue(forTask: call.name).name {
-            // The client, a partition or a route in queues.yaml has chosen it.
-            ownQueue = .string(chosen)
+        // A stored end and no TTL, as above.
+        (call.options.ignoreResult, call.options.appRole) = (false, .decides)
+        var appCall = AppCall(call, id: id, headers: headers, queue: try queue(of: call))
+        (appCall.keepsTTL, appCall.passesQueueToApp) = (false, true)
+        switch try await backend.sender?.build([appCall], for: backend.celery).first {
+        case .failure(let refusal)?: throw Problem(refusal.isConflict ? .conflict : .invalid, "\(refusal)")
+        case .success(let built?)?:
+            let (messages, topologies) = (built.messages, built.topologies)
+            return TaskMessages(queue: built.queue, messages: messages, topologies: topologies, events: built.events)
+        default: return nil
         }
-        let text = JSONWriter.bytes([.array(call.args), .map(call.kwargs), .map(headers)])
-        let arguments: CeleryMap = [
-            "task": .string(call.name), "call": .string(String(decoding: text, as: UTF8.self)),
-            "options": .map(options), "own_queue": ownQueue,
-        ]
-        guard let rows = try await backend.app?.ask("build", arguments).arrayValue else { return nil }
-        var task = TaskMessages(
-            queue: ownQueue.stringValue ?? rows.first?["queue"]?.stringValue ?? chosen,
-            messages: []
-        )
-        for row in rows {
-            // Without its TTL, as above.
-            guard let recorded = try RecordedMessage(row["envelope"] ?? .null, ttl: nil, for: celery) else {
-                throw GatewayError("the chard_worker Python package does not match this program")
-            }
-            task.topologies.append(recorded.topology)
-            if recorded.message.mandatory {
-                task.messages.append(recorded.message)
-            } else {
-                task.events.append(recorded.message)
-            }
-        }
-        return task
     }
 }

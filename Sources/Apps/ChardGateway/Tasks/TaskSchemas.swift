@@ -89,7 +89,7 @@ extension TaskSubmission {
             case "countdown": options.countdown = value.doubleValue.map { .seconds($0) }
             case "eta": options.eta = value.stringValue.flatMap { Timestamp(iso: $0.uppercased()) }
             case "expires": options.expires = value.doubleValue.map { .seconds($0) }
-            case "priority": options.priority = UInt8(clamping: value.intValue ?? 0)
+            case "priority": if let number = value.intValue { options.priority = UInt8(clamping: number) }
             case "queue": options.queue = value.stringValue
             case "headers": options.headers = value.mapValue ?? [:]
             case "session": options.sessionID = value.stringValue
@@ -101,7 +101,6 @@ extension TaskSubmission {
         }
         let call = TaskCall(fields.name, args: fields.args, kwargs: fields.kwargs, options)
         self.init(call: call, tenant: tenant, webhook: webhook, environment: environment)
-        hasPriority = body["priority"]?.intValue != nil
         guard options.eta == nil || options.countdown == nil else {
             throw Problem(.invalid, "the task has both eta and countdown; remove one")
         }

@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardIO
+import ChardPython
 import ChardRedis
 import ChardStores
 

@@ -10,8 +10,6 @@ struct TaskSubmission: Sendable {
     var webhook: String?
     /// The environment that the client has named.
     var environment: String?
-    /// Otherwise the app's priority applies.
-    var hasPriority = false
 }
 
 /// What the gateway stores about a task that it has accepted. The task's state is in its environment's result backend.

@@ -23,15 +23,38 @@ extension Celery {
     package func deliver(_ signatures: [Signature], mayRepeat: Bool = false) async -> [Int: Undelivered] {
         let now = Timestamp(microsecondsSince1970: now)
         var undelivered: [Int: Undelivered] = [:]
-        var messages: [(place: Int, message: BrokerMessage)] = []
+        var encoded: [(place: Int, message: SignatureMessage)] = []
         for (place, signature) in signatures.enumerated() {
             do {
-                let message = try SignatureMessage(signature, celery: self, now: now, mayRepeat: mayRepeat)
-                messages.append((place, configuration.catalogue.addressed(BrokerMessage(message.publication))))
+                var message = try SignatureMessage(signature, celery: self, now: now, mayRepeat: mayRepeat)
+                // The sender waits for an end, and the broker would drop an expired message unseen.
+                message.appCall?.keepsTTL = false
+                encoded.append((place, message))
             } catch let error as SigningError {
                 undelivered[place] = Undelivered(description: error.description, isFinal: false)
             } catch {
                 undelivered[place] = Undelivered(description: UnsendableSignature(error).description, isFinal: true)
+            }
+        }
+        var built: [Int: AppMessages] = [:]
+        do {
+            let results = try await appSender?.build(encoded.map(\.message.appCall), for: self) ?? []
+            for ((place, _), result) in zip(encoded, results) {
+                switch result {
+                case .success(let messages): built[place] = messages
+                case .failure(let error): undelivered[place] = Undelivered(description: "\(error)", isFinal: true)
+                }
+            }
+            try await appSender?.declare(built.values.flatMap(\.topologies), with: self)
+        } catch {
+            for (place, message) in encoded where message.appCall != nil {
+                undelivered[place] = Undelivered(description: "\(error)", isFinal: false)
+            }
+        }
+        var messages: [(place: Int, message: BrokerMessage)] = []
+        for (place, one) in encoded where undelivered[place] == nil {
+            for (message, _) in one.messages(built[place], cause: .sender) {
+                messages.append((place, configuration.catalogue.addressed(message)))
             }
         }
         // Missing queues are declared, once.
@@ -57,6 +80,8 @@ extension Celery {
             messages = returned.filter { refused[$0.message.routingKey] == nil }
             if messages.isEmpty { break }
         }
+        if !undelivered.isEmpty { appSender?.forgetDeclarations() }
+        await announce(built.filter { undelivered[$0.key] == nil }.map(\.value))
         return undelivered
     }
 

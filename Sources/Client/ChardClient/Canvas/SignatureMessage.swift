@@ -8,6 +8,8 @@ struct SignatureMessage {
     var publication: TaskPublication
     /// How long it is to wait in the broker.
     var delay = Duration.zero
+    /// Set if the Python app is asked for the message instead.
+    var appCall: AppCall?
 
     /// - Parameters:
     ///   - mayRepeat: Whether the same message may have been sent before.
@@ -37,10 +39,25 @@ struct SignatureMessage {
         try prepare(&draft, key)
         spans?.begin(&draft, exchange: exchange, routingKey: key)
         publication = try celery.publication(of: draft, exchange: exchange, routingKey: key, now: now)
+        if celery.appSender?.builds(signature.task) == true {
+            appCall = AppCall(signature, draft, queue: exchange.isEmpty ? key : nil, parentPriority: parentPriority)
+        }
         // A detour ends at the default exchange; what goes elsewhere waits where it arrives.
         guard exchange.isEmpty, let eta = draft.eta else { return }
         let wait = Duration.microseconds(eta.microsecondsSince1970 - now.microsecondsSince1970)
         if wait > Celery.holdLimit { delay = wait }
+    }
+
+    /// The messages to publish, each with its delay.
+    ///
+    /// - Parameter built: What the app has built for `appCall`.
+    func messages(_ built: AppMessages?, cause: BrokerMessage.Cause) -> [(message: BrokerMessage, delay: Duration)] {
+        guard let built else { return [(BrokerMessage(publication, cause: cause), delay)] }
+        return built.messages.enumerated().map { place, message in
+            var message = message
+            message.cause = cause
+            return (message, place == 0 && message.exchange.isEmpty ? delay : .zero)
+        }
     }
 
     /// An exchange with a routing key, a queue, or what the routes say about the task.

@@ -51,7 +51,7 @@ extension SendOptions {
         }
         expires = reader.duration(keys.expires, in: times) ?? expires
         countdown = reader.duration(keys.countdown, in: times) ?? countdown
-        priority = reader.integer(keys.priority, in: 0...255).map(UInt8.init) ?? priority
+        if let number = reader.integer(keys.priority, in: 0...255) { priority = UInt8(number) }
         softTimeLimit = reader.duration(ConfigKeys.Queue.softTimeLimit, in: .timeLimits) ?? softTimeLimit
         hardTimeLimit = reader.duration(ConfigKeys.Queue.timeLimit, in: .timeLimits) ?? hardTimeLimit
         ignoreResult = reader.flag(keys.ignoreResult) ?? ignoreResult

@@ -22,13 +22,15 @@ package struct PythonManifest: Sendable, Equatable {
         /// The default number of children and a line for the log, if the limits have lowered that number.
         package var concurrency: Int?
         package var note: String?
+        /// The number that Celery would have started instead.
+        package var celeryConcurrency: Int?
         package var guardsMemory: Bool
     }
 
     /// Must match `PROTOCOL` in the Python package.
     private static let version = 2
 
-    private let value: CeleryMap
+    private var value: CeleryMap
 
     package init(_ value: CeleryValue) throws(CeleryError) {
         if let error = value["error"]?.stringValue { throw .notRunning(error) }
@@ -42,9 +44,16 @@ package struct PythonManifest: Sendable, Equatable {
     package var arguments: [String] { strings("arguments") }
     /// A command that must run instead of Chard; empty for none.
     package var replacement: [String] { strings("replacement") }
+    /// Whether the command line uses something that only Celery's own command has.
+    package var isForCelery: Bool { value["for_celery"]?.boolValue ?? false }
+    /// For `--list`, a line for each control command of the app.
+    package var commandListing: [String] { strings("command_listing") }
     /// The app's settings, in the shape of queues.yaml.
     package var settings: CeleryMap { value["settings"]?.mapValue ?? [:] }
     var tasks: CeleryMap { value["tasks"]?.mapValue ?? [:] }
+    package var taskNames: Set<String> { Set(strings("task_names")) }
+    /// Whether the app has `task_routes`, which may also apply to tasks that it lacks.
+    package var hasRoutes: Bool { value["has_routes"]?.boolValue ?? false }
     /// Settings and options that are not honoured, each with its reason.
     package var notes: [String] { strings("notes") }
     /// For the first line of the log.
@@ -77,6 +86,7 @@ package struct PythonManifest: Sendable, Equatable {
             appSize: fields["app_size"]?.intValue,
             concurrency: fields["concurrency"]?.intValue,
             note: fields["note"]?.stringValue,
+            celeryConcurrency: fields["celery_concurrency"]?.intValue,
             guardsMemory: fields["guards_memory"]?.boolValue ?? true
         )
     }
@@ -87,6 +97,12 @@ package struct PythonManifest: Sendable, Equatable {
             ids.count >= 2
         else { return nil }
         return (ids[0], ids[1], Array(ids[2...]))
+    }
+
+    package func with(tasks: CeleryMap) -> Self {
+        var copy = self
+        copy.value["tasks"] = .map(tasks)
+        return copy
     }
 
     private func strings(_ key: String) -> [String] { value[key]?.arrayValue?.compactMap(\.stringValue) ?? [] }

@@ -51,7 +51,8 @@ extension WorkerConfiguration {
     package var drivingProcesses: WorkerConfiguration {
         guard section(ProcessSettings.self).url != nil else { return self }
         var queue = catalogue[ProcessEngine.queue] ?? QueueSettings(name: ProcessEngine.queue)
-        if catalogue[queue.name] == nil {
+        // Under -A, -Q creates the queue with the concurrency of the app's pool.
+        if catalogue[queue.name] == nil || isPythonProcessDriver && queue.concurrency == worker.concurrency {
             (queue.concurrency, queue.prefetch) = (Self.reportsAtOnce, Self.reportsAtOnce)
         }
         // Reports are published to the exchange of this name, whatever a Python app binds the queue to.

@@ -132,6 +132,12 @@ struct RunFinder: Sendable {
         options.id = run.marker
         options.queue = run.queue
         options.priority = entry.options.priority
+        // Only the app knows the task's own priority, so the marker gets the lowest.
+        if !entry.options.hasPriority, celery.configuration.broker.isRedis,
+            celery.appSender?.builds(entry.task, as: BeatSender.appRole(for: entry, celery, isWatched: true)) == true
+        {
+            options.priority = 9
+        }
         options.serializer = entry.options.serializer
         options.ignoreResult = false
         options.shadow = "chard.beat.marker"

@@ -49,7 +49,8 @@ package final class WorkerPool: WorkerComponent {
         state = Mutex(Size(total: initialSize, autoscale: autoscale))
         runners = RunnerPool(
             lanes: lanes.map { ($0.queue.priority, $0.queue.concurrency) },
-            totalSlots: initialSize,
+            // The size of a Python pool must not limit the reports, which need no child.
+            totalSlots: configuration.isPythonProcessDriver ? nil : initialSize,
             maxRunners: min(slots + 4, 1024),
             hasThreads: hasThreads,
             now: { [clock = context.clock] in clock.now }

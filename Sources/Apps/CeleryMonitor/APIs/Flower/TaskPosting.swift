@@ -78,6 +78,7 @@ struct TaskPosting: Sendable {
         case "shadow": options.shadow = try Self.text(name, value)
         case "serializer":
             guard value.stringValue == "json" else { throw .badRequest("Invalid option: serializer must be json") }
+            options.serializer = .json
         default:
             guard Self.ignored.contains(name) else {
                 throw .badRequest("Invalid option: \(name.prefix(60)) is not supported by the monitor")
@@ -116,9 +117,17 @@ struct TaskPosting: Sendable {
     }
 
     /// Publishes; returns when the broker has confirmed.
-    func send(_ task: String, _ monitor: Monitor) async throws -> AsyncResult<CeleryValue> {
+    func send(
+        _ task: String,
+        _ monitor: Monitor,
+        appRole: SendOptions.AppRole = .decides
+    ) async throws -> AsyncResult<CeleryValue> {
+        var options = options
+        options.appRole = appRole
         do {
             return try await monitor.celery.send(task, args: args, kwargs: kwargs, options)
+        } catch let refusal as AppRefusal {
+            throw APIError.badRequest("\(refusal)")
         } catch {
             throw APIError.unavailable("cannot send \(task): \(error)")
         }

@@ -11,7 +11,8 @@ enum TaskSendAPI: API {
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let posting = try TaskPosting(request.body)
         let name = try request.parameter("name")
-        let result = try await posting.send(name, monitor)
+        // Flower uses `send_task`, which does not check the call.
+        let result = try await posting.send(name, monitor, appRole: .builds)
         return .json(.map(try await TaskAnswer.sent(result, monitor))).sending([(name, result.id)])
     }
 }

@@ -48,6 +48,8 @@ enum TaskBulkAPI: API {
             let ids = try await monitor.celery.send(calls)
             let sent = zip(tasks, ids).map { (name: $0["name"]?.stringValue ?? "", id: $1) }
             return .json(["ids": .array(ids.map { .string($0) })]).sending(sent)
+        } catch let refusal as AppRefusal {
+            throw APIError.badRequest("\(refusal)")
         } catch {
             throw APIError.unavailable("cannot send \(Format.number(calls.count, "task")): \(error)")
         }

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardClient
 import OrderedCollections
 
 /// The queues and exchanges that a message needs. Those that exist are used as they are.

@@ -1,5 +1,4 @@
 import CeleryProtocol
-import ChardClient
 import ChardIO
 import Foundation
 

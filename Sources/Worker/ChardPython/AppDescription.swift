@@ -1,27 +1,28 @@
-import CeleryWorker
+import CeleryProtocol
+import ChardClient
 
 /// What the app reports when it has been imported.
-struct AppDescription: Sendable {
-    enum Results: String, Sendable {
+package struct AppDescription: Sendable {
+    package enum Results: String, Sendable {
         case backend
         /// `rpc://`
         case replies
         case disabled = "none"
     }
 
-    let tasks: Set<String>
-    let hasRoutes: Bool
-    let results: Results
+    package let tasks: Set<String>
+    package let hasRoutes: Bool
+    package let results: Results
     /// The tasks that have a result backend of their own.
-    let ownBackends: Set<String>
+    package let ownBackends: Set<String>
     /// The shortest time for which a final state is kept. Nil is for ever.
-    let resultLifetime: Duration?
+    package let resultLifetime: Duration?
 
-    init(_ report: CeleryValue) throws(GatewayError) {
-        if let error = (report["error"] ?? report["usage_error"])?.stringValue { throw GatewayError(error) }
+    init(_ report: CeleryValue) throws(AppUnavailable) {
+        if let error = (report["error"] ?? report["usage_error"])?.stringValue { throw AppUnavailable(error) }
         guard let tasks = report["tasks"]?.arrayValue, let own = report["own_backends"]?.arrayValue,
             let results = report["results"]?.stringValue.flatMap(Results.init)
-        else { throw GatewayError("the import failed; Python has printed the reason") }
+        else { throw AppUnavailable("the import failed; Python has printed the reason") }
         self.tasks = Set(tasks.compactMap(\.stringValue))
         self.results = results
         hasRoutes = report["has_routes"] == true

@@ -1,0 +1,200 @@
+import CeleryProtocol
+import ChardChildProcesses
+import ChardClient
+import ChardIO
+import ChardServices
+import Logging
+import OrderedCollections
+import Synchronization
+
+/// A Python process that has imported the app of `-A`, and serves requests. `python/chard_worker/gateway` is the other side.
+package final class AppProcess: Sendable {
+    package enum Source: Sendable {
+        case new(SpawnRequest)
+        /// The process that has reported the manifest, which saves a second import.
+        case loader(ForkServer)
+    }
+
+    private final class Child: Sendable {
+        let send: @Sendable ([UInt8]) -> Void
+        let kill: @Sendable () -> Void
+        let close: @Sendable () -> Void
+
+        init(_ child: FramedChild) {
+            send = { child.send($0) }
+            kill = { child.kill() }
+            close = { child.close(within: .seconds(2)) }
+        }
+
+        init(_ fork: Fork) {
+            send = { if let frame = FrameReader.frame($0) { fork.send(frame) } else { fork.kill() } }
+            kill = { fork.kill() }
+            close = { fork.close() }
+        }
+    }
+
+    private typealias Reply = AsyncThrowingStream<CeleryValue, any Error>.Continuation
+
+    private struct State {
+        var child: Child?
+        /// It stays while the process is being replaced.
+        var description: AppDescription?
+        /// Nil while the process serves requests.
+        var problem: String? = "it is being imported"
+        /// Until their replies arrive, also if nobody waits for them any more.
+        var requests: [Int: (sent: MonotonicTime, reply: Reply)] = [:]
+        var lastNumber = 0
+        var isClosed = false
+        var starting: Task<Void, any Error>?
+    }
+
+    /// A request that takes this long has a thread that will not return.
+    private static let hangLimit = Duration.seconds(60)
+    /// Bounds the memory of requests that wait for a process that hangs.
+    private static let maxRequests = 50_000
+
+    private let source: Source
+    private let celery: Celery
+    private let clock: any EngineClock
+    private let timeout: Duration
+    private let state = Mutex(State())
+
+    /// - Parameter timeout: For a request that names none.
+    package init(_ source: Source, for celery: Celery, clock: any EngineClock, timeout: Duration) {
+        (self.source, self.celery, self.clock, self.timeout) = (source, celery, clock, timeout)
+    }
+
+    /// Nil before `start` has returned.
+    package var description: AppDescription? { state.withLock { $0.description } }
+    package var problem: String? { state.withLock { $0.problem } }
+
+    /// Returns when the app has been imported.
+    package func start() async throws {
+        let (reports, first) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
+        let callbacks = FramedChild.Callbacks(
+            onFrame: { [self] frame in
+                let value = (try? JSONParser.parse(frame)) ?? .null
+                guard let number = value["number"]?.intValue else {
+                    _ = first.yield(value)
+                    return
+                }
+                state.withLock { $0.requests.removeValue(forKey: number) }?.reply.yield(value)
+            },
+            onEnd: { [self] end in first.finish(throwing: ended(end)) }
+        )
+        let child = try connect(callbacks)
+        do {
+            guard let report = try await reports.first(where: { _ in true }) else { throw CancellationError() }
+            let description = try AppDescription(report)
+            state.withLock { if $0.child === child { ($0.description, $0.problem) = (description, nil) } }
+        } catch {
+            child.kill()
+            throw AppUnavailable("cannot load the Celery app: \(error)")
+        }
+    }
+
+    /// Under the lock, so that the child is known before its end is reported.
+    private func connect(_ callbacks: FramedChild.Callbacks) throws -> Child {
+        try state.withLock { state in
+            guard !state.isClosed else { throw CancellationError() }
+            let child: Child
+            switch source {
+            case .new(let request):
+                let process = try FramedChild()
+                process.start(request, threadName: "chard-python", callbacks)
+                child = Child(process)
+            case .loader(let server): child = Child(try server.fork(0, callbacks))
+            }
+            state.child = child
+            return child
+        }
+    }
+
+    /// For a process that nothing supervises. One that hangs is killed, and replaced at a later call.
+    func startIfNeeded() async throws {
+        killIfHanging()
+        let starting = state.withLock { state in
+            if state.starting == nil, state.child == nil {
+                state.starting = Task {
+                    defer { self.state.withLock { $0.starting = nil } }
+                    try await self.start()
+                }
+            }
+            return state.starting
+        }
+        try await starting?.value
+    }
+
+    private func killIfHanging() {
+        let (child, oldest) = state.withLock { ($0.child, $0.requests.values.lazy.map(\.sent).min()) }
+        guard let child, let oldest, oldest.advanced(by: Self.hangLimit) < .now else { return }
+        celery.logger.error("the Celery app has not answered a request for 60 s; replacing its process")
+        child.kill()
+    }
+
+    /// Replaces a process that has ended or hangs.
+    package func supervise() async {
+        await BackgroundLoop("running the Celery app", every: .seconds(1), for: celery) { [self] _ in
+            killIfHanging()
+            let (isRunning, problem) = state.withLock { ($0.child != nil, $0.problem) }
+            guard !isRunning else { return nil }
+            celery.logger.warning("gateway: importing the Celery app again, because \(problem ?? "it has ended")")
+            try await start()
+            return nil
+        }.run()
+    }
+
+    /// As an `AppSender.Connection`.
+    package func build(_ calls: [CeleryValue]) async throws -> CeleryValue {
+        try await ask("build_all", ["calls": .array(calls)])
+    }
+
+    /// - Throws: `AppUnavailable` or `CeleryError.timedOut`.
+    package func ask(_ operation: String, _ arguments: CeleryMap, timeout: Duration? = nil) async throws -> CeleryValue
+    {
+        let timeout = timeout ?? self.timeout
+        let (replies, reply) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
+        let (child, number) = try state.withLock { state throws(AppUnavailable) in
+            guard let child = state.child, state.problem == nil, state.requests.count < Self.maxRequests else {
+                throw AppUnavailable(state.problem ?? "it does not keep up with the requests")
+            }
+            state.lastNumber += 1
+            state.requests[state.lastNumber] = (.now, reply)
+            return (child, state.lastNumber)
+        }
+        let frame: CeleryValue = [.int(number), .string(operation), .double(timeout.secondsValue), .map(arguments)]
+        child.send(JSONWriter.bytes(frame))
+        let answer = try await withTimeout(timeout, "waiting for the Celery app", clock: clock) {
+            try await replies.first { _ in true } ?? .null
+        }
+        guard let value = answer["value"] else {
+            let error = AppUnavailable(answer["failed"]?.stringValue ?? "it has sent no reply")
+            celery.troubles.note("calling the Celery app", error, isBypassed: true)
+            throw error
+        }
+        return value
+    }
+
+    package func close() {
+        let child = state.withLock { state in
+            state.isClosed = true
+            return state.child
+        }
+        child?.close()
+    }
+
+    private func ended(_ end: FramedChild.End) -> AppUnavailable {
+        let reason =
+            switch end {
+            case .notStarted(let error): "\(error)"
+            case .ended(let status): "its process exited with \(status)"
+            }
+        let requests = state.withLock { state in
+            (state.child, state.problem) = (nil, reason)
+            return exchange(&state.requests, with: [:])
+        }
+        let error = AppUnavailable(reason)
+        for request in requests.values { request.reply.finish(throwing: error) }
+        return error
+    }
+}

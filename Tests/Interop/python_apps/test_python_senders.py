@@ -1,0 +1,106 @@
+"""With `-A`, each of Chard's senders publishes what the task's own `apply_async` does."""
+
+import contextlib
+import json
+import subprocess
+from typing import Any
+
+import pytest
+from support.monitor import LISTENING, Client
+from support.outbox import Outbox
+from support.process import WorkerProcess
+from support.python_apps import PYTHON, PythonApp
+from support.services import Services
+from support.waiting import eventually
+
+pytestmark = [pytest.mark.chard, pytest.mark.any_broker]
+APP = """
+note("import", os.getpid())
+
+def route(name, args, *_, **__):
+    return {"queue": "region-" + args[1]} if name == "ship" else None
+
+app.conf.task_routes = [route]
+OPTIONS = dict(priority=6, expires=600, time_limit=50, soft_time_limit=40, serializer="pickle", compression="zlib")
+
+@app.task(name="ship", ignore_result=True, shadow_name=lambda *_: "ship-parcel", **OPTIONS)
+def ship(sender, region):
+    pass
+
+@signals.before_task_publish.connect
+def stamp(headers, **_):
+    headers["site"] = "berlin"
+"""
+DEFINITION = {"process": "order", "version": "1.0.0", "steps": {"ship": {"task": "ship", "args": ["step", "eu"]}}}
+SAME_HEADERS = ("timelimit", "shadow", "ignore_result", "compression", "site")
+
+
+def take(proj: PythonApp, sender: str) -> dict[str, Any]:
+    """The options of the next message, which must come from that sender. No worker consumes its queue."""
+    with proj.client.connection_for_read() as connection:
+        queue = proj.client.amqp.queues["region-eu"].bind(connection.default_channel)
+        message = eventually(lambda: queue.get(no_ack=True), 60, what=f"the message of {sender}")
+    headers, properties = message.headers, message.properties
+    assert sender in headers["argsrepr"]
+    return {
+        **{name: headers.get(name) for name in SAME_HEADERS},
+        "expires": bool(headers["expires"]),
+        "ttl": properties.get("expiration"),
+        "priority": properties["priority"],
+        "content_type": message.content_type,
+    }
+
+
+def spawn(proj: PythonApp, command: str, *words: str) -> WorkerProcess:
+    log = proj.folder / f"{command}.log"
+    proj.workers.append(WorkerProcess([proj.chard, "-A", "proj", command, *words], log, proj.environment))
+    return proj.workers[-1]
+
+
+def test_every_sender_applies_the_options_of_the_task(proj: PythonApp, services: Services) -> None:
+    proj.write(APP, accept_content=["json", "pickle"])
+    apply = "import proj; proj.ship.delay('control', 'eu')"
+    subprocess.run([PYTHON, "-c", apply], cwd=proj.folder, env=proj.environment, check=True, timeout=60)
+    control = take(proj, "control")
+    assert (control["priority"], control["ttl"], control["site"]) == (6, "600000", "berlin")
+
+    imports = len(proj.notes("import"))
+    assert proj.run("call", "ship", "--args", '["call", "eu"]').returncode == 0
+    assert take(proj, "call") == control
+    assert len(proj.notes("import")) == imports + 1
+    proj.run("call", "ship", "--args", '["given", "eu"]', "--priority", "0", "--serializer", "json")
+    assert take(proj, "given") == control | {"priority": 0, "content_type": "application/json"}
+    assert "TypeError" in proj.run("call", "ship").stderr
+
+    with contextlib.closing(Outbox(services.store("postgres1"), proj.chard, proj.folder, proj.environment)) as outbox:
+        outbox.install()
+        entry = {"task": "ship", "schedule": "1h", "args": ["beat", "eu"]}
+        proj.configure(monitor={"history": ":memory:"}, beat={"entries": {"hourly": entry}})
+        proj.environment |= dict.fromkeys(["CHARD_PROCESSES_URL", "CHARD_RELAY_URL"], outbox.url)
+        proj.environment["FLOWER_UNAUTHENTICATED_API"] = "true"
+        relay, monitor = spawn(proj, "relay"), spawn(proj, "monitor", "--port", "0")
+        driver = proj.start("-Q", "chard.process", "-c", "1", "-E")
+
+        # A step must store its end, so it has no TTL, and does not ignore its result.
+        (proj.folder / "order.yaml").write_text(json.dumps(DEFINITION))
+        assert proj.run("process", "publish", "order.yaml").returncode == 0
+        proj.send("chard.process.start", "order", {}, queue="chard.process")
+        assert take(proj, "step") == control | {"ttl": None, "ignore_result": False}
+
+        after_swift_task = proj.s("ship", "callback", "eu").set(immutable=True)
+        proj.send("system.health.ping", queue="chard.process", link=after_swift_task)
+        assert take(proj, "callback") == control
+
+        assert proj.run("beat", "trigger", "hourly").returncode == 0
+        assert take(proj, "beat") == control
+
+        outbox.column("SELECT chard.enqueue('ship', args => %s)", '["relay", "eu"]')
+        assert take(proj, "relay") == control
+
+        page = Client(monitor.wait_for_log(LISTENING, 60)[0][1], timeout=60)
+        eventually(lambda: ">ship<" in page.get("/send").text, 60, what="the task in the form")
+        page.post("/actions/task-send", {"csrf": page.csrf(), "name": "ship", "args": '["form", "eu"]'}, 303)
+        assert take(proj, "form") == control
+        assert "TypeError" in page.post("/api/task/async-apply/ship", data={}, status=400).text
+        for process in relay, driver:
+            process.stop(30)
