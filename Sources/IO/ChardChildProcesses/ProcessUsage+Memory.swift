@@ -11,31 +11,61 @@ extension ProcessUsage {
         mallopt(M_TRIM_THRESHOLD, 1 << 20)
     }
 
-    /// Takes the program's code out of this process's memory. What is needed again comes back from the system's cache, in a few
-    /// microseconds; but most of what a process needs to start it never needs again.
+    /// Unmaps the code and constants of the executable and its libraries, most of which only the startup needs. A page that
+    /// is needed again comes back from the page cache in a few microseconds.
     package static func letGoOfCode() {
-        guard let mappings = try? String(contentsOfFile: "/proc/self/smaps", encoding: .utf8) else { return }
+        guard let mappings = KernelFile.text("/proc/self/smaps") else { return }
         for range in code(in: mappings) {
             madvise(UnsafeMutableRawPointer(bitPattern: range.lowerBound), range.count, MADV_DONTNEED)
         }
     }
 
-    /// Where files are mapped to be executed (`/proc/self/smaps`, proc(5)). Not where the memory says something else than the
-    /// file, as under a debugger: that would be lost.
-    static func code(in mappings: String) -> [Range<UInt>] {
-        var found: [Range<UInt>] = []
-        var current: Range<UInt>?
-        for line in mappings.split(separator: "\n") {
-            let words = line.split(separator: " ")
-            if words[0].last != ":" {
-                let ends = words[0].split(separator: "-").compactMap { UInt($0, radix: 16) }
-                let isCode = words.count > 5 && words[1] == "r-xp" && words[5].first == "/"
-                current = isCode && ends.count == 2 && ends[0] < ends[1] ? ends[0]..<ends[1] : nil
-            } else if words[0] == "Anonymous:", let range = current {
-                if words.count > 1, words[1] == "0" { found.append(range) }
-                current = nil
-            }
+    /// The ranges in `/proc/self/smaps` (proc(5)) that cannot differ from their files. Changes such as a debugger's
+    /// breakpoints or the loader's relocations would be lost.
+    static func code(in smaps: String) -> [Range<UInt>] {
+        let mappings = Mapping.all(in: smaps)
+        return mappings.enumerated().compactMap { index, mapping in
+            let next = mappings[(index + 1)...].first
+            // Relocated constants are a file's last read-only mapping. Their position identifies them even where an
+            // emulated kernel, such as gVisor or QEMU, reports no changed pages.
+            let precedesRelocations = next?.file == mapping.file && (next?.access == "r--p" || next?.access == "r-xp")
+            let isConstant = mapping.access == "r-xp" || mapping.access == "r--p" && precedesRelocations
+            return isConstant && mapping.file.hasPrefix("/") && mapping.isUnchanged ? mapping.range : nil
         }
-        return found
+    }
+}
+
+private struct Mapping {
+    let range: Range<UInt>
+    let access: String
+    let file: String
+    var isUnchanged = false
+
+    init?(_ line: UnsafePointer<CChar>) {
+        let words = UnsafeRawBufferPointer(start: line, count: strcspn(line, "\n"))
+            .split(separator: UInt8(ascii: " "))
+            .map { String(decoding: $0, as: UTF8.self) }
+        let ends = words.first?.split(separator: "-").compactMap { UInt($0, radix: 16) } ?? []
+        guard words.count >= 5, ends.count == 2, ends[0] < ends[1] else { return nil }
+        (range, access, file) = (ends[0]..<ends[1], words[1], words[5...].joined(separator: " "))
+    }
+
+    /// The text has thousands of lines, so this makes strings only of those that begin a mapping.
+    static func all(in smaps: String) -> [Mapping] {
+        smaps.withCString { text in
+            var found: [Mapping] = []
+            var next: UnsafePointer<CChar>? = text
+            while let line = next {
+                next = strchr(line, 10).map { UnsafePointer($0 + 1) }
+                if isupper(Int32(line.pointee)) == 0 {
+                    if let mapping = Mapping(line) { found.append(mapping) }
+                } else if strncmp(line, "Anonymous:", 10) == 0, !found.isEmpty {
+                    found[found.count - 1].isUnchanged = atol(line + 10) == 0
+                } else if strncmp(line, "Swap:", 5) == 0, atol(line + 5) > 0, !found.isEmpty {
+                    found[found.count - 1].isUnchanged = false
+                }
+            }
+            return found
+        }
     }
 }

@@ -24,6 +24,30 @@ import Testing
         #expect(ProcessUsage.code(in: mappings) == [0x1000..<0x3000, 0x7000..<0x9000])
     }
 
+    @Test(arguments: ["rw-p", "---p"])
+    func constantsAreLetGoButNotRelocations(_ accessAfterRelocations: String) {
+        let mappings = """
+            1000-2000 r--p 00000000 fe:00 12    /lib/one.so
+            Anonymous:             0 kB
+            2000-3000 r-xp 00001000 fe:00 12    /lib/one.so
+            Anonymous:             0 kB
+            Swap:                  4 kB
+            3000-4000 r--p 00002000 fe:00 12    /lib/one.so
+            Anonymous:             0 kB
+            Swap:                  0 kB
+            4000-5000 r--p 00003000 fe:00 12    /lib/one.so
+            Anonymous:             0 kB
+            5000-6000 \(accessAfterRelocations) 00004000 fe:00 12    /lib/one.so
+            Anonymous:             0 kB
+            6000-7000 r--p 00000000 fe:00 13    /lib/relocations at the end.so
+            Anonymous:             0 kB
+            7000-8000 r--p 00000000 fe:00 14    /lib/relocations of another.so
+            Anonymous:             0 kB
+
+            """
+        #expect(ProcessUsage.code(in: mappings) == [0x1000..<0x2000, 0x3000..<0x4000])
+    }
+
     @Test func theProcessGoesOn() throws {
         let mappings = try String(contentsOfFile: "/proc/self/smaps", encoding: .utf8)
         #expect(!ProcessUsage.code(in: mappings).isEmpty)
