@@ -49,7 +49,7 @@ def test_celerys_options_become_chards(describe):
         *"--time-limit=9.0 --without-gossip --config my.yaml".split(),
     }
     assert manifest["async_concurrency"] == 5 and manifest["settings"]["broker"]["url"] == "amqp://other.invalid//"
-    assert [note.partition(":")[0] for note in manifest["notes"]] == ["--umask has no effect"]
+    assert manifest["notes"] == ["--umask has no effect without --detach, as in Celery"]
 
 
 @pytest.mark.parametrize(
@@ -63,11 +63,11 @@ def test_concurrency(describe, options, expected):
 @pytest.mark.parametrize(
     ("arguments", "source", "kind", "word"),
     [
-        ("worker --detach", "", "usage_error", "--detach"),
         ("worker --novel", "", "usage_error", "--novel"),
         ("worker --async-concurrency 0", "", "error", "--async-concurrency"),
         ("worker", "app.conf.worker_pool = 'celery.concurrency.base:BasePool'", "error", "BasePool is not supported"),
         ("worker", "add.Strategy = 'os:getcwd'", "error", "add has a custom Strategy"),
+        ("worker", "app.conf.worker_pool = 'gevent'", "error", "start the worker with -P gevent"),
         ("check", "app.conf.broker_url = 'sqs://'", "error", "only with RabbitMQ"),
     ],
 )
@@ -82,6 +82,22 @@ def test_a_redis_broker_without_its_library_is_explained(describe, command):
     sys.modules["redis"] = None
     source = "app.conf.broker_url = app.conf.result_backend = 'redis://redis.invalid'"
     assert "pip install 'celery[redis]'" in describe(command, source)["error"]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "source", "limits"),
+    [
+        ("-P threads", "add.time_limit = 5", ["time_limit of add"]),
+        ("-P solo --soft-time-limit 5", "", ["soft_time_limit of all tasks"]),
+        ("-P threads", "", []),
+        ("--time-limit 5", "", []),
+    ],
+)
+def test_limits_that_celery_ignores_are_named_at_startup(describe, arguments, source, limits):
+    notes = describe(f"worker {arguments}", source)["notes"]
+    assert [note.partition(",")[0] for note in notes if "enforces" in note] == [
+        f"Chard enforces the {limit}" for limit in limits
+    ]
 
 
 def test_sys_exit_during_the_import_keeps_its_status(tmp_path):

@@ -25,6 +25,14 @@ def _refuse() -> None:
     loader.exit()
 
 
+def _hand_over(arguments: list[str]) -> None:
+    if not __package__:
+        _import_package()
+    from chard_worker.celery_commands import run
+
+    run(arguments)
+
+
 def main() -> None:
     mode, *arguments = sys.argv[1:]
     if debugger := os.environ.pop("_CHARD_DEBUGGER", None):
@@ -34,7 +42,7 @@ def main() -> None:
     if not getattr(sys.flags, "safe_path", False):
         del sys.path[0]
     # A service manager signals every process of the service, and the worker decides what ends when.
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP) if mode != "celery" else ():
         signal.signal(number, lambda *_: None)
     # Celery's thread-local variant of the request stack cannot be replaced; see request_stacks.py.
     os.environ.pop("USE_FAST_LOCALS", None)
@@ -45,6 +53,8 @@ def main() -> None:
             f"error: {sys.executable} cannot import Celery ({error}); "
             "activate the app's virtualenv, or name its Python with --python"
         )
+    if mode == "celery":
+        _hand_over(arguments)
     # gevent must patch the standard library before anything else imports it.
     patch = celery.maybe_patch_concurrency
     patch(["chard", *arguments], patches={"gevent": lambda: patch(["chard", "-P", "gevent"]), "eventlet": _refuse})

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 #: Celery's options that come before the command, and whether each takes a value.
 _GLOBAL = {
     "-A": True,
+    "--app": True,
     "-b": True,
     "--broker": True,
     "--result-backend": True,
@@ -19,6 +20,8 @@ _GLOBAL = {
 }
 #: Chard takes these after the command too. There, `--config` is Chard's settings file.
 _MOVABLE = {name: _GLOBAL[name] for name in ("-b", "--broker", "--result-backend", "--workdir")}
+#: How `ImplicitApp.swift` asks for Celery's default app, which takes its settings from a module.
+_DEFAULT_APP = ["-A", "celery:current_app"]
 
 
 @dataclass
@@ -30,13 +33,19 @@ class CommandLine:
 
     @classmethod
     def parse(cls, arguments: list[str]) -> "CommandLine":
+        line = cls.split(arguments)
+        line.globals += line.take(_MOVABLE)
+        return line
+
+    @classmethod
+    def split(cls, arguments: list[str]) -> "CommandLine":
+        """Leaves the words after the command where they are."""
+        arguments = arguments[2:] if arguments[:2] == _DEFAULT_APP else arguments
         position = 0
         while width := _width(arguments[position:], _GLOBAL):
             position += width
         command, *rest = arguments[position:] or [""]
-        line = cls(arguments[:position], command, rest)
-        line.globals += line.take(_MOVABLE)
-        return line
+        return cls(arguments[:position], command, rest)
 
     def take(self, options: dict[str, bool]) -> list[str]:
         """Removes these options from the rest and returns them."""
@@ -61,4 +70,5 @@ def _width(words: list[str], options: dict[str, bool]) -> int:
         return 0
     if words[0] in options:
         return 2 if options[words[0]] else 1
-    return 1 if options.get(words[0].partition("=")[0]) else 0
+    # As `--broker=URL` or `-bURL`.
+    return 1 if options.get(words[0].partition("=")[0]) or options.get(words[0][:2]) else 0

@@ -1,13 +1,15 @@
 """Turns the options of `celery worker` into Chard's."""
 
 import logging
+import os
 from collections.abc import Iterator
 from typing import Any
 
 import click
 from click.core import ParameterSource
 
-from .settings import consumed_queues
+from . import detach
+from .settings import Unsupported, consumed_queues
 
 #: Chard has these under the same name.
 _SAME = (
@@ -24,12 +26,12 @@ _SAME = (
     "without_heartbeat",
     "heartbeat_interval",
 )
-#: These have no effect, for this reason.
-_IGNORED = {
-    "umask": "as in Celery, it applies only to --detach",
-    "executable": "as in Celery, it applies only to --detach; use --python",
-    "pool_start_method": "children are always forked",
-}
+
+
+def unused_daemon_options() -> list[str]:
+    given = click.get_current_context().params
+    names = [] if detach.is_detached() else [name for name in ("umask", "executable") if given[name] is not None]
+    return [f"--{name} has no effect without --detach, as in Celery" for name in names]
 
 
 class WorkerOptions:
@@ -44,6 +46,11 @@ class WorkerOptions:
             for name, value in context.params.items()
             if context.get_parameter_source(name) is not ParameterSource.DEFAULT
         }
+        if pool == "prefork" and self._given.get("pool_start_method") == "spawn":
+            raise Unsupported(
+                "--pool-start-method spawn is not supported, because Chard always forks its children; if the app is "
+                "not safe to fork, use -P threads or -P solo"
+            )
         self.concurrency: int = 1 if pool == "solo" else worker.max_concurrency or worker.concurrency
         self._queues = consumed_queues(worker.app) + list(self._given.get("exclude_queues") or [])
         #: For the `worker` section.
@@ -77,8 +84,8 @@ class WorkerOptions:
             yield f"--exclude-queues={','.join(given['exclude_queues'])}"
 
     def notes(self) -> Iterator[str]:
-        for name, reason in _IGNORED.items():
-            if self._given.get(name) not in (None, "fork"):
-                yield f"--{name.replace('_', '-')} has no effect: {reason}"
+        yield from unused_daemon_options()
+        if os.environ.get("CELERY_WORKER_BEAT", "").lower() in ("1", "true", "yes", "on") and not self._worker.beat:
+            yield "CELERY_WORKER_BEAT has no effect, as in this version of Celery; pass -B"
         if self._pool != "prefork" and (self._worker.max_tasks_per_child or self._worker.max_memory_per_child):
             yield "max tasks and max memory per child have no effect: as in Celery, only the prefork pool has children"

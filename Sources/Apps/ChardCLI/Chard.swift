@@ -17,6 +17,8 @@ struct Chard: AsyncParsableCommand {
             Settings come from your app (-A), queues.yaml, environment variables (CELERY_BROKER_URL, \
             CELERY_RESULT_BACKEND, CHARD_…) and options. Later ones override earlier ones.
 
+            Celery's other commands, such as multi, shell and flower, work as they do with `celery`.
+
             Exit status: 0 on success, 1 on an error or a failed task, 2 if waiting for a result times out, 64 for an \
             invalid command line, 69 if no worker replies.
 
@@ -82,9 +84,11 @@ struct Chard: AsyncParsableCommand {
         ProcessImage.rememberPath()
         WorkerConfiguration.register(sections: Sections.all)
         do {
-            let words = try PythonApp.resolve(Array(CommandLine.arguments.dropFirst()))
-            let commands = configuration.subcommands.flatMap { [$0._commandName] + $0.configuration.aliases }
-            let arguments = ResultWait.completed(try CeleryArguments.adapted(words, commands: commands + ["help"]))
+            let (given, variables) = (Array(CommandLine.arguments.dropFirst()), ProcessInfo.processInfo.environment)
+            let commands = configuration.subcommands.flatMap { [$0._commandName] + $0.configuration.aliases } + ["help"]
+            try CeleryCommands.handOver(given, variables: variables, unlessAmong: commands)
+            let words = try PythonApp.resolve(try ImplicitApp(arguments: given, variables: variables).completed())
+            let arguments = ResultWait.completed(try CeleryArguments.adapted(words, commands: commands))
             var command = try await asyncParseAsRoot(arguments)
             if let options = command as? WorkerCommand {
                 try await BuiltinWorker.run(options)

@@ -1,5 +1,6 @@
 import ChardPython
 import ChardServices
+import Foundation
 
 /// A sentence that says what a command has changed. It goes to standard error, because scripts read standard output.
 ///
@@ -7,8 +8,10 @@ import ChardServices
 enum Confirmation {
     /// Celery's `--quiet`, which is accepted with `-A`.
     private static var isQuiet: Bool {
-        PythonApp.current != nil
-            && CommandLine.arguments.prefix { $0 != "--" }.contains { ["-q", "--quiet"].contains($0) }
+        guard PythonApp.current != nil else { return false }
+        let variable = ProcessInfo.processInfo.environment["CELERY_QUIET"] ?? ""
+        return ["1", "true", "t", "yes", "y", "on"].contains(variable.lowercased())
+            || CommandLine.arguments.prefix { $0 != "--" }.contains { ["-q", "--quiet"].contains($0) }
     }
 
     /// - Parameter sentence: Must not contain task arguments or stored data, which may be secret.

@@ -32,6 +32,14 @@ package struct SpawnRequest: Sendable {
         SpawnRequest(program: "/proc/self/exe", arguments: arguments, environment: environment)
     }
 
+    /// Runs the program without input or output, and blocks the thread until it has ended.
+    package func runSilently() throws(ProcessError) -> ExitStatus {
+        let null = open("/dev/null", O_RDWR | O_CLOEXEC)
+        guard null >= 0 else { throw ProcessError("opening /dev/null", code: errno) }
+        defer { Descriptors.close(null) }
+        return try ChildProcess(self, descriptors: [null, null, null]).wait()
+    }
+
     /// The path to run: the first executable file of that name in the `PATH`.
     private var path: String {
         guard !program.contains("/") else { return program }

@@ -5,19 +5,26 @@ import Synchronization
 /// Celery's `--pidfile`: holds this process's pid until it exits.
 enum PIDFile {
     private static let path = Mutex<String?>(nil)
+    /// Celery's status for a pid file that is in use (EX_CANTCREAT).
+    private static let inUse: Int32 = 73
 
-    static func create(_ path: String) throws(CeleryError) {
+    static func create(_ path: String) throws {
         let own = ProcessInfo.processInfo.processIdentifier
         let text = (try? String(contentsOfFile: path, encoding: .utf8)) ?? ""
-        if let other = Int32(text.trimmed), other > 0, other != own, kill(other, 0) == 0 || errno == EPERM {
-            throw .notRunning(
+        // As in Celery, a pid that now belongs to another user's process is stale.
+        if let other = Int32(text.trimmed), other > 0, other != own, kill(other, 0) == 0 {
+            throw PythonExit(
+                status: inUse,
                 "the pid file \(path) belongs to the running process \(other); stop it, or use another file"
             )
         }
-        do {
-            try "\(own)\n".write(toFile: path, atomically: false, encoding: .utf8)
-        } catch {
-            throw .notRunning("cannot write the pid file \(path): \(error.localizedDescription)")
+        // Another user may have left it behind.
+        if access(path, W_OK) != 0 { unlink(path) }
+        let descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o644)
+        defer { if descriptor >= 0 { close(descriptor) } }
+        let line = "\(own)\n"
+        guard descriptor >= 0, write(descriptor, line, line.utf8.count) == line.utf8.count else {
+            throw CeleryError.notRunning("cannot write the pid file \(path): \(String(cString: strerror(errno)))")
         }
         Self.path.withLock { $0 = path }
         atexit { if let path = PIDFile.path.withLock({ $0 }) { unlink(path) } }

@@ -10,4 +10,9 @@ package struct PythonExit: Error, CustomStringConvertible {
         status = if case .code(let code) = end { code } else { 1 }
         description = "the app exited with \(end) during startup; see its output above"
     }
+
+    init(status: Int32, _ description: String) {
+        self.status = status
+        self.description = description
+    }
 }

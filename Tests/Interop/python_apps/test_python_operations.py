@@ -90,7 +90,7 @@ def test_what_cannot_run_is_named_at_startup(proj, source, options, expected):
     ("options", "expected"),
     [
         (["-P", "eventlet"], "error: the eventlet pool is not supported"),
-        (["--detach"], "error: --detach is not supported"),
+        (["--detach", "--umask", "rw"], "error: --umask must be a number"),
         (["--concurency", "2"], "error: No such option"),
         (["-l", "LOUD"], "error: Invalid value"),
     ],

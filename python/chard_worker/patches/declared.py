@@ -60,11 +60,16 @@ _COMMAND_LINE = (
     Entry("celery.apps.worker:Worker.start", "take the place of Celery's worker", "self", exact=True),
     Entry("celery.apps.worker:Worker.on_init_blueprint", "set up logging", uses="_custom_logging"),
     Entry("celery.worker.worker:WorkController.setup_instance", "size the pool", uses="concurrency on_init_blueprint"),
+    Entry("celery.apps.worker:Worker.on_before_init", "stop a reload before the app's startup", uses="celeryd_init"),
+    Entry("celery.apps.worker:Worker.setup_includes", "inspect the imported app", "self includes", exact=True),
     Entry("celery.apps.beat:Beat.run", "take the place of Celery's beat", "self", exact=True),
     Entry("celery.bin.worker:worker.callback", "start the worker", uses="Worker start maybe_drop_privileges"),
     Entry("celery.bin.beat:beat.callback", "start beat", uses="Beat run maybe_drop_privileges"),
     Entry("celery.bin.worker:maybe_drop_privileges", "apply --uid and --gid", "uid gid", exact=True),
     Entry("celery.bin.beat:maybe_drop_privileges", "apply --uid and --gid", "uid gid", exact=True),
+    Entry("celery.bin.worker:detach", "apply --detach"),
+    Entry("celery.bin.beat:detached", "apply --detach"),
+    Entry("celery.worker.control:Panel.meta", "find the app's control commands"),
 )
 
 _SETTINGS = (
@@ -110,6 +115,7 @@ _CHILDREN = (
     Entry("billiard.process:BaseProcess.__init__", "fork a child process", uses="_config _popen"),
     Entry("billiard.process:BaseProcess.exitcode", "reap a child with its resource usage", uses="_popen poll"),
     Entry("celery.platforms:set_pdeathsig", "keep children small", "name", exact=True),
+    Entry("billiard.common:REMAP_SIGTERM", "end a child on the same signals as Celery"),
     Entry("billiard.pool:EX_RECYCLE", "report why a child has ended"),
     Entry("celery.worker.control:Panel.data", "run the app's control commands"),
     Entry("kombu.pidbox:Node.dispatch", "run the app's control commands", "self method arguments reply_to ticket"),
@@ -157,8 +163,9 @@ _MAIN_PROCESS = (
     Entry("celery.utils.collections:LimitedSet.__init__", _STATE, "self maxlen expires data"),
     Entry("celery.utils.collections:LimitedSet.add", _STATE, "self item now", exact=True),
     Entry("celery.worker.heartbeat:Heart.__init__", "send heartbeat_sent", "self timer eventer interval"),
+    Entry("kombu.utils.eventio:_selectf", "yield to the app's greenlets"),
     Entry("kombu.asynchronous:Hub.create_loop", _STEPS, "self"),
-    Entry("kombu.asynchronous:Hub.fire_timers", "interrupt a timer that hangs", "self", frame=True),
+    Entry("kombu.asynchronous:Hub.fire_timers", "run timers during a shutdown", "self"),
     Entry("celery.local:Proxy._get_current_object", _STATE, "self"),
     Entry("celery.worker.state:maybe_shutdown", "stop the worker", uses="should_stop should_terminate"),
     Entry(
@@ -255,6 +262,13 @@ _OUTCOMES = (
 
 #: For every app under `chard -A`. The worker imports all of these modules anyway.
 WORKER = (*_COMMAND_LINE, *_SETTINGS, *_CHILDREN, *_MAIN_PROCESS, *_TRACER, *_MESSAGES, *_OUTCOMES)
+
+#: For `chard multi`.
+MULTI = (
+    Entry("celery.apps.multi:Node.__init__", "start Chard's workers", uses="argv"),
+    Entry("celery.apps.multi:Node.start", "start Chard's workers", "self env", uses="argv executable"),
+    Entry("celery.apps.multi:MultiParser.Node", "start Chard's workers"),
+)
 
 #: For apps with the Redis result backend.
 REDIS = (

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardPython
 
 /// `chard inspect` or `chard control`.
 protocol RemoteCallOwner: SendableMetatype {
@@ -33,6 +34,7 @@ struct RemoteCall<Owner: RemoteCallOwner>: ParsableArguments {
     ) async throws -> [ControlClient.Reply]? {
         guard !list, let method else {
             print("\(title) Commands:\n\(RemoteCommand.listing(kind))")
+            for line in PythonApp.current?.manifest.commandListing ?? [] { print("  \(line)") }
             return nil
         }
         let command = try RemoteCommand.named(method, kind)

@@ -25,11 +25,18 @@ package struct DaemonOptions: ParsableArguments {
     var uid: String?
     @Option(help: "Run with this group.")
     var gid: String?
+    @Flag(help: "Run in the background.")
+    var detach = false
+    @Option(help: "With --detach, the umask, e.g. 022.")
+    var umask: String?
+    @Option(help: "With --detach, the Python interpreter.", completion: .file())
+    var executable: String?
 
     package init() {}
 
     package func validate() throws {
         try rejectWithoutApp(["--logfile": logfile, "--pidfile": pidfile, "--uid": uid, "--gid": gid])
+        try rejectWithoutApp(["--detach": detach ? "" : nil, "--umask": umask, "--executable": executable])
     }
 }
 

@@ -35,7 +35,7 @@ public struct SettingsOptions: ParsableArguments {
     public init() {}
 
     package static var appHelp: ArgumentHelp {
-        "Your Celery app, as for `celery -A`, e.g. shop or shop.celery:app. Its settings become the defaults."
+        "Your Celery app, e.g. shop or shop.celery:app. Default: CELERY_APP. Its settings become the defaults."
     }
 
     public func validate() throws { try rejectWithoutApp(["-A": app, "--python": python, "--workdir": workdir]) }

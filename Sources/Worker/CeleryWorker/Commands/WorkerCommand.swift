@@ -12,7 +12,7 @@ public struct WorkerCommand: AsyncParsableCommand {
         abstract: "Run a worker.",
         discussion: """
             With -A, the worker runs the tasks of your Celery app. It accepts the options of `celery worker`, \
-            including your app's own, except --detach.
+            including your app's own, and their variables, such as CELERY_WORKER_CONCURRENCY.
 
             TERM or Ctrl-C starts a warm (graceful) shutdown: the worker stops consuming, requeues the tasks that \
             have not started, and lets running tasks finish. QUIT or a second Ctrl-C starts a cold shutdown, which \
@@ -216,15 +216,23 @@ public struct WorkerCommand: AsyncParsableCommand {
             reloading.cancel()
             watching.cancel()
         }
+        let hadTerminal = isatty(STDOUT_FILENO) != 0
         let obey: @Sendable (UnixSignal, _ isForwarded: Bool) -> Void = { signal, isForwarded in
-            guard let known = ShutdownSignals.Signal(signal) else { return worker.logRunning() }
+            // As under Celery, closing the terminal must not leave the app running in the background.
+            let isHangUp = signal == .sighup && worker.core.python != nil && hadTerminal && isatty(STDOUT_FILENO) == 0
+            let signal = isHangUp ? .sigterm : signal
+            guard let known = ShutdownSignals.Signal(signal) else {
+                worker.core.python?.pool.forward(signal.rawValue)
+                return signal == .sigusr1 ? worker.logRunning() : ()
+            }
             if known == .hup, worker.core.python != nil {
                 reload.yield()
             } else if decisions.value.withLock({ $0.isNew(known, isForwarded: isForwarded) }) {
                 shutDown(worker, for: known, number: signal.rawValue, decisions, logger)
             }
         }
-        let trapped: [UnixSignal] = [.sigterm, .sigint, .sigquit, .sighup, .sigusr1]
+        let trapped: [UnixSignal] =
+            [.sigterm, .sigint, .sigquit, .sighup, .sigusr1] + (worker.core.python == nil ? [] : [.sigusr2])
         worker.core.onPythonSignal.withLock { handler in
             handler = { number in for signal in trapped where signal.rawValue == number { obey(signal, true) } }
         }
