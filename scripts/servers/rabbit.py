@@ -13,6 +13,8 @@ from servers.process import Failure, Process, last_lines, read, wait_for
 
 # As docs/guides/delays.md recommends: a delayed message that missed its queue is sent again after 5 s instead of 3 minutes.
 RESEND_DELAYED = " -rabbit dead_letter_worker_publisher_confirm_timeout 5000"
+# Erlang's threads are not bound to cores, and a second scheduler wakes only under load. This saves CPU time on a shared machine.
+FEWER_WAKEUPS = " +stbt u +swt very_high +SDio 4"
 
 
 class Rabbit:
@@ -32,6 +34,8 @@ class Rabbit:
         self.epmd = Process(instance.folder / "epmd.pid")                # Erlang's port mapper, one for each instance
         # Fresh counts in the management API cost the broker work, which benchmarks don't want.
         self.statistics_interval = 5000 if instance.name == "bench" else 1000
+        # Benchmarks keep RabbitMQ's defaults. Tests would log dozens of lines for each virtual host.
+        self.scheduling, self.log_level = ("", "info") if instance.name == "bench" else (FEWER_WAKEUPS, "warning")
 
     def port(self, name):
         return self.ports[name]
@@ -60,7 +64,7 @@ class Rabbit:
             "RABBITMQ_NODE_PORT": str(self.port("amqp")), "RABBITMQ_DIST_PORT": str(self.port("distribution")),
             "RABBITMQ_CTL_DIST_PORT_MIN": str(self.ports["cli_first"]),
             "RABBITMQ_CTL_DIST_PORT_MAX": str(self.ports["cli_last"]),
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.distribution() + RESEND_DELAYED,
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": self.distribution() + RESEND_DELAYED + self.scheduling,
             "RABBITMQ_CTL_ERL_ARGS": Rabbit.distribution(self),
             "RABBITMQ_CONF_ENV_FILE": "/dev/null", "RABBITMQ_CONFIG_FILE": f"{folder}/rabbitmq.conf",
             "RABBITMQ_CONFIG_FILES": f"{folder}/conf.d/*.conf", "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/plugins",
@@ -86,7 +90,7 @@ class Rabbit:
             "vm_memory_high_watermark.absolute = 2GB",
             "max_message_size = 134217728",                              # 16 MiB by default since 4.0
             "disk_free_limit.absolute = 50MB",
-            "log.file.level = info",
+            f"log.file.level = {self.log_level}",
             "",
         ]))
 
