@@ -9,7 +9,7 @@ import click
 from click.core import ParameterSource
 
 from . import detach
-from .settings import Unsupported, consumed_queues
+from .settings import consumed_queues
 
 #: Chard has these under the same name.
 _SAME = (
@@ -46,11 +46,6 @@ class WorkerOptions:
             for name, value in context.params.items()
             if context.get_parameter_source(name) is not ParameterSource.DEFAULT
         }
-        if pool == "prefork" and self._given.get("pool_start_method") == "spawn":
-            raise Unsupported(
-                "--pool-start-method spawn is not supported, because Chard always forks its children; if the app is "
-                "not safe to fork, use -P threads or -P solo"
-            )
         self.concurrency: int = 1 if pool == "solo" else worker.max_concurrency or worker.concurrency
         self._queues = consumed_queues(worker.app) + list(self._given.get("exclude_queues") or [])
         #: For the `worker` section.
@@ -85,6 +80,11 @@ class WorkerOptions:
 
     def notes(self) -> Iterator[str]:
         yield from unused_daemon_options()
+        if self._pool == "prefork" and self._given.get("pool_start_method") == "spawn":
+            yield (
+                "--pool-start-method spawn is not supported, so the children are forked; if the app is not safe to "
+                "fork, use -P threads or -P solo"
+            )
         if os.environ.get("CELERY_WORKER_BEAT", "").lower() in ("1", "true", "yes", "on") and not self._worker.beat:
             yield "CELERY_WORKER_BEAT has no effect, as in this version of Celery; pass -B"
         if self._pool != "prefork" and (self._worker.max_tasks_per_child or self._worker.max_memory_per_child):
