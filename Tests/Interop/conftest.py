@@ -34,6 +34,7 @@ from support.process import WorkerProcess
 from support.proxy import FaultProxy
 from support.python_apps import PythonApp, forget_results
 from support.redis_bare import RedisBare, bare_client
+from support.redis_renewal import wake_all
 from support.services import ROOT, Services
 
 zstd.register()
@@ -167,6 +168,7 @@ def pytest_terminal_summary(terminalreporter):
 def services(request):
     servers = request.session.stash[SERVICES] = Services(isolation=ISOLATION)
     yield servers
+    wake_all()
     servers.close()
 
 

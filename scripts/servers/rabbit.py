@@ -13,7 +13,7 @@ from servers.process import Failure, Process, last_lines, read, wait_for
 
 # As docs/guides/delays.md recommends: a delayed message that missed its queue is sent again after 5 s instead of 3 minutes.
 RESEND_DELAYED = " -rabbit dead_letter_worker_publisher_confirm_timeout 5000"
-# Erlang's threads are not bound to cores, and a second scheduler wakes only under load. This saves CPU time on a shared machine.
+# Saves CPU time on a shared machine: Erlang's threads are not bound to cores, and more of them wake only under load.
 FEWER_WAKEUPS = " +stbt u +swt very_high +SDio 4"
 
 

@@ -9,7 +9,7 @@ import uuid
 from servers.instance import Instance
 
 from .management import Management
-from .redis_renewal import renew
+from .redis_renewal import renew, rest
 
 
 class Sandbox:
@@ -17,7 +17,7 @@ class Sandbox:
 
     def __init__(self, redis_server):
         self.redis_server, self.uses = redis_server, 0
-        self._vhost = self._backend = self._management = None
+        self._vhost = self._backend = self._management = self._port = None
 
     def vhost(self, management_url):
         self.uses += 1
@@ -33,10 +33,12 @@ class Sandbox:
             # Not through scripts/services, which takes longer to start than this does.
             server = Instance(instance).open().services[self.redis_server]
             renew(server)
-            self._backend = f"redis://{server.describe()}/0"
+            self._backend, self._port = f"redis://{server.describe()}/0", server.port
         return self._backend
 
     def close(self):
+        if self._port is not None:
+            rest(self._port)
         if self._vhost is not None:
             self._management.drop_vhost(self._vhost)
 

@@ -1,5 +1,6 @@
 """Makes a Redis of scripts/services as good as new. Emptying it costs far less than starting it."""
 
+import contextlib
 import shutil
 
 from redis import Redis
@@ -34,6 +35,22 @@ def renew(server):
         FIRST_STATES[server.port] = state(client)
 
 
+def rest(port):
+    """Redis 8 collects its allocator's statistics on each tick of its timer, so an unused server gets fewer ticks."""
+    set_ticks(port, 2)
+
+
+def wake_all():
+    """For whoever uses the servers after the tests."""
+    for port, (settings, _) in FIRST_STATES.items():
+        set_ticks(port, settings["hz"])
+
+
+def set_ticks(port, per_second):
+    with contextlib.suppress(RedisError), connect(port, timeout=2) as client:
+        client.config_set("hz", per_second)
+
+
 def connect(port, timeout):
     return Redis("127.0.0.1", port, socket_timeout=timeout, retry=Retry(NoBackoff(), 0))
 
@@ -45,6 +62,7 @@ def state(client):
 def emptied(port):
     try:
         with connect(port, timeout=2) as client:
+            client.config_set("hz", FIRST_STATES[port][0]["hz"])
             if state(client) != FIRST_STATES[port] or client.info("persistence")["aof_current_size"] > LARGEST_LOG:
                 return False
             for command in EMPTYING:

@@ -158,6 +158,7 @@ class Services:
         """Yields the URL of a new virtual host that belongs to no sandbox."""
         management, name = Management(self.management), f"{prefix}-{uuid.uuid4().hex[:8]}"
         management.make_vhost(name)
+        management.mark_as_used(name)
         try:
             yield self.broker_at(name)
         finally:
