@@ -13,6 +13,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
 
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "create",
             abstract: "Create an API key for a client, and print it.",
             discussion: "Redis stores only a hash, so the key cannot be shown again. It works at once."
         )
@@ -58,7 +59,10 @@ struct GatewayKeysCommand: AsyncParsableCommand {
     }
 
     struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "List the API keys, without their secrets.")
+        static let configuration = CommandConfiguration(
+            commandName: "list",
+            abstract: "List the API keys, without their secrets."
+        )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
 
@@ -90,6 +94,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
 
     struct Rotate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "rotate",
             abstract: "Replace an API key, and print the new one.",
             discussion: "The old key keeps working for a grace period, so you can deploy the new one without downtime."
         )
@@ -126,6 +131,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
 
     struct Revoke: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
+            commandName: "revoke",
             abstract: "Revoke an API key. All replicas reject it within a second."
         )
 
