@@ -23,6 +23,11 @@ package final class PythonLoader: Sendable {
     /// Begins when the process has exited.
     package let exit: Shutdown
 
+    /// In the mode `reload`: the new code imports, but it must not start beside the old.
+    package struct RestartNeeded: Error {
+        package let reason: String
+    }
+
     private let end: End
 
     private final class End: Sendable {
@@ -71,6 +76,7 @@ package final class PythonLoader: Sendable {
             guard let first = await reports.first(where: { _ in true }) else { throw CancellationError() }
             let value = try JSONParser.parse(try first.get())
             if let text = value["usage_error"]?.stringValue { throw PythonUsageError(description: text) }
+            if let reason = value["restart"]?.stringValue { throw RestartNeeded(reason: reason) }
             if value["exits"]?.boolValue == true {
                 await exit.wait()
                 throw PythonExit(last.status.withLock { $0 } ?? .code(1))
