@@ -71,6 +71,18 @@ def test_a_pool_runs_a_task_and_the_process_ends_with_the_socket(app, tmp_path, 
     assert main.finish() == 0
 
 
+def test_threads_run_tasks_when_gevent_has_patched_only_sockets(app, tmp_path):
+    source = "from gevent import monkey; monkey.patch_all(thread=False, select=False)"
+    main, delivery = Loaded(tmp_path, "worker -P threads", source, mode="run"), deliver(app.signature("add", [1]))
+    start_pool(main)
+    child, _ = start_role(main, 1, Role.TASKS)
+    for job in range(3):
+        child.send(channel.RUN, job, channel.EVENTS, delivery.fields, delivery.body)
+        assert child.report()[1:] == (job, channel.End(channel.SUCCEEDED, text="3"))
+    child.socket.close()
+    assert main.finish() == 0
+
+
 def test_a_task_can_start_a_session_and_its_app_can_reap_children(app, tmp_path):
     source = """
         from os import getpid, getsid, setsid

@@ -63,6 +63,12 @@ def test_a_line_is_shown_as_the_app_writes_it(app, handlers, lines):
     assert captured(app, handlers()) == lines
 
 
+def test_a_line_of_another_logger_never_stands_in_for_a_later_one(app):
+    shared, other = handler(level=logging.ERROR), logging.getLogger("library")
+    other.handlers, other.propagate = [shared], False
+    assert captured(app, [shared], lambda: (other.error("elsewhere"), log.warning("dropped"))) == []
+
+
 def test_nothing_is_captured_without_events(app):
     own = handler()
     assert captured(app, [own], flags=0) == [] and logging.getLogger().handlers == [own]

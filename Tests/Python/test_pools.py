@@ -127,6 +127,8 @@ def run_as_child(app, peer, body):
 @pytest.mark.parametrize("is_frame_first", [True, False])
 def test_a_childs_task_is_stopped_once_by_a_signal_with_its_frame(app, peer, number, is_frame_first):
     cleanups = []
+    # As Celery does with REMAP_SIGTERM.
+    signal.signal(signal.SIGQUIT, signal.SIG_IGN)
 
     def body():
         try:

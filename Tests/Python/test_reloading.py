@@ -25,6 +25,9 @@ TRAP = "def trap(*_, **__): open('trapped', 'w')\n"
         ("import atexit; atexit.register(trap)", "the exit handler trap"),
         (THREAD, "the thread Thread-"),
         (LISTENER, "listens on a socket"),
+        ("import socket; server = socket.socket(1, socket.SOCK_DGRAM); server.bind('events')", "listens on a socket"),
+        ("import subprocess; tunnel = subprocess.Popen(['cat'], stdin=subprocess.PIPE)", "starts a process"),
+        ("from shutil import rmtree; rmtree('scratch', ignore_errors=True)", "deletes files"),
         ("import fcntl; fcntl.flock(lock := open('only-one', 'w'), fcntl.LOCK_EX)", "only-one"),
     ],
 )

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from kombu.utils import json as kombu_json
 
-from . import redis_transport
+from . import own_threads, redis_transport
 
 
 class Role(enum.IntEnum):
@@ -34,7 +34,7 @@ ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
 #: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
 READ_SOCKET, FETCH_NOTICES = 40, 41
 
-_READY, _END, _CALL, _SIGNALLED = 1, 2, 3, 4
+_READY, _END, _CALL, _SIGNALLED, _FINISHED = 1, 2, 3, 4, 5
 _ORDER = struct.Struct(">IBIBI")
 _REPORT = struct.Struct(">IBI")
 _END_HEAD = struct.Struct(">IBIBBII")
@@ -92,7 +92,7 @@ class Channel:
     """A child's socket. Any thread may send; one thread at a time may receive."""
 
     def __init__(self, descriptor: int) -> None:
-        self.socket = socket.socket(fileno=descriptor)
+        self.socket: socket.socket = own_threads.for_threads("socket", "socket")(fileno=descriptor)
         self.socket.set_inheritable(False)
         # The app may have set a default timeout for all sockets.
         self.socket.settimeout(None)
@@ -150,6 +150,9 @@ class Channel:
 
     def post_signalled(self, job: int) -> None:
         self._post(_REPORT.pack(5, _SIGNALLED, job))
+
+    def post_finished(self) -> None:
+        self._post(_REPORT.pack(5, _FINISHED, 0))
 
     def _post(self, frame: bytes) -> None:
         """Never waits for the lock, because a signal handler or a finalizer may have interrupted its holder."""

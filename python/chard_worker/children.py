@@ -3,7 +3,6 @@
 import atexit
 import contextlib
 import ctypes
-import faulthandler
 import functools
 import os
 import signal
@@ -68,8 +67,11 @@ def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
     except BaseException:
         traceback.print_exc(file=sys.__stderr__)
         status = 1
-    # Celery's children run no exit handlers, so one that hangs must not keep the child's place.
-    faulthandler.dump_traceback_later(_EXIT_SECONDS, exit=True, file=2)
+    # Celery's children run no exit handlers, so these must neither delay the next child nor hang.
+    with contextlib.suppress(OSError):
+        channel.post_finished()
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(_EXIT_SECONDS)
     exit_process(status)
 
 

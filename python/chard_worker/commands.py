@@ -68,7 +68,8 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         signing.follow_celery()
         if is_daemon:
             _install_detach(arguments, loader)
-            reloading.install(loader, is_second_copy=mode == "reload")
+            if serves and line.command == "worker":
+                reloading.install(loader, is_second_copy=mode == "reload")
             _load_daemon(line, loader, serves)
         elif mode in ("gateway", "send"):
             patches.verify(patches.GATEWAY)

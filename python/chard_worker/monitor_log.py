@@ -21,7 +21,7 @@ _MOST_CHARACTERS = 4000
 
 
 class _Line(NamedTuple):
-    record: int
+    record: logging.LogRecord
     text: str
     #: Whether a formatter has changed the message, for example to mask a value.
     is_changed: bool
@@ -45,13 +45,13 @@ class _Copier:
         text = self._format(record)
         earlier = _written.get()
         # Of several handlers, the one that masks counts.
-        is_settled = earlier is not None and earlier.record == id(record) and earlier.is_changed
+        is_settled = earlier is not None and earlier.record is record and earlier.is_changed
         if isinstance(text, str) and not is_settled and _is_shown(record):
             message = getattr(record, "message", None)
             if isinstance(message, str) and message in text:
-                _written.set(_Line(id(record), message, is_changed=False))
+                _written.set(_Line(record, message, is_changed=False))
             else:
-                _written.set(_Line(id(record), text, is_changed=True))
+                _written.set(_Line(record, text, is_changed=True))
         return text
 
 
@@ -63,7 +63,7 @@ class _Sender(logging.Handler):
         if line is None or job is None:
             return False
         _written.set(None)
-        if line.record == id(record):
+        if line.record is record:
             level = next((name for least, name in _LEVELS if record.levelno >= least), "debug")
             text = line.text[:_MOST_CHARACTERS].encode(errors="replace").decode()
             job.pool.post(job, {"name": "log", "level": level, "text": text})

@@ -1,5 +1,7 @@
 """The threads that this package starts. They are daemons, so that a task that hangs cannot keep the process alive."""
 
+import importlib
+import sys
 import threading
 import time
 import weakref
@@ -8,6 +10,14 @@ from typing import Any
 
 _JOIN_SECONDS = 1.0
 _threads: "weakref.WeakSet[threading.Thread]" = weakref.WeakSet()
+
+
+def for_threads(module: str, name: str) -> Any:
+    """A class that these threads can use. gevent's classes work only if it has patched the threads too."""
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey and not monkey.is_module_patched("threading"):
+        return monkey.get_original(module, name)
+    return getattr(importlib.import_module(module), name)
 
 
 def start(target: Callable[..., object], *args: Any) -> None:

@@ -10,6 +10,7 @@ import contextlib
 import functools
 import json
 import os
+import shutil
 import threading
 import weakref
 from collections.abc import Iterator
@@ -40,15 +41,19 @@ _startup_threads: "weakref.WeakSet[threading.Thread]" = weakref.WeakSet()
 def install(loader: Loader, is_second_copy: bool) -> None:
     """Looks at the app after its import, before any of its startup code runs. A second copy may stop there."""
     begin, include = Worker.on_before_init, Worker.setup_includes
+    watching = contextlib.ExitStack()
+    for module, name in (shutil, "rmtree"), (os, "remove"):
+        watching.enter_context(_watching_deletion(module, name))
 
     def inspect_import(worker: Any) -> None:
-        _held_by_import[:] = [*_resources(), *_threads()]
+        _held_by_import.extend([*_resources(), *_threads(), *_subprocesses()])
         if is_second_copy and (reason := next(iter([*_held_by_import, *_hooks(worker.app)]), None)):
             loader.report({"restart": reason})
             abort(0)
 
     @functools.wraps(begin)
     def on_before_init(worker: Any, *args: Any, **kwargs: Any) -> None:
+        watching.close()
         inspect_import(worker)
         begin(worker, *args, **kwargs)
 
@@ -59,6 +64,24 @@ def install(loader: Loader, is_second_copy: bool) -> None:
             inspect_import(worker)
 
     Worker.on_before_init, Worker.setup_includes = on_before_init, setup_includes
+
+
+@contextlib.contextmanager
+def _watching_deletion(module: Any, name: str) -> Iterator[None]:
+    """An import that clears a folder would clear it again under the running tasks."""
+    delete, is_importing = getattr(module, name), True
+
+    @functools.wraps(delete)
+    def watched(*args: Any, **kwargs: Any) -> Any:
+        if is_importing:
+            _held_by_import.append("importing the app deletes files")
+        return delete(*args, **kwargs)
+
+    setattr(module, name, watched)
+    yield
+    is_importing = False
+    if getattr(module, name) is watched:
+        setattr(module, name, delete)
 
 
 def abort(status: int) -> NoReturn:
@@ -135,6 +158,12 @@ def _threads() -> Iterator[str]:
             yield f"the app has the thread {thread.name}"
 
 
+def _subprocesses() -> Iterator[str]:
+    with contextlib.suppress(OSError):
+        if any(file.read_text() for file in Path("/proc/self/task").glob("*/children")):
+            yield "importing the app starts a process"
+
+
 def _resources() -> Iterator[str]:
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         with contextlib.suppress(OSError):
@@ -151,7 +180,13 @@ def _listens(descriptor: int) -> bool:
     was_blocking = os.get_blocking(descriptor)
     wrapped = _socket.socket(fileno=descriptor)
     try:
-        return bool(wrapped.getsockopt(_socket.SOL_SOCKET, _socket.SO_ACCEPTCONN))
+        if wrapped.type != _socket.SOCK_DGRAM:
+            return bool(wrapped.getsockopt(_socket.SOL_SOCKET, _socket.SO_ACCEPTCONN))
+        address = wrapped.getsockname()
+        if not isinstance(address, tuple):
+            return bool(address)
+        # A client gets its port from this range.
+        return bool(0 < address[1] < int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]))
     finally:
         wrapped.detach()
         # With a default timeout, wrapping a socket makes it non-blocking.

@@ -76,7 +76,8 @@ package struct ImplicitApp {
 
     private func app(for command: String) throws -> String? {
         let interpreter = arguments.value(of: "--python")
-        for candidate in candidates {
+        // A name such as APP may mean something else in a deployment that has Chard's own settings.
+        for candidate in candidates where !(candidate.search.isDoubtful && hasSettingsFile) {
             let outcome = search(candidate.search, interpreter, directory)
             if outcome == .found { return candidate.app }
             if candidate.search.isDoubtful { continue }
@@ -98,7 +99,7 @@ package struct ImplicitApp {
     /// Whether going on without the app could do harm. A worker would reject every task of the app's queues.
     private func needsApp(_ command: String, hasPython: Bool) -> Bool {
         let isDaemon = Self.daemons.contains(command)
-        let choice = arguments.value(of: "--python") ?? variables[ConfigKeys.pythonVariable] ?? variables["VIRTUAL_ENV"]
+        let choice = arguments.value(of: "--python") ?? variables[ConfigKeys.pythonVariable]
         if isDaemon, choice != nil { return true }
         return hasPython && !hasSettingsFile && (isDaemon || Self.celeryClients.contains(command))
     }

@@ -24,6 +24,8 @@ package enum PythonFrame {
         case call = 3
         /// A child of the prefork pool has got a signal to end that the worker has not sent. The job is 0 if it is idle.
         case signalled = 4
+        /// A child has run the app's shutdown receivers, and is about to exit.
+        case finished = 5
     }
 
     package enum Interruption: Equatable {

@@ -45,6 +45,7 @@ struct ImplicitAppTests {
 
     @Test func aVariableOfAnotherProgramIsSkipped() throws {
         #expect(try run("worker", ["APP": "billing"]) == ("worker", []))
+        #expect(try run("worker", ["APP": "shop"], files: ["./queues.yaml"]) == ("worker", []))
         #expect(try run("worker", ["APP": "billing", "CELERY_APP": "shop"]).line == "-A shop worker")
     }
 

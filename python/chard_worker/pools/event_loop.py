@@ -65,7 +65,7 @@ class EventLoopPool(SharedPool):
                 step()
                 del step
 
-        inbox = _Inbox()
+        inbox: _Inbox = own_threads.for_threads("queue", "SimpleQueue")()
         own_threads.start(work)
         return inbox
 

@@ -52,7 +52,7 @@ class ExclusivePool:
         """Serves a child of the prefork pool."""
         self._is_child = True
         for number in _RAISING:
-            if number == signal.SIGUSR1 or signal.getsignal(number) is not signal.SIG_IGN:
+            if number in (signal.SIGUSR1, signal.SIGQUIT) or signal.getsignal(number) is not signal.SIG_IGN:
                 signal.signal(number, self._on_raising_signal)
         signal.signal(signal.SIGINT, signal.SIG_IGN)
         self.remember_handlers()

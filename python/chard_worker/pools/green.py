@@ -1,14 +1,26 @@
 """Celery's gevent pool: a greenlet for each running job."""
 
 import gevent
+import gevent.lock
+import gevent.queue
+import gevent.socket
 
 from .. import stacks
-from ..channel import REPORTS_START
+from ..channel import REPORTS_START, Channel
+from ..execution import Executor
 from ..job import Job
 from .shared import SharedPool, exception_type
 
 
 class GeventPool(SharedPool):
+    def __init__(self, channel: Channel, executor: Executor) -> None:
+        super().__init__(channel, executor)
+        # The app may have left threads unpatched.
+        channel.socket = gevent.socket.socket(fileno=channel.socket.detach())
+        channel.socket.settimeout(None)
+        channel.sending = gevent.lock.Semaphore()
+        self._new_queue = gevent.queue.Queue
+
     def start(self, job: Job) -> None:
         gevent.spawn(lambda: self.finish(job, stacks.run_marked(self._executor.run, job)))
 

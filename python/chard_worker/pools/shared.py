@@ -6,6 +6,7 @@ from typing import Any
 
 from celery.exceptions import SoftTimeLimitExceeded
 
+from .. import own_threads
 from ..channel import INTERRUPT, REPLY, RUN, SOFT_LIMIT, Channel, End
 from ..execution import Executor
 from ..job import Job, Stopped
@@ -18,6 +19,7 @@ class SharedPool(abc.ABC):
         self._channel = channel
         self._executor = executor
         self._jobs: dict[int, Job] = {}
+        self._new_queue = own_threads.for_threads("queue", "Queue")
         self._replies: dict[int, queue.Queue[dict[str, Any]]] = {}
 
     @abc.abstractmethod
@@ -60,7 +62,7 @@ class SharedPool(abc.ABC):
         self._channel.post_call(job.order.job, fields)
 
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
-        waiting: queue.Queue[dict[str, Any]] = queue.Queue()
+        waiting: queue.Queue[dict[str, Any]] = self._new_queue()
         self._replies[fields["id"]] = waiting
         try:
             self.send(job, fields)

@@ -33,7 +33,7 @@ class ThreadPool(SharedPool):
         if self._idle:
             inbox = self._idle.pop()
         else:
-            inbox = _Inbox()
+            inbox = own_threads.for_threads("queue", "SimpleQueue")()
             own_threads.start(self._work, inbox)
         inbox.put(job)
 

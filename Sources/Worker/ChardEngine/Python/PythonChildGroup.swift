@@ -16,6 +16,8 @@ struct PythonChildGroup {
         /// Whether it gets no more jobs, and exits when it has none.
         var isRetiring = false
         var isClosed = false
+        /// Whether only its exit handlers are left, which its successor does not wait for.
+        var hasFinished = false
         /// Whether it was killed for memory, and has yet to exit.
         var isKilled = false
         /// Its bytes when it became ready. Nil unless a memory limit is guarded.
@@ -54,7 +56,7 @@ struct PythonChildGroup {
     var missingCount: Int { size - children.count(where: keepsPlace) }
     var isServing: Bool { size == 0 || children.contains { $0.takesJobs || replacesAfterExit && !$0.jobs.isEmpty } }
 
-    private func keepsPlace(_ child: Child) -> Bool { replacesAfterExit || !child.isRetiring }
+    private func keepsPlace(_ child: Child) -> Bool { replacesAfterExit && !child.hasFinished || !child.isRetiring }
 
     /// The lowest index that no child keeps.
     var freeIndex: Int {

@@ -128,6 +128,17 @@ extension PythonPool {
         maintain()
     }
 
+    /// Flushing traces to a slow server must not hold up the next child.
+    func finished(_ id: Int, _ role: PythonRole) {
+        Task { [self] in
+            try? await Task.sleep(for: .seconds(1))
+            state.withLock { state in
+                if let position = state[role].position(of: id) { state[role].children[position].hasFinished = true }
+            }
+            maintain()
+        }
+    }
+
     private func exited(_ id: Int, _ role: PythonRole, _ end: FramedChild.End) {
         let (child, isStopped) = state.withLock { state -> (PythonChildGroup.Child?, Bool) in
             guard let position = state[role].position(of: id) else { return (nil, state.isStopped) }

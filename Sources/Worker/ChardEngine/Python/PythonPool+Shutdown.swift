@@ -52,7 +52,11 @@ extension PythonPool {
             for main in mains { _ = main.close() }
             let haveExited = { self.state.withLock { $0.main == nil } && mains.allSatisfy(\.hasExited) }
             let end = ContinuousClock.now + Self.handlerLimit
-            _ = await wait(for: "threads and exit handlers", { isOverdue() || limitsThreads && .now >= end }, haveExited)
+            _ = await wait(
+                for: "threads and exit handlers",
+                { isOverdue() || limitsThreads && .now >= end },
+                haveExited
+            )
         }
         kill()
     }

@@ -155,6 +155,7 @@ package final class PythonPool: Sendable {
         }
         switch report {
         case .ready: becameReady(id, role)
+        case .finished: finished(id, role)
         case .signalled: signalled(id, during: number)
         case .end:
             guard let end = PythonJobResult(&frame) else { return discard(id, role) }
