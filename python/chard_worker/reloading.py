@@ -183,10 +183,7 @@ def _listens(descriptor: int) -> bool:
         if wrapped.type != _socket.SOCK_DGRAM:
             return bool(wrapped.getsockopt(_socket.SOL_SOCKET, _socket.SO_ACCEPTCONN))
         address = wrapped.getsockname()
-        if not isinstance(address, tuple):
-            return bool(address)
-        # A client gets its port from this range.
-        return bool(0 < address[1] < int(Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]))
+        return bool(address[1] if isinstance(address, tuple) else address)
     finally:
         wrapped.detach()
         # With a default timeout, wrapping a socket makes it non-blocking.
