@@ -7,7 +7,6 @@ from dataclasses import asdict
 from typing import Any
 
 from ..calls import call_ids
-from ..channel import MAY_REPEAT
 from ..job import Job, Stopped
 from ..steps import enclosing_step
 from .access import Operation, Write
@@ -49,6 +48,9 @@ class WorkerAccess:
 
 
 def may_repeat(job: Job) -> bool:
+    # Not at the top, because a producer needs nothing of the worker.
+    from ..channel import MAY_REPEAT
+
     return bool(job.order.flags & MAY_REPEAT)
 
 
