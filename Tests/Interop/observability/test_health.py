@@ -89,7 +89,9 @@ def test_node_measures_machine_and_process(health):
     assert report["process"]["ok"], report["process"]
     measured = report["process"]["measured"]
     assert measured["pid"] == process.pid
-    assert 1 << 20 < measured["resident_bytes"] <= process.peak_memory()
+    # Once pages have been unmapped, the peak is the kernel's estimate, which lags by a batch of pages for each core.
+    lag = 3 * os.cpu_count() * max(32, 2 * os.cpu_count()) * os.sysconf("SC_PAGESIZE")
+    assert 1 << 20 < measured["resident_bytes"] <= process.peak_memory() + lag
     assert 2 <= measured["threads"] < 1_000 and 5 <= measured["open_files"] < 1_000
     assert 0 < measured["cpu_seconds"] <= process.cpu_seconds() + 0.1
     assert 0 < measured["uptime_seconds"] < 600

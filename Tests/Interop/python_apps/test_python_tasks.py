@@ -398,6 +398,7 @@ def test_signals_bootsteps_requests_and_commands_of_the_main_process(proj):
     replies = proj.client.control.broadcast("double", {"n": 4}, reply=True, limit=1, timeout=WAIT)
     assert replies == [{worker.name: {"doubled": 8, "on": worker.name}}]
     proj.noted("tick")
+    eventually(lambda: proj.notes("signal").count(["worker_process_init"]) == 2, what="the killed child's successor")
     worker.stop()
     seen = list(dict.fromkeys(name for [name] in proj.notes("signal")))
     assert seen[:4] == ["celeryd_init", "worker_init", "celeryd_after_setup", "worker_process_init"]
