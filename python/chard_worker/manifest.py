@@ -122,7 +122,9 @@ def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, A
     if beat.loglevel != logging.WARNING:
         arguments.append(f"--loglevel={logging.getLevelName(beat.loglevel)}")
     if beat.schedule != "celerybeat-schedule":
-        translation.notes.append("the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis")
+        translation.notes.append(
+            "the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis"
+        )
     if getattr(beat, "remote_control", None) or getattr(beat, "hostname", None):
         translation.notes.append(
             "Chard's beat does not answer remote control (--enable-remote-control, --hostname); use its health port"
