@@ -41,6 +41,7 @@ def captured(app, handlers, body=lambda: log.warning("card %s", "1234"), flags=E
     delivery = deliver(define(app)(body).s())
     child = Child(app)
     assert child.run(delivery, flags).kind == SUCCEEDED
+    assert all((call["name"], call["level"]) == ("log", "warning") for call in child.pool.calls)
     return [call["text"] for call in child.pool.calls]
 
 
