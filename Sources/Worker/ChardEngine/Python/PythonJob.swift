@@ -81,7 +81,7 @@ final class PythonJob: Sendable {
     /// Kills its child. What earlier tasks have left running there goes on, as under Celery.
     func killChild() {
         let (fork, start) = state.withLock { ($0.fork, $0.handedAt) }
-        fork?.kill(withProgramsYoungerThan: .nanoseconds(MonotonicTime.now.nanoseconds - start.nanoseconds))
+        fork?.kill(withProgramsYoungerThan: .nanoseconds(MonotonicTime.now.nanoseconds(since: start)))
     }
 
     /// Keeps what its run has used in that process, for the run's last event and the metrics.

@@ -195,7 +195,7 @@ extension PythonPool {
     }
 
     static func blockedText(since: MonotonicTime) -> String {
-        let seconds = (MonotonicTime.now.nanoseconds - since.nanoseconds) / 1_000_000_000
+        let seconds = MonotonicTime.now.nanoseconds(since: since) / 1_000_000_000
         return "the app's code has blocked its main process for \(seconds) s"
     }
 
