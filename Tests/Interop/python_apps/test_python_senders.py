@@ -104,3 +104,12 @@ def test_every_sender_applies_the_options_of_the_task(proj: PythonApp, services:
         assert "TypeError" in page.post("/api/task/async-apply/ship", data={}, status=400).text
         for process in relay, driver:
             process.stop(30)
+
+
+def test_call_runs_receivers_in_the_main_thread(proj: PythonApp) -> None:
+    receiver = "    signal.signal(signal.SIGALRM, signal.SIG_DFL)\n    note('handler', 1)\n"
+    proj.write("import signal\n" + APP + receiver, accept_content=["json", "pickle"])
+    done = proj.run("call", "ship", "--args", '["call", "eu"]')
+    assert done.returncode == 0, done.stderr
+    assert len(proj.notes("handler")) == 1
+    assert take(proj, "call")["site"] == "berlin"

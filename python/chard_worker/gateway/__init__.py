@@ -10,6 +10,7 @@ import struct
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any
 
 from celery.result import denied_join_result
@@ -24,7 +25,7 @@ _LENGTH = struct.Struct(">I")
 _THREADS = 4
 
 
-def serve(app: Any, connection: Loader, is_gateway: bool = True) -> None:
+def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: bool = True) -> None:
     """Returns when the sender closes the socket."""
     # A task would otherwise run in this process.
     app.conf.task_always_eager = False
@@ -46,14 +47,20 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True) -> None:
         while len(head := requests.read(_LENGTH.size)) == _LENGTH.size:
             number, name, seconds, arguments = json.loads(requests.read(*_LENGTH.unpack(head)))
             threads, operation = operations[name]
-            threads.submit(_answer, connection, number, time.monotonic() + seconds, operation, arguments)
+            answer = partial(_answer, connection, number, time.monotonic() + seconds, operation, arguments)
+            if uses_threads:
+                threads.submit(answer)
+            else:
+                answer()
 
 
 def serve_after_manifest(app: Any, loader: Loader) -> None:
     """`chard call` passes a socket if it needs a message, so that the app is imported only once."""
     if order := loader.receive():
         loader.report_fork(order.number, os.getpid())
-        serve(app, Loader(order.descriptors[0]), is_gateway=False)
+        # As under `celery call`, receivers run in the main thread, where they can set signal handlers.
+        app.set_current()
+        serve(app, Loader(order.descriptors[0]), is_gateway=False, uses_threads=False)
 
 
 def _answer(
