@@ -138,6 +138,12 @@ extension PythonPool {
     /// Whether the app's startup code has finished.
     package var isReady: Bool { state.withLock(\.main)?.state.withLock(\.isReady) ?? false }
 
+    /// Whether the worker or the app has begun a shutdown, so that no more tasks start.
+    var isStopping: Bool {
+        let (isDraining, main) = state.withLock { ($0.isDraining, $0.main) }
+        return isDraining || main?.state.withLock(\.isStopping) == true
+    }
+
     // MARK: Calls
 
     private func answer(_ main: PythonMainProcess, _ name: String, _ arguments: CeleryMap) -> CeleryValue? {

@@ -54,7 +54,8 @@ final class PythonPoolExecutor: PythonExecutor {
         }
         run.attach(job)
         defer { run.attach(nil) }
-        if reportsReceived { await helper.notify("received", about: message) }
+        // A message can arrive before the consumers are cancelled. It is requeued, and Celery would not have seen it.
+        if reportsReceived, !helper.pool.isStopping { await helper.notify("received", about: message) }
         if mayBeBlocked { await waitUntilResponsive() }
         guard run.state.withLock({ $0.stop == nil }) else { return .notStarted }
         let completion = await withTaskCancellationHandler {
