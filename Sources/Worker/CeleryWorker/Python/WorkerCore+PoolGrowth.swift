@@ -26,7 +26,7 @@ extension WorkerCore {
             let size = growth.size
             guard pool.size == size, pool.autoscale == nil else { return }
             let count = countKills()
-            if count > kills { growth.ranOutOfMemory() }
+            if count > kills { growth.ranOutOfMemory(at: .now) }
             kills = count
             if growth.size < size {
                 logger.warning("lowering the concurrency to \(growth.size), because the container ran out of memory")
