@@ -3,6 +3,7 @@
 import json
 import uuid
 from base64 import b64decode
+from types import SimpleNamespace
 
 import pytest
 from celery import Task, signals
@@ -180,3 +181,11 @@ def test_a_refusal_affects_neither_other_calls_nor_later_tasks(app):
     with recording.record():
         task.delay()
     assert [headers["id"] == "order-7" for headers in seen] == [True, False]
+
+
+def test_a_request_with_slow_calls_is_answered_in_part(app, monkeypatch):
+    app.task(name="add")(nothing)
+    seen = sent_headers()
+    monkeypatch.setattr("chard_worker.gateway.sending.time", SimpleNamespace(monotonic=lambda: 0.4 * len(seen)))
+    call = {"task": "add", "call": "[[], {}, {}]", "options": {"task_id": ID}, "own_queue": None}
+    assert len(Builder(app, None).build_all([call] * 100)) == len(seen) == 3

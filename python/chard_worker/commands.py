@@ -7,6 +7,7 @@ import contextlib
 import functools
 import os
 import sys
+import threading
 import traceback
 from collections.abc import Callable
 from pathlib import Path
@@ -45,6 +46,10 @@ from .settings import Unsupported
 
 #: Chard's own options of `worker` and `beat`, and whether each takes a value.
 _CHARD_OPTIONS = {"--config": True, "--management": True, "--log-format": True, "--no-lock": False}
+
+
+class _OrdinaryExit(SystemExit):
+    """Ends the process as any Python program ends."""
 
 
 def run(mode: str, arguments: list[str]) -> NoReturn:
@@ -96,7 +101,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             if isinstance(end.code, str):
                 print(end.code, file=sys.stderr)
             fail(end.code if isinstance(end.code, int) else int(end.code is not None))
-        if line.command == "worker" and serves:
+        if line.command == "worker" and serves or isinstance(end, _OrdinaryExit):
             # An ordinary exit joins the app's threads, runs its exit handlers and flushes its files.
             raise
     except Exception:
@@ -113,7 +118,11 @@ def _run_client(app: Any, line: CommandLine, loader: Loader, mode: str) -> None:
         patches.verify(patches.GATEWAY)
         from . import gateway
 
+        # A thread from the import may never end. One that a receiver has started has work to finish.
+        may_hang = any(not one.daemon and one is not threading.current_thread() for one in threading.enumerate())
         gateway.serve_after_manifest(app, loader)
+        if not may_hang:
+            raise _OrdinaryExit(0)
 
 
 def _describe_client(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:

@@ -100,7 +100,10 @@ struct Chard: AsyncParsableCommand {
             guard fflush(nil) == 0 else {
                 throw CeleryError.notRunning("cannot write the output: \(String(cString: strerror(errno)))")
             }
+            await PythonApp.current?.finishCommand()
         } catch {
+            fflush(nil)
+            await PythonApp.current?.finishCommand()
             if let page = HelpPage(requestedBy: error, arguments: CommandLine.arguments.dropFirst()) {
                 end(with: CleanExit.message(page.text))
             }

@@ -57,6 +57,13 @@ struct BeatSender: Sendable {
         return isWatched ? .buildsForKnownQueue : .builds
     }
 
+    func prepare(for entries: [BeatEntry]) {
+        guard let app = celery.appSender,
+            entries.contains(where: { app.builds($0.task, as: Self.appRole(for: $0, celery, isWatched: false)) })
+        else { return }
+        app.prepare()
+    }
+
     /// A worker has stored something for it.
     private func hasArrived(_ id: String) async -> Bool {
         guard let results = celery.results else { return false }

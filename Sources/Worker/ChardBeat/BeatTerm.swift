@@ -51,6 +51,7 @@ struct BeatTerm: Sendable {
             try await beat.overlaps.adopt(entry, lastRun: memory.begun[entry.name] ?? nil)
             items.append(item)
         }
+        beat.sender.prepare(for: items.map(\.entry))
     }
 
     /// Sends what is due now.

@@ -48,8 +48,6 @@ package final class AppProcess: Sendable {
         var starting: Task<Void, any Error>?
     }
 
-    /// A request that takes this long has a thread that will not return.
-    private static let hangLimit = Duration.seconds(60)
     /// Bounds the memory of requests that wait for a process that hangs.
     private static let maxRequests = 50_000
 
@@ -58,6 +56,9 @@ package final class AppProcess: Sendable {
     private let clock: any EngineClock
     private let timeout: Duration
     private let state = Mutex(State())
+
+    /// A request that takes this long has a thread that will not return.
+    private var hangLimit: Duration { max(timeout, .seconds(60)) }
 
     /// - Parameter timeout: For a request that names none.
     package init(_ source: Source, for celery: Celery, clock: any EngineClock, timeout: Duration) {
@@ -127,8 +128,9 @@ package final class AppProcess: Sendable {
 
     private func killIfHanging() {
         let (child, oldest) = state.withLock { ($0.child, $0.requests.values.lazy.map(\.sent).min()) }
-        guard let child, let oldest, oldest.advanced(by: Self.hangLimit) < .now else { return }
-        celery.logger.error("the Celery app has not answered a request for 60 s; replacing its process")
+        guard let child, let oldest, oldest.advanced(by: hangLimit) < .now else { return }
+        let seconds = hangLimit.secondsText
+        celery.logger.error("the Celery app has not answered a request for \(seconds) s; replacing its process")
         child.kill()
     }
 

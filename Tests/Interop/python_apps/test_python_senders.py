@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import socket
 import subprocess
 from typing import Any
 
@@ -113,3 +114,48 @@ def test_call_runs_receivers_in_the_main_thread(proj: PythonApp) -> None:
     assert done.returncode == 0, done.stderr
     assert len(proj.notes("handler")) == 1
     assert take(proj, "call")["site"] == "berlin"
+
+
+CLEANUP = """
+import atexit, threading, time
+
+def slowly(name):
+    time.sleep(0.5)
+    note(name, 1)
+
+atexit.register(slowly, "atexit")
+
+@signals.after_task_publish.connect
+def report(**_):
+    note("published", 1)
+    threading.Thread(target=slowly, args=["thread"]).start()
+"""
+
+
+def test_a_command_waits_for_the_cleanup_of_the_app(proj: PythonApp) -> None:
+    proj.write(APP + CLEANUP, accept_content=["json", "pickle"])
+    done = proj.run("call", "ship", "--args", '["call", "eu"]')
+    assert done.returncode == 0, done.stderr
+    assert [len(proj.notes(name)) for name in ("published", "thread", "atexit")] == [1, 1, 1]
+    assert "TypeError" in proj.run("call", "ship").stderr
+    assert len(proj.notes("atexit")) == 2
+
+
+def test_no_message_is_reported_as_published_without_a_broker(proj: PythonApp) -> None:
+    proj.write(APP + CLEANUP)
+    proj.configure(broker={"publish_timeout": "1s"})
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        url = f"amqp://127.0.0.1:{unused.getsockname()[1]}//"
+        proj.environment |= dict.fromkeys(["CELERY_BROKER_URL", "CHARD_BROKER_URL"], url)
+        done = proj.run("call", "ship", "--args", '["call", "eu"]')
+    assert done.returncode == 1 and "127.0.0.1" in done.stderr, done.stderr
+    assert (len(proj.notes("published")), len(proj.notes("atexit"))) == (0, 1)
+
+
+def test_beat_imports_the_app_for_its_messages_before_the_first_is_due(proj: PythonApp) -> None:
+    proj.write(APP)
+    proj.configure(beat={"entries": {"daily": {"task": "ship", "schedule": "24h", "args": ["beat", "eu"]}}})
+    beat = spawn(proj, "beat")
+    eventually(lambda: len(proj.notes("import")) == 2, 60, what="the second import")
+    beat.stop(30)

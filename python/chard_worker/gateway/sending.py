@@ -1,5 +1,6 @@
 """Builds a task's messages with the app's own `apply_async`. Chard's senders publish them."""
 
+import time
 from collections.abc import Callable
 from contextvars import ContextVar
 from datetime import datetime
@@ -18,6 +19,8 @@ from ..outbox.rows import Row
 logger = get_logger("chard.gateway")
 #: The name and the options of the task whose message has not been built yet.
 _expected: ContextVar[tuple[str, dict[str, Any]] | None] = ContextVar("chard_gateway_task", default=None)
+#: No further call of a request is begun after this time.
+_REQUEST_SECONDS = 1.0
 _BINDING_OPTIONS = (
     *("task_id", "ignore_result", "reply_to", "root_id", "parent_id"),
     *("link", "link_error", "chain", "chord", "group_id", "group_index"),
@@ -40,13 +43,19 @@ class Builder:
         app.send_task = self._send_expected
 
     def build_all(self, calls: list[dict[str, Any]]) -> list[dict[str, Any]]:
-        """For each set of arguments of `build`, its rows or its refusal. AppSender.swift reads the replies."""
+        """For each set of arguments of `build`, its rows or its refusal. AppSender.swift reads the replies.
+
+        It repeats the calls without a reply. So a backlog neither causes a timeout nor blocks a worker's timers.
+        """
         replies: list[dict[str, Any]] = []
+        end = time.monotonic() + _REQUEST_SECONDS
         for call in calls:
             try:
                 replies.append({"rows": self.build(**call)})
             except Refused as refusal:
                 replies.append({"refused": str(refusal), "conflict": refusal.is_conflict})
+            if time.monotonic() > end:
+                break
         return replies
 
     def build(

@@ -11,7 +11,7 @@ package final class AppSender: Sendable {
     /// Makes the connection of a client that has no other. It is set when the app has been loaded.
     package static let connect = Mutex<(@Sendable (Celery) -> Connection)?>(nil)
 
-    /// A worker's main process does nothing else during a request.
+    /// The app may answer only the first of them, if they take long.
     private static let callsPerRequest = 100
 
     /// The app's queues and routes, without those of queues.yaml.
@@ -36,6 +36,9 @@ package final class AppSender: Sendable {
         return (hasRoutes || has(task)) && (role == .decides || !task.hasPrefix("celery."))
     }
 
+    /// Begins to import the app, if that is necessary, so that the first message does not wait for it.
+    package func prepare() { Task { _ = try? await connection([]) } }
+
     /// The app's code may have effects, such as taking a lock, so call it only for tasks that are then published.
     ///
     /// - Returns: For each call its messages. Nil if the call is nil, or the app has neither its task nor a route.
@@ -44,9 +47,9 @@ package final class AppSender: Sendable {
         var results = [Result<AppMessages?, AppRefusal>](repeating: .success(nil), count: calls.count)
         var rest = calls.enumerated().compactMap { place, call in call.map { (place: place, call: $0) } }[...]
         while case let part = rest.prefix(Self.callsPerRequest), !part.isEmpty {
-            rest = rest.dropFirst(part.count)
             let replies = try await connection(part.map { $0.call.request(routes) }).arrayValue ?? []
-            guard replies.count == part.count else { throw AppUnavailable.mismatch }
+            guard (1...part.count).contains(replies.count) else { throw AppUnavailable.mismatch }
+            rest = rest.dropFirst(replies.count)
             for ((place, call), reply) in zip(part, replies) {
                 if let reason = reply["refused"]?.stringValue {
                     results[place] = .failure(AppRefusal(reason: reason, isConflict: reply["conflict"] == true))

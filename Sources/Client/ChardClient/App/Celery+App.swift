@@ -54,6 +54,8 @@ extension Celery {
         given: [String: SendOptions],
         timeout: Duration?
     ) async throws {
+        // The app sends `after_task_publish` when it has built a message, and must not if the broker is unavailable.
+        try await publisher.perform(timeout: timeout ?? configuration.broker.publishTimeout) { _ in }
         let own = try await SendSpans.during { spans in
             var drafts = drafts
             for place in drafts.indices { spans?.begin(&drafts[place], routingKey: queues[place]) }
