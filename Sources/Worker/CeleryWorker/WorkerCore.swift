@@ -18,8 +18,6 @@ final class WorkerCore: WorkerComponent {
     let shutdown = Shutdown()
     let coldShutdown = Shutdown()
     let suspension = Mutex(Suspension())
-    /// How many children the memory guard has killed.
-    let memoryKills = Atomic<Int>(0)
 
     init(
         celery: Celery,

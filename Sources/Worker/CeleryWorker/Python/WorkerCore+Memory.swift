@@ -3,7 +3,6 @@ import ChardIO
 import ChardPython
 import ChardServices
 import Logging
-import Synchronization
 
 /// Keeps a Python app below its container's memory limit, as the ``MemoryPolicy`` decides.
 extension WorkerCore {
@@ -35,9 +34,7 @@ extension WorkerCore {
     /// Returns false if no child has the memory.
     private func killChild(of python: PythonPool, _ policy: MemoryPolicy) -> Bool {
         while let victim = policy.victim(among: python.measureChildren()) {
-            guard python.killForMemory(victim, limit: policy.limit) else { continue }
-            memoryKills.add(1, ordering: .relaxed)
-            return true
+            if python.killForMemory(victim, limit: policy.limit) { return true }
         }
         return false
     }

@@ -5,9 +5,46 @@ import ChardIO
 /// The first size assumes that tasks keep a core busy and need much memory. If measurements show that they do not, the
 /// pool grows towards the size that Celery would have started.
 package struct PoolGrowth: Sendable {
-    /// How long all children must be busy before each step. Their tasks show what they need in that time.
-    private static let delay = Duration.seconds(3)
-    /// The share of each limit that the pool may plan to use, as in `container.py`.
+    /// What the container offers. A running container can be resized.
+    package struct Limits: Sendable {
+        var cores: Double
+        var memory: Int?
+        /// The bytes that do not depend on the number of children: the app's main process, and files in a tmpfs.
+        var fixedMemory: Int
+
+        package init(cores: Double, memory: Int?, fixedMemory: Int) {
+            (self.cores, self.memory, self.fixedMemory) = (cores, memory, fixedMemory)
+        }
+
+        var memoryForChildren: Int? { memory.map { max(0, $0 - fixedMemory) } }
+    }
+
+    /// A measurement while all children are busy.
+    package struct Sample: Sendable {
+        var memory: Int
+        var cpuSeconds: Double
+        /// The tasks that have started so far.
+        var started: Int
+        var hasTimeLimit: Bool
+
+        package init(memory: Int, cpuSeconds: Double, started: Int, hasTimeLimit: Bool) {
+            (self.memory, self.cpuSeconds, self.started) = (memory, cpuSeconds, started)
+            self.hasTimeLimit = hasTimeLimit
+        }
+    }
+
+    /// The samples since the last decision. Earlier tasks say nothing about the present ones.
+    private struct Window {
+        var seconds = 0.0
+        var cpuSeconds = 0.0
+        var started = 0
+        /// The most bytes that the container has needed per child.
+        var childSize = 1
+    }
+
+    /// How long all children must have been busy before each step. Their tasks show what they need in that time.
+    private static let busySeconds = 3.0
+    /// The share of each limit that the children may plan to use.
     private static let usable = 0.8
     /// The pause before new growth, if the pool has run out of memory repeatedly. It doubles each time.
     private static let pauses = Duration.seconds(30)...Duration.seconds(600)
@@ -16,50 +53,49 @@ package struct PoolGrowth: Sendable {
 
     package private(set) var size: Int
     private let range: ClosedRange<Int>
-    private let cores: Double
-    private let memoryLimit: Int?
-    private let appSize: Int
-    /// The most bytes that the container has needed per child since `busySince`. Earlier tasks say nothing about these.
-    private var childSize = 1
-    private var busySince: (time: MonotonicTime, cpuSeconds: Double)?
+    private var window = Window()
+    private var last: (sample: Sample, time: MonotonicTime)?
+    /// The first kill after the latest growth.
     private var lastKill: MonotonicTime?
     private var hasGrownSinceKill = false
     private var pause = Duration.zero
 
-    /// - Parameters:
-    ///   - range: The first size, and Celery's.
-    ///   - appSize: The bytes of the app's main process.
-    package init(range: ClosedRange<Int>, cores: Double, memoryLimit: Int?, appSize: Int) {
-        (self.range, self.cores, self.memoryLimit, self.appSize) = (range, cores, memoryLimit, appSize)
-        size = range.lowerBound
-    }
+    /// - Parameter range: The first size, and Celery's.
+    package init(range: ClosedRange<Int>) { (self.range, size) = (range, range.lowerBound) }
 
-    private var sizeForMemory: Int {
-        memoryLimit.map { (Int(Double($0) * Self.usable) - appSize) / childSize } ?? range.upperBound
-    }
+    package mutating func hasIdleChild() { last = nil }
 
-    package mutating func sample(running: Int, memory: Int, cpuSeconds: Double, at now: MonotonicTime) {
+    package mutating func isBusy(_ sample: Sample, within limits: Limits, at now: MonotonicTime) {
         if let lastKill, now < lastKill.advanced(by: pause) { return }
-        childSize = max(busySince == nil ? 1 : childSize, (memory - appSize) / size)
-        busySince = running >= size ? busySince ?? (now, cpuSeconds) : nil
-        guard let since = busySince, now >= since.time.advanced(by: Self.delay) else { return }
-        busySince = nil
-        let load = (cpuSeconds - since.cpuSeconds) / (Double(now.nanoseconds(since: since.time)) / 1e9)
-        let factor = load > 0 ? min(2, cores * Self.usable / load) : 2
-        let fitting = min(Int(Double(size) * factor), sizeForMemory, range.upperBound)
+        defer { last = (sample, now) }
+        window.childSize = max(window.childSize, (sample.memory - limits.fixedMemory) / size)
+        guard let last else { return }
+        window.seconds += Double(now.nanoseconds(since: last.time)) / 1e9
+        window.cpuSeconds += sample.cpuSeconds - last.sample.cpuSeconds
+        window.started += sample.started - last.sample.started
+        guard window.seconds >= Self.busySeconds else { return }
+        // Long tasks must not block short ones. But sharing the cores could make them exceed a time limit.
+        let isBlocked = window.started == 0 && !sample.hasTimeLimit
+        let load = isBlocked ? 0 : window.cpuSeconds / window.seconds
+        let forCores = Int(Double(size) * (load > 0 ? min(2, limits.cores * Self.usable / load) : 2))
+        let forMemory = limits.memoryForChildren.map { Int(Double($0) * Self.usable) / window.childSize } ?? .max
+        let fitting = min(forCores, forMemory, range.upperBound)
         if fitting > size { (size, hasGrownSinceKill) = (fitting, true) }
+        window = Window()
     }
 
     /// A process was killed for lack of memory, so the children need more than the samples have shown.
-    package mutating func ranOutOfMemory(at now: MonotonicTime) {
-        guard let memoryLimit else { return }
+    ///
+    /// - Parameter growth: The bytes that the killed child had gained, or 0 if that is unknown.
+    package mutating func ranOutOfMemory(growth: Int, within limits: Limits, at now: MonotonicTime) {
+        // A smaller pool would not have saved a task that needs most of the memory itself.
+        guard let memory = limits.memoryForChildren, growth <= memory / 2 else { return }
         if lastKill.map({ now >= $0.advanced(by: Self.calmPeriod) }) != false {
-            pause = .zero
+            (lastKill, pause) = (now, .zero)
         } else if hasGrownSinceKill {
-            pause = min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound)
+            (lastKill, pause) = (now, min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound))
         }
-        (lastKill, hasGrownSinceKill, busySince) = (now, false, nil)
-        childSize = max(1, (memoryLimit - appSize) / size)
-        size = max(range.lowerBound, min(size, sizeForMemory))
+        (hasGrownSinceKill, window, last) = (false, Window(), nil)
+        size = max(range.lowerBound, Int(Double(size) * Self.usable))
     }
 }

@@ -46,6 +46,9 @@ extension PythonPool {
         return true
     }
 
+    /// The bytes of the smallest child that was killed for lack of memory since the last call. Nil if none was.
+    package func takePeakOfMemoryKills() -> Int? { state.withLock { $0.peakOfMemoryKills.take() } }
+
     /// Whether this death would have ended Celery's whole worker, so that the broker redelivered its messages.
     func wouldHaveEndedCelery(_ death: ProcessDeath) -> Bool {
         death.guardedLimit != nil || death.isOutOfMemory && (death.isOfParent || !kind.forks)

@@ -119,7 +119,7 @@ package final class TaskRun: Sendable {
         return began == 0 ? 0 : now.nanoseconds - began
     }
 
-    var softTimeLimit: Duration? { Self.limit(message.softTimeLimit) ?? known.rules.softTimeLimit }
+    package var softTimeLimit: Duration? { Self.limit(message.softTimeLimit) ?? known.rules.softTimeLimit }
     package var hardTimeLimit: Duration? { Self.limit(message.hardTimeLimit) ?? known.rules.hardTimeLimit }
 
     /// A limit of a message, in seconds; none when it is no positive number, and at most thirty years.

@@ -158,6 +158,9 @@ extension PythonPool {
             case .notStarted(let error): "\(error)"
             }
         let death = child.fork.death
+        if death.isOutOfMemory {
+            state.withLock { $0.peakOfMemoryKills = min($0.peakOfMemoryKills ?? .max, death.peakMemory ?? 0) }
+        }
         if !child.wasReplaced || death.isOutOfMemory, !isStopped, role != .helper {
             let name = "ForkPoolWorker-\(child.index + 1)"
             let hint = child.isReady ? "" : " while it was starting; tasks wait until a child has started"

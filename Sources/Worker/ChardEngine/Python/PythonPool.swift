@@ -36,6 +36,8 @@ package final class PythonPool: Sendable {
         var failedStarts = 0
         var nextStart = MonotonicTime(nanoseconds: 0)
         var counts = ProcessPoolCounts()
+        /// The bytes of the smallest child that was killed for lack of memory since this was last taken.
+        var peakOfMemoryKills: Int?
 
         subscript(role: PythonRole) -> PythonChildGroup {
             _read { yield groups[Int(role.rawValue)] }
