@@ -66,11 +66,17 @@ final class OutboxDrain {
         needsNewScan = false
         for _ in 0..<Self.batchesPerScan {
             try Task.checkCancellation()
-            let rows = try await table.rows(after: cursor ?? .min, except: held)
-            guard let last = rows.last else { break }
+            var rows = try await table.rows(after: cursor ?? .min, except: held)
+            if rows.isEmpty { break }
+            let built = try await build(&rows)
+            // The app has failed, and the lane of its row is now held.
+            guard let last = rows.last else {
+                cursor = cursor ?? .min
+                break
+            }
             cursor = last.id
             // The broker works on this batch while the previous one is deleted and the next one is read.
-            inFlight.append(try await publish(rows))
+            inFlight.append(try await publish(rows, built: built))
             if inFlight.count > 1 { try await settle(inFlight.removeFirst()) }
             let lanes = status.holds.lanes
             // A released lane continues with its oldest row.
@@ -82,11 +88,28 @@ final class OutboxDrain {
         return cursor != nil
     }
 
-    private func publish(_ rows: [OutboxRow]) async throws -> Batch {
+    /// Lets the app of `-A` build the first rows, and removes the others. A message must not wait for a slow app, because
+    /// its expiry has begun.
+    private func build(_ rows: inout [OutboxRow]) async throws -> [Result<AppMessages?, AppRefusal>]? {
+        guard let app = celery.appSender else { return nil }
+        let calls = rows.map { OutboxTask.appCall(for: $0, celery) }
+        do {
+            let built = try await app.buildFirst(of: calls[...], for: celery)
+            rows.removeSubrange(built.count...)
+            return built
+        } catch let error as AppUnavailable {
+            guard let first = calls.firstIndex(where: { $0 != nil }) else { throw error }
+            // Earlier rows of that lane go first.
+            if first == 0 { status.holds.hold(rows[0], after: error) }
+            rows.removeSubrange(first...)
+            return nil
+        }
+    }
+
+    private func publish(_ rows: [OutboxRow], built: [Result<AppMessages?, AppRefusal>]?) async throws -> Batch {
         var tasks: [OutboxTask] = []
         var invalid: [OutboxTable.Refusal] = []
         tasks.reserveCapacity(rows.count)
-        let built = try await celery.appSender?.build(rows.map { OutboxTask.appCall(for: $0, celery) }, for: celery)
         for (place, row) in rows.enumerated() {
             do {
                 var task = try OutboxTask(row, celery, built: try built?[place].get())
@@ -97,11 +120,7 @@ final class OutboxDrain {
             }
         }
         try await declarations.prepare(tasks)
-        // An overridden `apply_async` may send further tasks, which have no row.
-        for built in tasks.compactMap(\.built) where built.messages.count > 1 {
-            try await celery.appSender?.declare(built.topologies, with: celery)
-            try await celery.publish(Array(built.messages.dropFirst()))
-        }
+        for built in tasks.compactMap(\.built) { try await built.publishFurtherTasks(with: celery) }
         return try await publish(tasks, invalid: invalid)
     }
 
@@ -167,7 +186,7 @@ final class OutboxDrain {
             }
             if !error.isRefusal {
                 doubtful.insert(task.row.id)
-                status.holds.hold(task.row, after: error)
+                status.holds.hold(task.row, built: task.built, after: error)
             } else if isAlone || error.isAboutOneMessage {
                 refused.append(task.refusal(error))
             } else {

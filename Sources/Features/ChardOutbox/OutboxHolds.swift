@@ -3,13 +3,16 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// The lanes whose queue is full or unavailable. The drain skips their rows until ``OutboxProbe`` gets one through.
+/// The lanes whose queue is full or unavailable, or whose messages the app cannot build. The drain skips their rows until
+/// ``OutboxProbe`` gets one through.
 ///
 /// A lane is all rows that name one queue, or all rows of one task that name no queue.
 final class OutboxHolds: Sendable {
     private struct Hold {
         /// The first row that failed. Only the probe publishes it while the lane is held.
         let row: Int
+        /// Its messages, so that the app's receivers do not run for each probe.
+        var built: AppMessages?
         var error: Failure
         var backoff = Backoff(from: .milliseconds(200), to: .seconds(2))
         var nextProbe = MonotonicTime.now
@@ -17,10 +20,11 @@ final class OutboxHolds: Sendable {
 
     private struct Failure: Error, CustomStringConvertible {
         let lane: String
-        let cause: BrokerError
+        let cause: any Error
 
+        var kind: BrokerError.Kind? { (cause as? BrokerError)?.kind }
         var description: String {
-            "rows for \(lane) wait in the outbox: \(cause)" + (cause.kind == .rejected ? "; the queue may be full" : "")
+            "rows for \(lane) wait in the outbox: \(cause)" + (kind == .rejected ? "; the queue may be full" : "")
         }
     }
 
@@ -32,13 +36,14 @@ final class OutboxHolds: Sendable {
 
     var lanes: Set<String> { holds.withLock { Set($0.keys) } }
 
-    func hold(_ row: OutboxRow, after error: BrokerError) {
+    func hold(_ row: OutboxRow, built: AppMessages? = nil, after error: any Error) {
         let failure = Failure(lane: row.lane, cause: error)
         holds.withLock { holds in
             var hold = holds[row.lane] ?? Hold(row: row.id, error: failure)
             hold.error = failure
+            if hold.row == row.id { hold.built = built }
             // An unconfirmed probe may still arrive, so each one may become a duplicate.
-            if error.kind == .timedOut, holds[row.lane] != nil, hold.row == row.id {
+            if failure.kind == .timedOut, holds[row.lane] != nil, hold.row == row.id {
                 hold.nextProbe = MonotonicTime.now.advanced(by: .seconds(10))
             }
             holds[row.lane] = hold
@@ -61,6 +66,8 @@ final class OutboxHolds: Sendable {
         }
     }
 
+    func built(in lane: String) -> AppMessages? { holds.withLock { $0[lane]?.built } }
+
     func release(_ lane: String) { holds.withLock { $0[lane] = nil } }
 
     func removeAll() { holds.withLock { $0.removeAll() } }
@@ -69,6 +76,6 @@ final class OutboxHolds: Sendable {
         let oldest = holds.withLock { $0.values.min { $0.row < $1.row } }
         guard let error = oldest?.error else { return .fine }
         // A memory or disk alarm stops every queue.
-        return error.cause.kind == .blocked ? .failing("\(error)") : .impaired("\(error)")
+        return error.kind == .blocked ? .failing("\(error)") : .impaired("\(error)")
     }
 }

@@ -26,18 +26,30 @@ struct OutboxProbe {
 
     private func probe(_ lane: String, row id: Int, with publisher: any BrokerClient) async throws {
         // An operator may have deleted or changed the row.
-        guard let row = try await table.row(id), row.lane == lane, var task = try? OutboxTask(row, celery) else {
-            return status.holds.release(lane)
+        guard let row = try await table.row(id), row.lane == lane else { return status.holds.release(lane) }
+        var built = status.holds.built(in: lane)
+        if built == nil, let app = celery.appSender {
+            do {
+                built = try await app.build([OutboxTask.appCall(for: row, celery)], for: celery)[0].get()
+            } catch let error as AppUnavailable {
+                return status.holds.hold(row, after: error)
+            } catch is AppRefusal {
+                return status.holds.release(lane)
+            }
+            try await celery.appSender?.declare(built?.topologies ?? [], with: celery)
+            try await built?.publishFurtherTasks(with: celery)
         }
+        guard var task = try? OutboxTask(row, celery, built: built) else { return status.holds.release(lane) }
         task.markAsRepeat()
         try lock.check()
         if let error = await publisher.failures(of: [task.message], timeout: Self.timeout).first?.error {
             // The drain decides whether to set the row aside.
-            return error.isRefusal ? status.holds.release(lane) : status.holds.hold(row, after: error)
+            return error.isRefusal ? status.holds.release(lane) : status.holds.hold(row, built: built, after: error)
         }
         try await table.finish(sent: [id])
         status.update { $0.sent += 1 }
         status.holds.release(lane)
         if let outgoing = task.outgoing { await celery.announce([outgoing]) }
+        if let built { await celery.announce([built]) }
     }
 }

@@ -102,3 +102,12 @@ struct OutboxTask: Sendable {
         return TaskCall(row.name, args: args, kwargs: kwargs, options)
     }
 }
+
+extension AppMessages {
+    /// An overridden `apply_async` may send further tasks, which have no row.
+    func publishFurtherTasks(with celery: Celery) async throws {
+        guard messages.count > 1 else { return }
+        try await celery.appSender?.declare(topologies, with: celery)
+        try await celery.publish(Array(messages.dropFirst()))
+    }
+}

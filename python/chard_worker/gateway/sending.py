@@ -54,6 +54,11 @@ class Builder:
                 replies.append({"rows": self.build(**call)})
             except Refused as refusal:
                 replies.append({"refused": str(refusal), "conflict": refusal.is_conflict})
+            except Exception:
+                # The messages that are built can be sent. The repeated call reports its error.
+                if replies:
+                    break
+                raise
             if time.monotonic() > end:
                 break
         return replies

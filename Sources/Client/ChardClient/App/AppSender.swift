@@ -44,22 +44,36 @@ package final class AppSender: Sendable {
     /// - Returns: For each call its messages. Nil if the call is nil, or the app has neither its task nor a route.
     /// - Throws: If the app is unavailable.
     package func build(_ calls: [AppCall?], for celery: Celery) async throws -> [Result<AppMessages?, AppRefusal>] {
-        var results = [Result<AppMessages?, AppRefusal>](repeating: .success(nil), count: calls.count)
-        var rest = calls.enumerated().compactMap { place, call in call.map { (place: place, call: $0) } }[...]
-        while case let part = rest.prefix(Self.callsPerRequest), !part.isEmpty {
-            let replies = try await connection(part.map { $0.call.request(routes) }).arrayValue ?? []
-            guard (1...part.count).contains(replies.count) else { throw AppUnavailable.mismatch }
-            rest = rest.dropFirst(replies.count)
-            for ((place, call), reply) in zip(part, replies) {
-                if let reason = reply["refused"]?.stringValue {
-                    results[place] = .failure(AppRefusal(reason: reason, isConflict: reply["conflict"] == true))
-                } else if let rows = reply["rows"]?.arrayValue {
-                    let own = call.ownQueue(over: routes)
-                    results[place] = .success(
-                        try AppMessages(rows, ownQueue: own, keepsTTL: call.keepsTTL, for: celery)
-                    )
-                }
+        var results: [Result<AppMessages?, AppRefusal>] = []
+        while results.count < calls.count { results += try await buildFirst(of: calls[results.count...], for: celery) }
+        return results
+    }
+
+    /// As `build`, but returns after one request to the app, with the results of the first calls.
+    package func buildFirst(
+        of calls: ArraySlice<AppCall?>,
+        for celery: Celery
+    ) async throws
+        -> [Result<AppMessages?, AppRefusal>]
+    {
+        let requests = Array(calls.lazy.compactMap { $0 }.prefix(Self.callsPerRequest)).map { $0.request(routes) }
+        var replies = requests.isEmpty ? [] : try await connection(requests).arrayValue?[...] ?? []
+        guard requests.isEmpty || (1...requests.count).contains(replies.count) else { throw AppUnavailable.mismatch }
+        var results: [Result<AppMessages?, AppRefusal>] = []
+        for call in calls {
+            guard let call else {
+                results.append(.success(nil))
+                continue
             }
+            guard let reply = replies.popFirst() else { break }
+            if let reason = reply["refused"]?.stringValue {
+                results.append(.failure(AppRefusal(reason: reason, isConflict: reply["conflict"] == true)))
+                continue
+            }
+            let messages = try reply["rows"]?.arrayValue.map {
+                try AppMessages($0, ownQueue: call.ownQueue(over: routes), keepsTTL: call.keepsTTL, for: celery)
+            }
+            results.append(.success(messages))
         }
         return results
     }
