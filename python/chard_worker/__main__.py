@@ -33,6 +33,16 @@ def _hand_over(arguments: list[str]) -> None:
     run(arguments)
 
 
+def _ignore(*_: object) -> None:
+    """Unlike `SIG_IGN`, it is not passed on to the programs that the app starts."""
+
+
+def _reset_in_fork() -> None:
+    """`multiprocessing` ends a daemon process with SIGTERM, and waits for it."""
+    if signal.getsignal(signal.SIGTERM) is _ignore:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
 def main() -> None:
     mode, *arguments = sys.argv[1:]
     if debugger := os.environ.pop("_CHARD_DEBUGGER", None):
@@ -43,7 +53,8 @@ def main() -> None:
         del sys.path[0]
     # A service manager signals every process of the service, and the worker decides what ends when.
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP) if mode != "celery" else ():
-        signal.signal(number, lambda *_: None)
+        signal.signal(number, _ignore)
+    os.register_at_fork(after_in_child=_reset_in_fork)
     # Celery's thread-local variant of the request stack cannot be replaced; see request_stacks.py.
     os.environ.pop("USE_FAST_LOCALS", None)
     try:

@@ -17,6 +17,7 @@ from celery.concurrency import prefork
 from . import async_tasks, request_stacks, stacks
 from .channel import Channel, Role
 from .execution import Executor
+from .exiting import exit_process
 from .job import current_job
 from .pools.exclusive import ExclusivePool
 
@@ -139,18 +140,3 @@ def serve_async_tasks(channel: Channel, executor: Executor, loop: Any) -> None:
     pool = EventLoopPool(channel, executor, loop)
     stacks.serve(channel, Role.ASYNC_TASKS, pool)
     pool.serve()
-
-
-def exit_process(status: int) -> NoReturn:
-    """Exits without waiting for the app's threads, but only after buffered errors and traces have been sent."""
-    try:
-        if sentry := sys.modules.get("sentry_sdk"):
-            sentry.flush()
-        if telemetry := sys.modules.get("opentelemetry.trace"):
-            getattr(telemetry.get_tracer_provider(), "force_flush", lambda _: None)(5000)
-        atexit._run_exitfuncs()
-        for stream in sys.__stdout__, sys.__stderr__:
-            if stream:
-                stream.flush()
-    finally:
-        os._exit(status)

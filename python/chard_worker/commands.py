@@ -38,8 +38,9 @@ from . import (
     tls,
     worker_state,
 )
-from .children import Setup, allow_setsid, exit_process
+from .children import Setup, allow_setsid
 from .command_line import CommandLine
+from .exiting import exit_program, has_background_work
 from .loader import Loader
 from .main_process import MainProcess
 from .settings import Unsupported
@@ -48,8 +49,8 @@ from .settings import Unsupported
 _CHARD_OPTIONS = {"--config": True, "--management": True, "--log-format": True, "--no-lock": False}
 
 
-class _OrdinaryExit(SystemExit):
-    """Ends the process as any Python program ends."""
+class _Finished(BaseException):
+    """The command has ended. The argument lists the threads that the import has left."""
 
 
 def run(mode: str, arguments: list[str]) -> NoReturn:
@@ -61,7 +62,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
     is_daemon = is_daemon and mode != "send"
     serves = mode in ("run", "reload")
     # After a failed import, an ordinary exit would wait for the app's threads, and so would the worker.
-    fail = reloading.abort if mode == "reload" else exit_process
+    fail = reloading.abort if mode == "reload" else exit_program
     if not is_daemon:
         # Standard output belongs to the command, not to what the app prints.
         os.dup2(2, 1)
@@ -89,6 +90,8 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             _load(line, lambda app: foreign_result.report(app, loader, *line.rest[-3:]))
         else:
             _load(line, lambda app: _run_client(app, line, loader, mode))
+    except _Finished as end:
+        exit_program(0, endless=end.args[0])
     except (Unsupported, patches.IncompatibleLibrary) as error:
         loader.report({"error": str(error)})
     except click.UsageError as error:
@@ -101,7 +104,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             if isinstance(end.code, str):
                 print(end.code, file=sys.stderr)
             fail(end.code if isinstance(end.code, int) else int(end.code is not None))
-        if line.command == "worker" and serves or isinstance(end, _OrdinaryExit):
+        if line.command == "worker" and serves:
             # An ordinary exit joins the app's threads, runs its exit handlers and flushes its files.
             raise
     except Exception:
@@ -109,20 +112,39 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             raise
         traceback.print_exc()
         fail(1)
+    if mode == "run":
+        exit_program(0)
+    # A thread that builds messages may hang, and a temporary file that the settings name must stay.
     loader.exit()
 
 
 def _run_client(app: Any, line: CommandLine, loader: Loader, mode: str) -> None:
-    loader.report(described := _describe_client(app, line, for_file=mode == "export"))
-    if mode == "run" and line.command == "call" and "for_celery" not in described:
+    described = _describe_client(app, line, for_file=mode == "export")
+    if mode != "run" or "for_celery" in described:
+        return loader.report(described)
+    _accompany(app, described, loader, is_needed=line.command in celery_command.commands)
+
+
+def _accompany(app: Any, described: dict[str, Any], loader: Loader, is_needed: bool) -> None:
+    """Reports the manifest, and keeps the app until the command ends, as Celery does. It can then build messages.
+
+    A program that runs for months saves this memory if it can.
+    """
+    if not is_needed and not has_background_work():
+        loader.report(described)
+        # An ordinary exit would delete temporary files that the settings may name, such as a certificate.
+        loader.exit()
+    threads = threading.enumerate()
+    loader.report(described | {"stays": True})
+    if order := loader.receive():
         patches.verify(patches.GATEWAY)
         from . import gateway
 
-        # A thread from the import may never end. One that a receiver has started has work to finish.
-        may_hang = any(not one.daemon and one is not threading.current_thread() for one in threading.enumerate())
-        gateway.serve_after_manifest(app, loader)
-        if not may_hang:
-            raise _OrdinaryExit(0)
+        loader.report_fork(order.number, os.getpid())
+        # As under Celery, receivers run in the main thread, where they can set signal handlers.
+        app.set_current()
+        gateway.serve(app, Loader(order.descriptors[0]), is_gateway=False, uses_threads=False)
+    raise _Finished(threads)
 
 
 def _describe_client(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
@@ -147,7 +169,7 @@ def _install_detach(arguments: list[str], loader: Loader) -> None:
     def report(*_: Any, **__: Any) -> NoReturn:
         command, notes = detach.plan(arguments)
         loader.report({"protocol": manifest.PROTOCOL, "replacement": command, "notes": notes})
-        loader.exit()
+        raise _Finished(threading.enumerate())
 
     worker_command.detach = beat_command.detached = report
 
@@ -176,6 +198,13 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
         else:
             loader.report({**describe(worker)[0], "pool": None})
 
+    def run_beat(beat: Any) -> None:
+        described = manifest.of_beat(beat, line, own)
+        if "replacement" in described:
+            return loader.report(described)
+        # Only the entries of queues.yaml need the app for their messages.
+        _accompany(beat.app, described, loader, is_needed=manifest.has_own_settings(own))
+
     if serves and line.command == "worker":
         _join_terminal()
         worker_state.install()
@@ -184,7 +213,7 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
         _refuse_redis_connections()
     container.install()
     Worker.start = start_worker
-    Beat.run = lambda beat: loader.report(manifest.of_beat(beat, line, own))
+    Beat.run = run_beat
     worker_command.maybe_drop_privileges = beat_command.maybe_drop_privileges = _drop_privileges
     defaults = _pod_options() if line.command == "worker" else []
     _run_celery([*line.globals, line.command, *defaults, *line.rest])

@@ -182,10 +182,13 @@ def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_optio
     if not reasons and scheduler not in (None, "celery.beat:PersistentScheduler", "celery.beat.PersistentScheduler"):
         reasons.append(f"the scheduler is {scheduler}")
     has_redis = not translation.settings.get("result_backend", {}).get("url", "rpc").startswith("rpc")
-    is_configured = own_options or os.path.exists("queues.yaml") or os.environ.get("CHARD_CONFIG")
-    if not has_redis and not is_configured:
+    if not has_redis and not has_own_settings(own_options):
         reasons.append("Chard's beat needs Redis for its lock and the last runs")
     return reasons
+
+
+def has_own_settings(own_options: list[str]) -> bool:
+    return bool(own_options or os.path.exists("queues.yaml") or os.environ.get("CHARD_CONFIG"))
 
 
 def _async_tasks(app: Any, pool: str, notes: list[str]) -> list[str]:

@@ -21,7 +21,7 @@ from celery import signals
 from celery.apps.worker import Worker
 
 from .channel import SUCCEEDED, End
-from .children import exit_process
+from .exiting import exit_process
 from .loader import Loader
 
 #: What these receive concerns the whole worker. A child's signals keep their order in any reload.

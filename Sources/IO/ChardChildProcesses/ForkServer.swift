@@ -39,6 +39,7 @@ package final class ForkServer: Sendable {
         var hasChanged = false
         var lastNumber: UInt32 = 0
         var isKilled = false
+        var sparesSubprocesses = false
         var groups: [GroupKillOnExit] = []
     }
 
@@ -63,6 +64,8 @@ package final class ForkServer: Sendable {
     }
 
     package var pid: Int32? { state.withLock { $0.process?.pid } }
+
+    package var isRunning: Bool { state.withLock { $0.socket >= 0 } }
 
     /// Orders a new process. `argument` tells it what to do.
     ///
@@ -96,8 +99,13 @@ package final class ForkServer: Sendable {
     }
 
     /// Closes the server's input, which asks it to exit.
-    package func close() {
-        state.withLock { if $0.socket >= 0 { shutdown($0.socket, Int32(SHUT_WR)) } }
+    ///
+    /// - Parameter sparingSubprocesses: Whether the programs that it has started survive an orderly exit.
+    package func close(sparingSubprocesses: Bool = false) {
+        state.withLock { state in
+            state.sparesSubprocesses = sparingSubprocesses
+            if state.socket >= 0 { shutdown(state.socket, Int32(SHUT_WR)) }
+        }
     }
 
     /// Kills the server. Its forks die with it.
@@ -150,7 +158,7 @@ package final class ForkServer: Sendable {
         do {
             let process = try spawn(request, other)
             serve(process, socket: own, &buffer, callbacks)
-            process.kill(SIGKILL, group: true)
+            process.kill(SIGKILL, group: !state.withLock(\.sparesSubprocesses))
             let status = process.wait()
             end = .ended(status)
             let peak = process.peakKiB.load(ordering: .relaxed)

@@ -11,8 +11,8 @@ import Synchronization
 package final class AppProcess: Sendable {
     package enum Source: Sendable {
         case new(SpawnRequest)
-        /// The process that has reported the manifest, which saves a second import.
-        case loader(ForkServer)
+        /// The process that has reported the manifest, which saves a second import. A new one replaces it.
+        case loader(ForkServer, then: SpawnRequest)
     }
 
     private final class Child: Sendable {
@@ -23,7 +23,7 @@ package final class AppProcess: Sendable {
         init(_ child: FramedChild) {
             send = { child.send($0) }
             kill = { child.kill() }
-            close = { child.close(within: .seconds(2)) }
+            close = { child.close(within: AppProcess.exitLimit) }
         }
 
         init(_ fork: Fork) {
@@ -44,10 +44,15 @@ package final class AppProcess: Sendable {
         /// Until their replies arrive, also if nobody waits for them any more.
         var requests: [Int: (sent: MonotonicTime, reply: Reply)] = [:]
         var lastNumber = 0
+        var hasStarted = false
         var isClosed = false
         var starting: Task<Void, any Error>?
     }
 
+    /// How long the app's exit handlers may take.
+    static let exitLimit = Duration.seconds(60)
+    /// Those whose process is running, so that the program can wait for their exit handlers.
+    static let running = Mutex<[AppProcess]>([])
     /// Bounds the memory of requests that wait for a process that hangs.
     private static let maxRequests = 50_000
 
@@ -100,13 +105,15 @@ package final class AppProcess: Sendable {
             guard !state.isClosed else { throw CancellationError() }
             let child: Child
             switch source {
-            case .new(let request):
+            case .loader(let server, _) where !state.hasStarted && server.isRunning:
+                child = Child(try server.fork(0, callbacks))
+            case .new(let request), .loader(_, let request):
                 let process = try FramedChild()
                 process.start(request, threadName: "chard-python", callbacks)
                 child = Child(process)
-            case .loader(let server): child = Child(try server.fork(0, callbacks))
             }
-            state.child = child
+            (state.child, state.hasStarted) = (child, true)
+            Self.running.withLock { $0.append(self) }
             return child
         }
     }
@@ -147,8 +154,21 @@ package final class AppProcess: Sendable {
     }
 
     /// As an `AppSender.Connection`.
-    package func build(_ calls: [CeleryValue]) async throws -> CeleryValue {
-        try await ask("build_all", ["calls": .array(calls)])
+    ///
+    /// - Parameter setting: The setting for the timeout, if there is one.
+    package func build(_ calls: [CeleryValue], setting: String? = nil) async throws -> CeleryValue {
+        do {
+            return try await ask("build_all", ["calls": .array(calls)])
+        } catch CeleryError.timedOut {
+            let error = AppUnavailable(
+                """
+                the Celery app has not built a message in \(timeout.secondsText) s; check its routers, apply_async \
+                overrides and publish receivers for slow calls\(setting.map { ", or raise \($0)" } ?? "")
+                """
+            )
+            celery.troubles.note("calling the Celery app", error, isBypassed: true)
+            throw error
+        }
     }
 
     /// - Throws: `AppUnavailable` or `CeleryError.timedOut`.
@@ -193,6 +213,7 @@ package final class AppProcess: Sendable {
             }
         let requests = state.withLock { state in
             (state.child, state.problem) = (nil, reason)
+            Self.running.withLock { $0.removeAll { $0 === self } }
             return exchange(&state.requests, with: [:])
         }
         let error = AppUnavailable(reason)

@@ -20,8 +20,6 @@ package final class PythonApp: Sendable {
     package let overridesSwiftTasks: Bool
     /// Nil without `--reload`.
     package let sources: SourceWatch?
-    /// The connection of `chard call` to the first loader.
-    let caller = Mutex<AppProcess?>(nil)
 
     package var manifest: PythonManifest { loader.manifest }
 

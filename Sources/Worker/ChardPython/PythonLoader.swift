@@ -20,6 +20,8 @@ package final class PythonLoader: Sendable {
     package let appVersion: String?
     /// With `--reload`, the folders and files that the app's own code was imported from.
     package let sources: [String]
+    /// Outside a worker: whether the process stays until its socket is closed, and can build messages.
+    let stays: Bool
     /// Begins when the process has exited.
     package let exit: Shutdown
 
@@ -40,6 +42,7 @@ package final class PythonLoader: Sendable {
         var fields = report.mapValue ?? [:]
         appVersion = AppVersion(fields.removeValue(forKey: "code")).resolved(in: ProcessInfo.processInfo.environment)
         sources = fields.removeValue(forKey: "sources")?.arrayValue?.compactMap(\.stringValue) ?? []
+        stays = fields.removeValue(forKey: "stays") == true
         manifest = try PythonManifest(.map(fields))
         processDefinitions = report["process_definitions"]?.arrayValue ?? []
         result = report["result"].flatMap { ResultMeta($0) }

@@ -153,9 +153,65 @@ def test_no_message_is_reported_as_published_without_a_broker(proj: PythonApp) -
     assert (len(proj.notes("published")), len(proj.notes("atexit"))) == (0, 1)
 
 
-def test_beat_imports_the_app_for_its_messages_before_the_first_is_due(proj: PythonApp) -> None:
-    proj.write(APP)
-    proj.configure(beat={"entries": {"daily": {"task": "ship", "schedule": "24h", "args": ["beat", "eu"]}}})
+def test_beat_imports_the_app_once_and_keeps_it_until_it_stops(proj: PythonApp) -> None:
+    proj.write(APP + CLEANUP, accept_content=["json", "pickle"])
+    proj.configure(beat={"entries": {"often": {"task": "ship", "schedule": "1s", "args": ["beat", "eu"]}}})
     beat = spawn(proj, "beat")
-    eventually(lambda: len(proj.notes("import")) == 2, 60, what="the second import")
+    assert take(proj, "beat")["site"] == "berlin"
+    assert not proj.notes("atexit")
     beat.stop(30)
+    assert (len(proj.notes("import")), len(proj.notes("atexit"))) == (1, 1)
+
+
+BACKGROUND = """
+import concurrent.futures, multiprocessing, threading
+
+processes, threads = concurrent.futures.ProcessPoolExecutor(1), concurrent.futures.ThreadPoolExecutor(1)
+for executor in processes, threads:
+    executor.submit(int).result()
+multiprocessing.Process(target=time.sleep, args=[600], daemon=True).start()
+threading.Thread(target=time.sleep, args=[600]).start()
+
+@signals.after_task_publish.connect
+def submit(**_):
+    threads.submit(slowly, "executor")
+"""
+
+
+def test_the_threads_and_processes_of_an_import_last_as_long_as_the_command(proj: PythonApp) -> None:
+    proj.write(APP + CLEANUP + BACKGROUND, accept_content=["json", "pickle"])
+    done = proj.run("call", "ship", "--args", '["call", "eu"]')
+    assert done.returncode == 0 and "were stopped" not in done.stderr, done.stderr
+    assert [len(proj.notes(name)) for name in ("thread", "executor", "atexit")] == [1, 1, 1]
+
+
+def test_the_relay_publishes_each_message_in_time_and_passes_a_row_that_the_app_cannot_build(
+    proj: PythonApp, services: Services
+) -> None:
+    receiver = """
+def route_or_fail(name, args, *_, **__):
+    if name == "add" and not is_open("router"):
+        raise ConnectionError("the routing table is unavailable")
+    if args[0] == "slow":
+        time.sleep(1.1)
+    if args[0] == "next":
+        gate("next")
+    return {"queue": "region-eu"}
+
+app.conf.task_routes = [route_or_fail]
+"""
+    proj.write(APP + receiver, accept_content=["json", "pickle"])
+    with contextlib.closing(Outbox(services.store("postgres1"), proj.chard, proj.folder, proj.environment)) as outbox:
+        outbox.install()
+        for task, sender in ("ship", "first"), ("add", "held"), ("ship", "slow"), ("ship", "next"):
+            outbox.column("SELECT chard.enqueue(%s, args => %s)", task, json.dumps([sender, "eu"]))
+        proj.environment["CHARD_RELAY_URL"] = outbox.url
+        relay = spawn(proj, "relay")
+        take(proj, "first")
+        take(proj, "slow")
+        proj.open("next")
+        take(proj, "next")
+        relay.wait_for_log("rows for task add wait in the outbox: ConnectionError: the routing table", 30)
+        proj.open("router")
+        assert take(proj, "held")["site"] == "berlin"
+        relay.stop(30)

@@ -5,7 +5,6 @@ request gets one reply, in any order.
 """
 
 import json
-import os
 import struct
 import time
 from collections.abc import Callable
@@ -52,15 +51,6 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: b
                 threads.submit(answer)
             else:
                 answer()
-
-
-def serve_after_manifest(app: Any, loader: Loader) -> None:
-    """`chard call` passes a socket if it needs a message, so that the app is imported only once."""
-    if order := loader.receive():
-        loader.report_fork(order.number, os.getpid())
-        # As under `celery call`, receivers run in the main thread, where they can set signal handlers.
-        app.set_current()
-        serve(app, Loader(order.descriptors[0]), is_gateway=False, uses_threads=False)
 
 
 def _answer(

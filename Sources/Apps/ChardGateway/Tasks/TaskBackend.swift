@@ -43,7 +43,7 @@ final class TaskBackend: Sendable {
         let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
         if let python = context.celery.configuration.python, let request = python.gatewayRequest(in: other) {
             let process = AppProcess(.new(request), for: context.celery, clock: context.clock, timeout: timeout)
-            (app, sender) = (process, AppSender(python) { try await process.build($0) })
+            (app, sender) = (process, AppSender(python) { try await process.build($0, setting: "gateway.timeout") })
         } else {
             (app, sender) = (nil, nil)
         }

@@ -1,0 +1,21 @@
+import ChardChildProcesses
+import ChardServices
+import ChardSettings
+import Synchronization
+
+extension PythonApp {
+    /// Lets the processes that have imported the app for a command run their exit handlers, which may have traces or
+    /// metrics to send. They would otherwise be killed with this process.
+    package func finishCommand() async {
+        guard manifest.arguments.first != "worker" else { return }
+        for process in AppProcess.running.withLock({ $0 }) { process.close() }
+        loader.server.close(sparingSubprocesses: true)
+        let end = ContinuousClock.now + AppProcess.exitLimit
+        while !loader.exit.hasBegun || !AppProcess.running.withLock({ $0.isEmpty }) {
+            guard ContinuousClock.now < end, (try? await Task.sleep(for: .milliseconds(2))) != nil else {
+                let seconds = AppProcess.exitLimit.secondsText
+                return StandardError.write("note: the app's threads or exit handlers were stopped after \(seconds) s")
+            }
+        }
+    }
+}
