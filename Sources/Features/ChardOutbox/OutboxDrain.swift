@@ -186,7 +186,7 @@ final class OutboxDrain {
             }
             if !error.isRefusal {
                 doubtful.insert(task.row.id)
-                status.holds.hold(task.row, built: task.built, after: error)
+                status.holds.hold(task.row, after: error)
             } else if isAlone || error.isAboutOneMessage {
                 refused.append(task.refusal(error))
             } else {

@@ -11,8 +11,6 @@ final class OutboxHolds: Sendable {
     private struct Hold {
         /// The first row that failed. Only the probe publishes it while the lane is held.
         let row: Int
-        /// Its messages, so that the app's receivers do not run for each probe.
-        var built: AppMessages?
         var error: Failure
         var backoff = Backoff(from: .milliseconds(200), to: .seconds(2))
         var nextProbe = MonotonicTime.now
@@ -36,12 +34,11 @@ final class OutboxHolds: Sendable {
 
     var lanes: Set<String> { holds.withLock { Set($0.keys) } }
 
-    func hold(_ row: OutboxRow, built: AppMessages? = nil, after error: any Error) {
+    func hold(_ row: OutboxRow, after error: any Error) {
         let failure = Failure(lane: row.lane, cause: error)
         holds.withLock { holds in
             var hold = holds[row.lane] ?? Hold(row: row.id, error: failure)
             hold.error = failure
-            if hold.row == row.id { hold.built = built }
             // An unconfirmed probe may still arrive, so each one may become a duplicate.
             if failure.kind == .timedOut, holds[row.lane] != nil, hold.row == row.id {
                 hold.nextProbe = MonotonicTime.now.advanced(by: .seconds(10))
@@ -66,7 +63,7 @@ final class OutboxHolds: Sendable {
         }
     }
 
-    func built(in lane: String) -> AppMessages? { holds.withLock { $0[lane]?.built } }
+    func waitsForApp(_ lane: String) -> Bool { holds.withLock { $0[lane]?.error.cause is AppUnavailable } }
 
     func release(_ lane: String) { holds.withLock { $0[lane] = nil } }
 
@@ -75,7 +72,7 @@ final class OutboxHolds: Sendable {
     var verdict: ProcessHealth.Verdict {
         let oldest = holds.withLock { $0.values.min { $0.row < $1.row } }
         guard let error = oldest?.error else { return .fine }
-        // A memory or disk alarm stops every queue.
-        return error.kind == .blocked ? .failing("\(error)") : .impaired("\(error)")
+        // A memory or disk alarm stops every queue. So does an app that cannot be imported.
+        return error.kind == .blocked || error.cause is AppUnavailable ? .failing("\(error)") : .impaired("\(error)")
     }
 }

@@ -29,6 +29,8 @@ final class RelayStatus: Sendable {
 
     func update(_ change: (inout State) -> Void) { state.withLock { change(&$0) } }
 
+    var sent: Int { state.withLock(\.sent) }
+
     /// Records an error that stops the whole relay, and logs it once.
     func fail(_ error: any Error) {
         let isMissing = (error as? PostgresError)?.isMissingTable == true
