@@ -7,7 +7,6 @@ import contextlib
 import functools
 import os
 import sys
-import threading
 import traceback
 from collections.abc import Callable
 from pathlib import Path
@@ -40,7 +39,7 @@ from . import (
 )
 from .children import Setup, allow_setsid
 from .command_line import CommandLine
-from .exiting import exit_program, has_background_work
+from .exiting import exit_program, has_background_work, has_threads_to_join
 from .loader import Loader
 from .main_process import MainProcess
 from .settings import Unsupported
@@ -50,7 +49,7 @@ _CHARD_OPTIONS = {"--config": True, "--management": True, "--log-format": True, 
 
 
 class _Finished(BaseException):
-    """The command has ended. The argument lists the threads that the import has left."""
+    """The command has ended. An argument gives the app's threads that many seconds to end."""
 
 
 def run(mode: str, arguments: list[str]) -> NoReturn:
@@ -91,7 +90,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         else:
             _load(line, lambda app: _run_client(app, line, loader, mode))
     except _Finished as end:
-        exit_program(0, endless=end.args[0])
+        exit_program(0, *end.args)
     except (Unsupported, patches.IncompatibleLibrary) as error:
         loader.report({"error": str(error)})
     except click.UsageError as error:
@@ -122,29 +121,29 @@ def _run_client(app: Any, line: CommandLine, loader: Loader, mode: str) -> None:
     described = _describe_client(app, line, for_file=mode == "export")
     if mode != "run" or "for_celery" in described:
         return loader.report(described)
-    _accompany(app, described, loader, is_needed=line.command in celery_command.commands)
+    # Chard's own commands may import the app again, and it may listen on a port.
+    _accompany(app, described, loader, stays=line.command in celery_command.commands)
 
 
-def _accompany(app: Any, described: dict[str, Any], loader: Loader, is_needed: bool) -> None:
-    """Reports the manifest, and keeps the app until the command ends, as Celery does. It can then build messages.
-
-    A program that runs for months saves this memory if it can.
-    """
-    if not is_needed and not has_background_work():
+def _accompany(app: Any, described: dict[str, Any], loader: Loader, stays: bool) -> NoReturn:
+    """Reports the manifest. If the app `stays` until the command ends, as under Celery, it can build messages."""
+    if not stays:
         loader.report(described)
         # An ordinary exit would delete temporary files that the settings may name, such as a certificate.
         loader.exit()
-    threads = threading.enumerate()
     loader.report(described | {"stays": True})
-    if order := loader.receive():
-        patches.verify(patches.GATEWAY)
-        from . import gateway
+    if (order := loader.receive()) is None:
+        raise _Finished
+    patches.verify(patches.GATEWAY)
+    from . import gateway
 
-        loader.report_fork(order.number, os.getpid())
-        # As under Celery, receivers run in the main thread, where they can set signal handlers.
-        app.set_current()
-        gateway.serve(app, Loader(order.descriptors[0]), is_gateway=False, uses_threads=False)
-    raise _Finished(threads)
+    # The threads of receivers have work to finish, but those from the import may never end.
+    seconds = 5 if has_threads_to_join() else 55
+    loader.report_fork(order.number, os.getpid())
+    # As under Celery, receivers run in the main thread, where they can set signal handlers.
+    app.set_current()
+    gateway.serve(app, Loader(order.descriptors[0]), is_gateway=False, uses_threads=False)
+    raise _Finished(seconds)
 
 
 def _describe_client(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
@@ -169,7 +168,7 @@ def _install_detach(arguments: list[str], loader: Loader) -> None:
     def report(*_: Any, **__: Any) -> NoReturn:
         command, notes = detach.plan(arguments)
         loader.report({"protocol": manifest.PROTOCOL, "replacement": command, "notes": notes})
-        raise _Finished(threading.enumerate())
+        raise _Finished
 
     worker_command.detach = beat_command.detached = report
 
@@ -202,8 +201,8 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
         described = manifest.of_beat(beat, line, own)
         if "replacement" in described:
             return loader.report(described)
-        # Only the entries of queues.yaml need the app for their messages.
-        _accompany(beat.app, described, loader, is_needed=manifest.has_own_settings(own))
+        # Only the entries of queues.yaml need the app for their messages. Otherwise beat saves its memory.
+        _accompany(beat.app, described, loader, stays=manifest.has_own_settings(own) or has_background_work())
 
     if serves and line.command == "worker":
         _join_terminal()

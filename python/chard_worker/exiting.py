@@ -7,9 +7,6 @@ import threading
 import time
 from typing import NoReturn
 
-#: How long the threads from the import get to notice that the program ends.
-_THREAD_SECONDS = 2.0
-
 
 def exit_process(status: int) -> NoReturn:
     """Exits without waiting for the app's threads, but only after buffered errors and traces have been sent."""
@@ -26,25 +23,34 @@ def exit_process(status: int) -> NoReturn:
         os._exit(status)
 
 
-def exit_program(status: int, endless: list[threading.Thread] | None = None) -> NoReturn:
+def abandon_threads(status: int) -> NoReturn:
+    """`exit_process` for a main process, where `multiprocessing` would wait for the processes of an executor."""
+    if util := sys.modules.get("multiprocessing.util"):
+        children = sys.modules["multiprocessing"].active_children
+        util.Finalize(None, lambda: [child.terminate() for child in children()], exitpriority=0)
+    exit_process(status)
+
+
+def exit_program(status: int, seconds: float = 2) -> NoReturn:
     """Python's ordinary exit, which finishes the work of executors, joins threads and flushes files.
 
-    It does not wait long for the `endless` threads, which are by default all.
+    The threads get `seconds` for that, because one that polls never ends.
     """
-    endless = [one for one in (threading.enumerate() if endless is None else endless) if _is_joined(one)]
+    runs_handlers = threading.RLock()
 
     def stop_waiting() -> None:
-        # This returns when the executors have finished.
-        threading.main_thread().join()
-        end = time.monotonic() + _THREAD_SECONDS
-        for thread in filter(_is_joined, threading.enumerate()):
-            thread.join(max(0, end - time.monotonic()) if thread in endless else None)
-        if any(thread.is_alive() for thread in endless):
-            exit_process(status)
+        time.sleep(seconds)
+        if runs_handlers.acquire(blocking=False):
+            abandon_threads(status)
 
-    if endless:
-        threading.Thread(target=stop_waiting, daemon=True).start()
+    # It runs first. A handler may stop the last thread, and the main thread would then run all handlers again.
+    atexit.register(runs_handlers.acquire)
+    threading.Thread(target=stop_waiting, daemon=True).start()
     sys.exit(status)
+
+
+def has_threads_to_join() -> bool:
+    return any(not one.daemon and one is not threading.main_thread() for one in threading.enumerate())
 
 
 def has_background_work() -> bool:
@@ -54,7 +60,3 @@ def has_background_work() -> bool:
     except ChildProcessError:
         return threading.active_count() > 1
     return True
-
-
-def _is_joined(thread: threading.Thread) -> bool:
-    return not thread.daemon and thread is not threading.main_thread()

@@ -10,7 +10,7 @@ import struct
 import threading
 from typing import Any, NamedTuple, NoReturn
 
-from .exiting import exit_process
+from .exiting import abandon_threads
 
 #: The kinds of orders. All but the first are `Order` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
 FORK, START, POOL_STARTED, CONNECTED, DISCONNECTED, POOL_STOPPED = range(1, 7)
@@ -46,7 +46,7 @@ class Loader:
         self.has_reported = True
 
     def exit(self) -> NoReturn:
-        exit_process(0)
+        abandon_threads(0)
 
     def report_fork(self, number: int, pid: int) -> None:
         self._send(_REPORT.pack(_REPORT.size - 4, _FORKED, number, pid))

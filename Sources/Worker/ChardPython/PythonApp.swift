@@ -120,6 +120,8 @@ package final class PythonApp: Sendable {
     ///
     /// - Parameter task: The task's name if it is known, because a task may have its own backend.
     package func result(_ id: String, of task: String, waiting time: Duration) async throws -> ResultMeta? {
+        // The first import may listen on a port that the second needs.
+        if loader.stays { await finishCommand() }
         let arguments = program.arguments + ["--", task, id, "\(time / .seconds(1))"]
         return try await PythonLoader.start(.init(interpreter: program.interpreter, arguments: arguments), .result)
             .result

@@ -170,7 +170,7 @@ processes, threads = concurrent.futures.ProcessPoolExecutor(1), concurrent.futur
 for executor in processes, threads:
     executor.submit(int).result()
 multiprocessing.Process(target=time.sleep, args=[600], daemon=True).start()
-threading.Thread(target=time.sleep, args=[600]).start()
+concurrent.futures.ThreadPoolExecutor(1).submit(time.sleep, 600)
 
 @signals.after_task_publish.connect
 def submit(**_):
@@ -183,6 +183,19 @@ def test_the_threads_and_processes_of_an_import_last_as_long_as_the_command(proj
     done = proj.run("call", "ship", "--args", '["call", "eu"]')
     assert done.returncode == 0 and "were stopped" not in done.stderr, done.stderr
     assert [len(proj.notes(name)) for name in ("thread", "executor", "atexit")] == [1, 1, 1]
+
+
+def test_a_command_that_imports_the_app_twice_does_not_bind_its_port_twice(proj: PythonApp) -> None:
+    server = """
+import socket, threading
+listener = socket.socket(socket.AF_UNIX)
+listener.bind("\\0" + FOLDER[-90:])
+threading.Thread(target=time.sleep, args=[600], daemon=True).start()
+app.backend.store_result("order-7", 42, "SUCCESS")
+"""
+    proj.write(server, backend=f"file://{proj.folder}")
+    done = proj.run("result", "order-7")
+    assert (done.returncode, done.stdout.strip()) == (0, "42"), done.stderr
 
 
 def test_the_relay_publishes_each_message_in_time_and_passes_a_row_that_the_app_cannot_build(
