@@ -60,7 +60,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
     is_daemon = line.command == "worker" or line.command == "beat" and all(word[:1] == "-" for word in line.rest[:1])
     is_daemon = is_daemon and mode != "send"
     serves = mode in ("run", "reload")
-    # After a failed import, an ordinary exit would wait for the app's threads, and so would the worker.
+    # After a failed import, the worker waits for this process, so the app's threads must not keep it alive.
     fail = reloading.abort if mode == "reload" else exit_program
     if not is_daemon:
         # Standard output belongs to the command, not to what the app prints.
