@@ -12,6 +12,7 @@ from celery.worker.request import Request
 from chard_worker import channel
 from chard_worker.channel import ACKNOWLEDGE, EVENTS, LATE, REJECT, REQUEUE
 from chard_worker.job import current_job
+from chard_worker.worker_state import begin_shutdown
 from kombu.exceptions import ContentDisallowed
 from support.tasks import HOSTNAME, Child, define, deliver, drain, received, recording_handlers
 
@@ -110,7 +111,7 @@ def test_sys_exit_is_reported_with_pythons_exit_status(app, argument, code):
 @pytest.mark.parametrize(("stops", "expected"), [(True, 7), (False, None)])
 def test_worker_shutdown_stops_the_worker_only_in_the_pools_where_celery_does(app, stops, expected):
     delivery = deliver(raising(app, WorkerShutdown(7)))
-    Child(app, tasks_stop_worker=stops).run(delivery)
+    Child(app, stop_worker=begin_shutdown if stops else None).run(delivery)
     assert state.should_stop == expected
 
 

@@ -7,23 +7,11 @@ import itertools
 from typing import Any
 from uuid import UUID
 
-from celery.exceptions import Ignore
-
 from . import celery_worker  # noqa: F401 (it connects to the signals of Celery's worker)
+from .errors import ChardError
 from .job import Job, Stopped, current_job
 
 call_ids = itertools.count(1)
-
-
-class ChardError(Exception):
-    """The worker could not do what the task asked for."""
-
-    # Stored failures name the module.
-    __module__ = "chard_worker.features"
-
-
-class Superseded(Ignore):  # type: ignore[misc]
-    """Under Celery, ends a run that a later start has replaced. `Stopped` would store a failure, or stop the worker."""
 
 
 def running_job() -> Job:

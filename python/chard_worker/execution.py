@@ -7,6 +7,7 @@ import os
 import threading
 import time
 import traceback
+from collections.abc import Callable
 from datetime import datetime, timezone
 from typing import Any
 
@@ -42,7 +43,6 @@ from . import (
     retry_state,
     shortcuts,
     signing,
-    worker_state,
 )
 from .celery_request import RecordedRequest, has_own_request
 from .channel import End
@@ -59,10 +59,10 @@ _STORES_ANY_EXCEPTION = "BaseException" in Backend.encode_result.__code__.co_nam
 class Executor:
     """Create it once per process, after the tracers have been built."""
 
-    def __init__(self, app: Any, hostname: str, tasks_stop_worker: bool = False) -> None:
+    def __init__(self, app: Any, hostname: str, stop_worker: Callable[[SystemExit], None] | None = None) -> None:
         self._app = app
-        #: Whether a task can raise `WorkerShutdown`, as in Celery's solo and gevent pools.
-        self._tasks_stop_worker = tasks_stop_worker
+        #: Set if a task can raise `WorkerShutdown`, as in Celery's solo and gevent pools.
+        self._stop_worker = stop_worker
         self._hostname = hostname
         self._tasks = app.tasks
         self._queues = app.amqp.queues
@@ -110,8 +110,8 @@ class Executor:
             return End(channel.UNSTORED, text=safe_repr(error), traceback=traceback.format_exc())
         except (SystemExit, KeyboardInterrupt) as error:
             code = getattr(error, "code", 1)
-            if self._tasks_stop_worker and isinstance(error, (WorkerShutdown, WorkerTerminate)):
-                worker_state.begin_shutdown(error)
+            if self._stop_worker and isinstance(error, (WorkerShutdown, WorkerTerminate)):
+                self._stop_worker(error)
             return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
         except BaseException as error:
             # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.

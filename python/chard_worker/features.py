@@ -13,7 +13,8 @@ from kombu.utils import json
 
 from . import stored
 from .async_calls import Threads
-from .calls import ChardError, call, running_job
+from .calls import call, running_job
+from .errors import ChardError
 from .job import Job
 from .steps import Exceptions, InDoubt, NotStarted, Scope, Step, in_own_thread
 from .stored_types import is_named_tuple

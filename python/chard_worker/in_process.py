@@ -7,7 +7,7 @@ from typing import Any
 
 from celery.app import trace
 
-from . import async_tasks, children, own_threads, request_stacks, stacks
+from . import async_tasks, children, own_threads, request_stacks, stacks, worker_state
 from .channel import Channel, Role
 from .children import Setup
 from .execution import Executor
@@ -29,7 +29,8 @@ class InProcess:
         async_tasks.prepare_wrapped(app)
         async_tasks.prepare(app, setup.async_tasks)
         build_tracers(setup.worker)
-        self._executor = Executor(app, setup.worker.hostname, tasks_stop_worker=setup.pool != "threads")
+        stop_worker = None if setup.pool == "threads" else worker_state.begin_shutdown
+        self._executor = Executor(app, setup.worker.hostname, stop_worker)
 
     def start(self, number: int, role: Role, index: int, descriptor: int) -> None:
         self._loader.report_fork(number, os.getpid())

@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from . import manifest
+from . import task_manifest
 from .in_process import build_tracers
+from .settings import translate
 from .worker_calls import worker_calls
 
 
@@ -17,4 +18,7 @@ class LateTasks:
         if names := sorted(set(self._worker.app.tasks) - self._known):
             self._known.update(names)
             build_tracers(self._worker)
-            worker_calls.ask("add_tasks", tasks=manifest.of_tasks(self._worker.app, names))
+            app = self._worker.app
+            options = translate(app).tasks
+            tasks = {name: task_manifest.describe(app.tasks[name], options.get(name, {}), False) for name in names}
+            worker_calls.ask("add_tasks", tasks=tasks)

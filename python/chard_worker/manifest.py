@@ -2,10 +2,8 @@
 
 import importlib.util
 import logging
-import math
 import os
 import sys
-from inspect import Parameter
 from typing import Any
 
 import celery
@@ -14,14 +12,22 @@ from celery import signals
 from celery.exceptions import SecurityError
 from celery.utils.nodenames import node_format
 
-from . import async_tasks, code_version, compatibility, container, environment, monkey_patching, patches, signing, tls
-from .celery_request import has_own_request
+from . import (
+    async_tasks,
+    code_version,
+    compatibility,
+    container,
+    environment,
+    monkey_patching,
+    patches,
+    signing,
+    task_manifest,
+    tls,
+)
 from .children import Setup
 from .command_line import CommandLine
 from .control import own_commands
 from .direct import notes as way_back
-from .parameter_types import type_of
-from .parameters import of_task as task_parameters
 from .secret_files import URL_VARIABLES
 from .settings import Translation, Unsupported, option_rules, translate
 from .settings.backend import class_and_url
@@ -43,7 +49,9 @@ def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
         _check_backend_class(app)
     if line.command == "check" or line.command == "call" and translation.shares_backend:
         # A sender needs the tasks' options and parameters to recognize duplicates, and `check` to validate them.
-        manifest["tasks"] = {name: _task(app.tasks[name], one, False) for name, one in translation.tasks.items()}
+        manifest["tasks"] = {
+            name: task_manifest.describe(app.tasks[name], one, False) for name, one in translation.tasks.items()
+        }
     if line.command == "process" and {"publish", "test"} & set(line.rest):
         from .processes import builder_export
 
@@ -79,7 +87,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         "container": container.describe(app),
         "code": code_version.describe(app),
         "tasks": {
-            name: _task(app.tasks[name], translation.tasks.get(name, {}), name in asynchronous)
+            name: task_manifest.describe(app.tasks[name], translation.tasks.get(name, {}), name in asynchronous)
             for name in sorted(app.tasks)
         },
         "signals": [name for name in _SIGNALS if getattr(signals, name).receivers],
@@ -88,11 +96,6 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
     return manifest, Setup(worker, pool, asynchronous, runs_beat=bool(beat_reasons))
-
-
-def of_tasks(app: Any, names: list[str]) -> dict[str, Any]:
-    options = translate(app).tasks
-    return {name: _task(app.tasks[name], options.get(name, {}), False) for name in names}
 
 
 def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
@@ -216,33 +219,3 @@ def _async_concurrency(value: Any) -> int:
     if not str(value).isdecimal() or not 1 <= int(value) <= 60_000:
         raise Unsupported(f"--async-concurrency must be a whole number from 1 to 60000, not {value!r}")
     return int(value)
-
-
-def _task(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, Any]:
-    parameters = task_parameters(task)
-    return {
-        "options": options,
-        "parameters": [one.name for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD],
-        "variadic": any(one.kind == one.VAR_POSITIONAL for one in parameters),
-        "other_arguments": any(one.kind > one.POSITIONAL_OR_KEYWORD for one in parameters),
-        "defaults": {one.name: one.default for one in parameters if _is_scalar(one.default)},
-        "signature": _signature(parameters),
-        "async": is_async,
-        "events": bool(task.send_events),
-        "own_request": has_own_request(task),
-    }
-
-
-def _signature(parameters: list[Parameter]) -> dict[str, Any]:
-    """The worker adds these fields to its reply to `registered(describe=True)`."""
-    named = [one for one in parameters if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)]
-    return {
-        "keyword_only": [one.name for one in named if one.kind == one.KEYWORD_ONLY],
-        "other_arguments": any(one.kind == one.VAR_KEYWORD for one in parameters),
-        "optional": [one.name for one in named if one.default is not one.empty],
-        "types": {one.name: kind for one in named if (kind := type_of(one))},
-    }
-
-
-def _is_scalar(value: Any) -> bool:
-    return value is None or type(value) in (bool, int, str) or type(value) is float and math.isfinite(value)

@@ -13,7 +13,8 @@ from celery.exceptions import SoftTimeLimitExceeded
 from kombu.utils import json
 
 from . import own_threads, stored
-from .calls import ChardError, Superseded, call, call_ids, running_job, step_name
+from .calls import call, call_ids, running_job, step_name
+from .errors import ChardError, Superseded
 from .job import Job, current_job
 
 T = TypeVar("T")

@@ -4,8 +4,8 @@ import itertools
 from typing import Any
 from uuid import uuid4
 
-from ..calls import ChardError, Superseded
 from ..encryption import keys
+from ..errors import ChardError, Superseded
 from ..state.values import compress, decompress
 from ..state.write_names import TaskWrites
 from . import scripts

@@ -8,7 +8,7 @@ from typing import Any
 
 from celery import states
 
-from ..calls import ChardError, Superseded
+from ..errors import ChardError, Superseded
 from ..job import Job
 from ..state.errors import StateError, Unavailable
 from ..state.write_names import TaskWrites

@@ -11,7 +11,7 @@ from celery import Celery
 from kombu.utils import json as kombu_json
 
 from .. import environment
-from ..calls import ChardError
+from ..errors import ChardError
 from ..owner import CLIENT, TENANT, former
 from ..settings import backend
 from ..settings.report import Report
