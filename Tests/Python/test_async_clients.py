@@ -10,10 +10,11 @@ from datetime import timedelta
 
 import pytest
 from chard_worker import checkpoint_async, last_checkpoint_async
-from chard_worker.async_calls import Threads
-from chard_worker.job import Job, current_job
+from chard_worker._common.job import Job, current_job
+from chard_worker._runtime.async_calls import Threads
+from chard_worker._storage import connection
 from chard_worker.processes import Processes, ProcessHandle, ResultTimeout
-from chard_worker.state import Document, Metric, NotFound, State, Watch, Weights, connection, current_session
+from chard_worker.state import Document, Metric, NotFound, State, Watch, Weights, current_session
 from chard_worker.testing import Chard
 from support import WAIT
 from support.tasks import define, deliver

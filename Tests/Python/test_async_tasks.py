@@ -6,7 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 from celery import Task, signals
-from chard_worker import async_tasks, celery_worker, request_stacks  # noqa: F401
+from chard_worker._patches import request_stacks  # noqa: F401
+from chard_worker._runtime import async_tasks, celery_worker  # noqa: F401
 from chard_worker.testing import Chard
 from support.tasks import Child, define, deliver
 

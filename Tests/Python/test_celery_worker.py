@@ -10,8 +10,8 @@ import pytest
 from celery import signals
 from celery.app import trace
 from chard_worker import ChardError, checkpoint, last_checkpoint, once
-from chard_worker.direct import attempt, notes, store
-from chard_worker.state import connection
+from chard_worker._launcher import way_back as notes
+from chard_worker._storage import attempt, connection, store
 from redis.exceptions import ConnectionError
 from support import ROOT
 from support.tasks import define
@@ -113,11 +113,11 @@ def test_nothing_needs_linux():
         }.items():
             for name in names.split():
                 delattr(module, name)
-        import chard_worker.features, chard_worker.direct, chard_worker.testing
-        for package in chard_worker.direct, chard_worker.testing:
+        import chard_worker.features, chard_worker._runtime, chard_worker._storage, chard_worker.testing
+        for package in chard_worker._runtime, chard_worker._storage, chard_worker.testing:
             for module in pkgutil.iter_modules(package.__path__):
                 importlib.import_module(f"{package.__name__}.{module.name}")
-        assert not {"chard_worker.channel", "chard_worker.children", "chard_worker.execution"} & set(sys.modules)
+        assert not {"chard_worker._protocol", "chard_worker._child"} & set(sys.modules)
     """
     command = [sys.executable, "-c", textwrap.dedent(source)]
     done = subprocess.run(command, cwd=ROOT / "python", capture_output=True, text=True)

@@ -8,8 +8,8 @@ import threading
 from datetime import UTC, datetime
 
 import pytest
-from chard_worker import channel as frames
-from chard_worker.channel import INTERRUPT, REPLY, REQUEST, RUN, End, Order
+from chard_worker._protocol import channel as frames
+from chard_worker._protocol.channel import INTERRUPT, REPLY, REQUEST, RUN, End, Order
 from support import ROOT
 from support.frames import CALL, END, READY, frame
 

@@ -6,8 +6,10 @@ import time
 
 import pytest
 from celery import chord
-from chard_worker import channel, encryption, frozen_chords, outages
-from chard_worker.endings import Endings
+from chard_worker import encryption
+from chard_worker._main.endings import Endings
+from chard_worker._patches import frozen_chords, outages
+from chard_worker._protocol import channel
 from redis.exceptions import ConnectionError
 from support import CELERY
 from support.tasks import Child, define, drain, worker_of

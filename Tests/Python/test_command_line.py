@@ -1,6 +1,6 @@
 """Which words go to Celery before its command, and which stay behind it."""
 
-from chard_worker.command_line import CommandLine
+from chard_worker._launcher.command_line import CommandLine
 
 
 def parse(text):

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from chard_worker.container import Limits
+from chard_worker._launcher.container import Limits
 from support.loading import Loaded
 
 MIB = 1 << 20

@@ -5,8 +5,8 @@ import pickle
 
 import pytest
 from celery.worker.control import control_command
-from chard_worker.control import Control, own_commands
-from chard_worker.message import Message
+from chard_worker._child.message import Message
+from chard_worker._main.control import Control, own_commands
 from kombu import Queue
 from kombu.exceptions import ContentDisallowed
 from support.tasks import HOSTNAME, drain, worker_of

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 from celery.bin.multi import MultiTool
-from chard_worker import multi
+from chard_worker._launcher import multi
 from support.loading import Loaded
 
 

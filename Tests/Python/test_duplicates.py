@@ -8,7 +8,7 @@ from uuid import UUID
 
 import pytest
 from celery.exceptions import TaskRevokedError
-from chard_worker.duplicates import Duplicates
+from chard_worker._main.duplicates import Duplicates
 from chard_worker.state.routing import find_id
 from kombu.utils import json as kombu_json
 from support import ROOT

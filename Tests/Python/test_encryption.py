@@ -8,7 +8,8 @@ from datetime import date
 
 import pytest
 from celery.exceptions import ImproperlyConfigured
-from chard_worker import channel, encryption
+from chard_worker import encryption
+from chard_worker._protocol import channel
 from chard_worker.encryption import DecryptionError, keys, results
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from kombu import Exchange, Queue

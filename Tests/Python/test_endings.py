@@ -7,9 +7,9 @@ import pytest
 from celery import signals
 from celery.concurrency.thread import TaskPool as Threads
 from celery.exceptions import NotRegistered, TimeLimitExceeded, WorkerLostError
-from chard_worker import channel
-from chard_worker.channel import ACKNOWLEDGE, REQUEUE
-from chard_worker.endings import Endings
+from chard_worker._main.endings import Endings
+from chard_worker._protocol import channel
+from chard_worker._protocol.channel import ACKNOWLEDGE, REQUEUE
 from support import CELERY
 from support.tasks import define, deliver, drain, received, recording_handlers, worker_of
 

@@ -1,7 +1,7 @@
 """An environment's virtual host and keys, as the table in docs/operate/environments.md gives them."""
 
 from celery import Celery
-from chard_worker import environment
+from chard_worker._patches import environment
 
 
 def test_the_virtual_host_also_after_a_failover(monkeypatch):

@@ -9,10 +9,10 @@ from celery import signals
 from celery.exceptions import Ignore, Reject, WorkerShutdown
 from celery.worker import state
 from celery.worker.request import Request
-from chard_worker import channel
-from chard_worker.channel import ACKNOWLEDGE, EVENTS, LATE, REJECT, REQUEUE
-from chard_worker.job import current_job
-from chard_worker.worker_state import begin_shutdown
+from chard_worker._common.job import current_job
+from chard_worker._main.worker_state import begin_shutdown
+from chard_worker._protocol import channel
+from chard_worker._protocol.channel import ACKNOWLEDGE, EVENTS, LATE, REJECT, REQUEUE
 from kombu.exceptions import ContentDisallowed
 from support.tasks import HOSTNAME, Child, define, deliver, drain, received, recording_handlers
 

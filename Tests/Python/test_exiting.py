@@ -16,7 +16,7 @@ THREADS = {
 PROGRAM = """
 import atexit, threading, time
 from concurrent.futures import ThreadPoolExecutor
-from chard_worker.exiting import exit_program
+from chard_worker._protocol.exiting import exit_program
 
 stop = threading.Event()
 thread = threading.Thread(target=stop.wait)

@@ -10,7 +10,8 @@ from uuid import UUID
 import chard_worker
 import pytest
 from celery.exceptions import Ignore, SoftTimeLimitExceeded
-from chard_worker import ChardError, InDoubt, channel, checkpoint, last_checkpoint, once, once_async
+from chard_worker import ChardError, InDoubt, checkpoint, last_checkpoint, once, once_async
+from chard_worker._protocol import channel
 from chard_worker.state import State
 from support.tasks import Child, ScriptedPool, define, deliver, drain
 

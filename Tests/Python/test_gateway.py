@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import pytest
 from celery import Task, signals
 from celery.backends.cache import CacheBackend
-from chard_worker.gateway.results import Results
-from chard_worker.gateway.sending import Builder, Refused
+from chard_worker._gateway.results import Results
+from chard_worker._gateway.sending import Builder, Refused
 from chard_worker.outbox import recording
 from support.tasks import Child, deliver
 
@@ -186,6 +186,6 @@ def test_a_refusal_affects_neither_other_calls_nor_later_tasks(app):
 def test_a_request_with_slow_calls_is_answered_in_part(app, monkeypatch):
     app.task(name="add")(nothing)
     seen = sent_headers()
-    monkeypatch.setattr("chard_worker.gateway.sending.time", SimpleNamespace(monotonic=lambda: 0.4 * len(seen)))
+    monkeypatch.setattr("chard_worker._gateway.sending.time", SimpleNamespace(monotonic=lambda: 0.4 * len(seen)))
     call = {"task": "add", "call": "[[], {}, {}]", "options": {"task_id": ID}, "own_queue": None}
     assert len(Builder(app, None).build_all([call] * 100)) == len(seen) == 3

@@ -4,7 +4,7 @@ from datetime import date
 
 import pytest
 from celery import chord, signals
-from chard_worker.channel import MAY_HAND_OVER
+from chard_worker._protocol.channel import MAY_HAND_OVER
 from kombu.utils import json
 from support.tasks import Child, define, deliver, drain, received
 

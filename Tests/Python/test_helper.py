@@ -3,8 +3,8 @@
 import pytest
 from celery import signals
 from celery.exceptions import WorkerShutdown
-from chard_worker import channel
-from chard_worker.helper import Helper
+from chard_worker._main.helper import Helper
+from chard_worker._protocol import channel
 from kombu.exceptions import EncodeError
 from support.frames import END
 from support.tasks import define, deliver, drain, worker_of

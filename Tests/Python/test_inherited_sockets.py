@@ -3,7 +3,7 @@
 import os
 import socket
 
-from chard_worker import inherited_sockets
+from chard_worker._main import inherited_sockets
 
 
 def test_only_new_connections_are_closed():

@@ -4,9 +4,9 @@ from test_patches import run
 
 START = """
 import sys
-from chard_worker import lean_import
+from chard_worker._launcher import lean_import
 lean_import.import_amqp_command()
-import chard_worker.commands
+import chard_worker._launcher.commands
 """
 
 

@@ -5,8 +5,8 @@ import os
 import signal
 
 import pytest
-from chard_worker import channel, loader
-from chard_worker.channel import Role
+from chard_worker._protocol import channel, loader
+from chard_worker._protocol.channel import Role
 from support.frames import READY, Peer
 from support.loading import Loaded
 from support.tasks import deliver

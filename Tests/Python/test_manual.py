@@ -9,8 +9,8 @@ from unittest import mock
 
 import pytest
 from celery import Task, signals
+from chard_worker._storage import connection
 from chard_worker.options import check_app
-from chard_worker.state import connection
 from chard_worker.testing import Chard
 from support import CELERY, ROOT
 from support.keys import identity

@@ -8,7 +8,7 @@ import pytest
 import zstandard
 from celery.app.task import Context
 from celery.exceptions import InvalidTaskError
-from chard_worker.message import Message
+from chard_worker._child.message import Message
 from kombu import compression
 from kombu.exceptions import ContentDisallowed, DecodeError
 from kombu.utils import json as kombu_json

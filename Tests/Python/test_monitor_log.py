@@ -6,7 +6,7 @@ import logging.handlers
 import queue
 
 import pytest
-from chard_worker.channel import EVENTS, SUCCEEDED
+from chard_worker._protocol.channel import EVENTS, SUCCEEDED
 from support.tasks import Child, define, deliver
 
 log = logging.getLogger("shop")

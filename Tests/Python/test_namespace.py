@@ -2,8 +2,8 @@
 
 import pytest
 from celery import Celery
-from chard_worker.direct import store
-from chard_worker.state import State, connection
+from chard_worker._storage import connection, store
+from chard_worker.state import State
 
 OLD = b'17 plain 0123456789abcdef\n"old"'
 

@@ -11,8 +11,8 @@ import click
 import pytest
 from celery.bin.celery import celery
 from celery.worker.control import Panel, control_command
-from chard_worker import client_options
-from chard_worker.command_line import CommandLine
+from chard_worker._launcher import client_options
+from chard_worker._launcher.command_line import CommandLine
 from support.loading import Loaded
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -8,8 +8,8 @@ from datetime import timedelta
 import pytest
 from celery import Celery
 from chard_worker import Options
+from chard_worker._settings import option_rules, translate
 from chard_worker.options import Concurrency, Debounce, InvalidOptions, Unique, check_app
-from chard_worker.settings import option_rules, translate
 from chard_worker.testing import Chard
 from support import ROOT
 

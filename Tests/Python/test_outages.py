@@ -5,7 +5,8 @@ import socket
 import sqlite3
 
 import pytest
-from chard_worker import channel, outages
+from chard_worker._patches import outages
+from chard_worker._protocol import channel
 from redis import exceptions
 from support.tasks import Child, define, deliver, drain, recording_handlers
 

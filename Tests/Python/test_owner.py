@@ -6,9 +6,9 @@ from uuid import uuid4
 import pytest
 from celery import chain, chord, group, signals
 from celery.app import trace
-from chard_worker import once, owner
-from chard_worker.direct import store
-from chard_worker.state import connection
+from chard_worker import once
+from chard_worker._patches import owner
+from chard_worker._storage import connection, store
 from support.tasks import HOSTNAME, Child, define, deliver, drain
 
 OWNER = {"tenant_id": 7, "chard_client": "shop"}

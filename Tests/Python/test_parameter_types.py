@@ -4,7 +4,7 @@ import typing
 from inspect import Parameter
 
 import pytest
-from chard_worker.parameter_types import type_of
+from chard_worker._main.parameter_types import type_of
 
 
 def read(annotation, default=Parameter.empty):

@@ -6,7 +6,7 @@ import inspect
 
 import pytest
 from celery import Task
-from chard_worker import parameters
+from chard_worker._common import parameters
 from chard_worker.state.routing import find_id
 
 

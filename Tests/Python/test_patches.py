@@ -13,10 +13,11 @@ from pathlib import Path
 
 import celery
 import pytest
-from chard_worker.patches import declared
+from chard_worker._patches import declared
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = ROOT / "python/chard_worker"
+LIST = ("__init__", "declared", "entry")
 LIBRARIES = ("celery", "kombu", "billiard", "amqp")
 #: A copy of an older Celery cannot pass for a future one, which must have all that the newest has.
 UNTESTED = "9.0.0" if tuple(celery.version_info[:2]) >= declared.TESTED["celery"][1] else "1.0.0"
@@ -34,8 +35,8 @@ DOCUMENTED = set(
 NOT_BORROWED = {"_replace", "_items", "_worker", "_queue", "_fields", "_fut_waiter", "_sock", "_target"}
 NOT_BORROWED |= {"_placed_lines", "_expression", "_is_term", "_self_wrapper"}
 ALL_ENTRIES = """
-from chard_worker import patches
-from chard_worker.patches import declared
+from chard_worker import _patches as patches
+from chard_worker._patches import declared
 groups = {name: group for name, group in vars(declared).items() if name[0] != "_" and isinstance(group, tuple)}
 entries = [entry for group in groups.values() for entry in group]
 """
@@ -104,11 +105,11 @@ def _is_module(name):
 
 
 def test_every_borrowed_name_is_in_the_list():
-    files = [file for file in PACKAGE.rglob("*.py") if file.parent.name != "patches"]
+    files = [file for file in PACKAGE.rglob("*.py") if file.parent.name != "_patches" or file.stem not in LIST]
     used = {(str(file.relative_to(PACKAGE)), name) for file in files for name in borrowed(file.read_text())}
     known = listed_names() | NOT_BORROWED
     missing = sorted((file, name) for file, name in used if name not in known)
-    assert not missing, "add these names to python/chard_worker/patches/declared.py"
+    assert not missing, "add these names to python/chard_worker/_patches/declared.py"
 
 
 @pytest.mark.parametrize(
@@ -129,7 +130,7 @@ def test_a_new_borrowed_name_is_found(source):
 
 def test_supported_libraries_pass_without_side_effects():
     source = """
-import sys, celery.app.control, celery.signals, chard_worker.commands
+import sys, celery.app.control, celery.signals, chard_worker._launcher.commands
 from celery.utils.dispatch import Signal
 sent = []
 for signal in vars(celery.signals).values():

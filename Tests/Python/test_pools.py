@@ -9,11 +9,14 @@ import time
 import pytest
 from billiard.pool import EX_RECYCLE
 from celery import current_task
-from chard_worker import async_tasks, channel, children, last_checkpoint
-from chard_worker.channel import INTERRUPT, READ_SOCKET, REPLY, RUN, SOFT_LIMIT, STOP
-from chard_worker.pools import event_loop
-from chard_worker.pools.exclusive import ExclusivePool
-from chard_worker.pools.threads import ThreadPool
+from chard_worker import last_checkpoint
+from chard_worker._child import children
+from chard_worker._child.pools import event_loop
+from chard_worker._child.pools.exclusive import ExclusivePool
+from chard_worker._child.pools.threads import ThreadPool
+from chard_worker._protocol import channel
+from chard_worker._protocol.channel import INTERRUPT, READ_SOCKET, REPLY, RUN, SOFT_LIMIT, STOP
+from chard_worker._runtime import async_tasks
 from support import WAIT
 from support.frames import CALL, END, READY, SIGNALLED
 from support.tasks import define, deliver, executor_of

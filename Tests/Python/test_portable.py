@@ -8,7 +8,7 @@ import sys
 from types import SimpleNamespace
 
 import pytest
-from chard_worker import launcher
+from chard_worker._launcher import executable as launcher
 from support import ROOT
 
 #: The libraries have their own code for Windows, so they are imported before the system changes.

@@ -10,8 +10,8 @@ from amqp import Message
 from amqp.exceptions import MessageNacked
 from celery import Celery, signals
 from celery.app.trace import build_tracer
-from chard_worker import publishing
-from chard_worker.job import Job, current_job
+from chard_worker._child import publishing
+from chard_worker._common.job import Job, current_job
 from kombu import Exchange, Producer, Queue
 from kombu.exceptions import OperationalError
 

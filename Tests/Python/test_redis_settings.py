@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import kombu
 import pytest
 import redis
-from chard_worker import redis_transport
-from chard_worker.settings import Unsupported, consumed_queues, redis_options, translate
+from chard_worker._common import redis_transport
+from chard_worker._settings import Unsupported, consumed_queues, redis_options, translate
 from kombu import Exchange, Queue
 from kombu.common import Broadcast
 from kombu.transport.redis import SentinelChannel

@@ -4,8 +4,8 @@ import json
 import textwrap
 
 import pytest
-from chard_worker import channel, loader
-from chard_worker.channel import Role
+from chard_worker._protocol import channel, loader
+from chard_worker._protocol.channel import Role
 from support.loading import Loaded
 from test_main_process import start_pool, start_role
 

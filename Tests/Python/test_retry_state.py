@@ -1,7 +1,9 @@
 """RETRY never overwrites the final state of the next attempt."""
 
 import pytest
-from chard_worker import channel, encryption, retry_state
+from chard_worker import encryption
+from chard_worker._patches import retry_state
+from chard_worker._protocol import channel
 from support.tasks import Child, define, deliver
 
 

@@ -21,7 +21,7 @@ from celery.app.defaults import DEFAULTS
 from celery.backends.base import KeyValueStoreBackend
 from celery.backends.redis import RedisBackend
 from celery.schedules import crontab, schedule, solar
-from chard_worker.settings import Translation, Unsupported, consumed_queues, coverage, translate
+from chard_worker._settings import Translation, Unsupported, consumed_queues, coverage, translate
 from kombu import Exchange, Queue, binding
 from kombu.common import Broadcast
 

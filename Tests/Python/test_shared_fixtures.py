@@ -12,13 +12,15 @@ from types import SimpleNamespace
 import pytest
 from celery import Celery
 from celery.exceptions import ImproperlyConfigured
-from chard_worker import encryption, environment
+from chard_worker import encryption
+from chard_worker._patches import environment
+from chard_worker._settings import routes
+from chard_worker._storage import connection, namespace, settings, values
 from chard_worker.encryption import keys, messages, results
 from chard_worker.processes import Processes, Signal
-from chard_worker.settings import routes
 from chard_worker.signing import publishing
 from chard_worker.signing.settings import SigningSettings
-from chard_worker.state import PartitionRouter, StateError, connection, encoding, metric, namespace, settings, values
+from chard_worker.state import PartitionRouter, StateError, encoding, metric
 from kombu.utils import json as kombu_json
 from support import ROOT
 

@@ -7,7 +7,7 @@ from decimal import Decimal
 import pytest
 from celery.app import trace
 from celery.app.task import Context
-from chard_worker import shortcuts
+from chard_worker._patches import shortcuts
 from kombu import serialization
 from kombu.exceptions import ContentDisallowed, DecodeError
 

@@ -9,7 +9,10 @@ from uuid import UUID
 
 import pytest
 from celery.app.trace import Context, build_tracer
-from chard_worker import channel, encryption
+from chard_worker import encryption
+from chard_worker._protocol import channel
+from chard_worker._storage import connection, values
+from chard_worker._storage.write_names import Series, TaskWrites
 from chard_worker.state import (
     NEVER,
     AlreadyExists,
@@ -20,12 +23,9 @@ from chard_worker.state import (
     StateError,
     Unavailable,
     VersionConflict,
-    connection,
     current_session,
-    values,
 )
 from chard_worker.state.encoding import encode
-from chard_worker.state.write_names import Series, TaskWrites
 from kombu.utils import json
 from redis.exceptions import ConnectionError
 from support import ROOT

@@ -12,8 +12,10 @@ from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, NotReq
 from uuid import UUID
 
 import pytest
-from chard_worker import ChardError, checkpoint, last_checkpoint, once, once_async, stored
-from chard_worker.state import State, connection
+from chard_worker import ChardError, checkpoint, last_checkpoint, once, once_async
+from chard_worker._runtime import stored
+from chard_worker._storage import connection
+from chard_worker.state import State
 from chard_worker.testing import Chard
 from kombu.utils import json
 

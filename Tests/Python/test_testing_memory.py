@@ -5,8 +5,8 @@ import re
 import time
 
 import pytest
-from chard_worker.direct import scripts
-from chard_worker.state.commit_script import COMMIT
+from chard_worker._storage import scripts
+from chard_worker._storage.commit_script import COMMIT
 from chard_worker.testing.memory import Memory
 from support import ROOT
 

@@ -5,7 +5,7 @@ import os
 import ssl
 
 from celery import Celery
-from chard_worker import tls
+from chard_worker._patches import tls
 
 BLOCK = {
     "ca": "/ca.pem",

@@ -10,8 +10,9 @@ import time
 
 import pytest
 from celery import Celery
-from chard_worker import code_version, usage
-from chard_worker.settings import Unsupported
+from chard_worker._child import usage
+from chard_worker._launcher import code_version
+from chard_worker._settings import Unsupported
 
 MIB = 1 << 20
 

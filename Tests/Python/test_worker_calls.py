@@ -4,8 +4,8 @@ import signal
 import threading
 
 import pytest
-from chard_worker.channel import REPLY
-from chard_worker.worker_calls import WorkerCalls
+from chard_worker._protocol.channel import REPLY
+from chard_worker._protocol.worker_calls import WorkerCalls
 from support.frames import frame
 
 

@@ -8,10 +8,10 @@ import threading
 import pytest
 from celery.utils.collections import LimitedSet
 from celery.worker import state
-from chard_worker import worker_state
-from chard_worker.channel import REPLY
-from chard_worker.settings import Unsupported
-from chard_worker.worker_calls import worker_calls
+from chard_worker._main import worker_state
+from chard_worker._protocol.channel import REPLY
+from chard_worker._protocol.worker_calls import worker_calls
+from chard_worker._settings import Unsupported
 from support.tasks import define, deliver
 
 

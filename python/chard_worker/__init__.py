@@ -17,6 +17,7 @@ __all__ = [
 ]
 
 if TYPE_CHECKING:
+    from ._runtime.shared_tasks import shared_task
     from .features import (
         ChardError,
         InDoubt,
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
         once_async,
     )
     from .options import Options
-    from .shared_tasks import shared_task
 else:
 
     def __getattr__(name: str) -> object:
@@ -36,7 +36,7 @@ else:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         import importlib
 
-        module = {"Options": ".options", "shared_task": ".shared_tasks"}.get(name, ".features")
+        module = {"Options": ".options", "shared_task": "._runtime.shared_tasks"}.get(name, ".features")
         return getattr(importlib.import_module(module, __name__), name)
 
     def __dir__() -> list[str]:

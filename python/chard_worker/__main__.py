@@ -18,7 +18,7 @@ def _import_package() -> None:
 def _refuse() -> None:
     if not __package__:
         _import_package()
-    from chard_worker.loader import Loader
+    from chard_worker._protocol.loader import Loader
 
     loader = Loader()
     loader.report({"usage_error": "the eventlet pool is not supported; use -P gevent or -P threads"})
@@ -28,7 +28,7 @@ def _refuse() -> None:
 def _hand_over(arguments: list[str]) -> None:
     if not __package__:
         _import_package()
-    from chard_worker.celery_commands import run
+    from chard_worker._launcher.celery_commands import run
 
     run(arguments)
 
@@ -72,17 +72,18 @@ def main() -> None:
     if not __package__:
         _import_package()
     if "debugpy" in sys.modules and "pydevd" in sys.modules:
-        from chard_worker.debugger import hide_debugpy_frames
+        from chard_worker._launcher.debugger import hide_debugpy_frames
 
         hide_debugpy_frames()
-    from chard_worker import lean_import, patches
+    from chard_worker import _patches as patches
+    from chard_worker._launcher import lean_import
 
     lean_import.import_amqp_command()
     try:
         patches.verify()
     except patches.IncompatibleLibrary as error:
         sys.exit(f"error: {error}")
-    from chard_worker.commands import run
+    from chard_worker._launcher.commands import run
 
     run(mode, arguments)
 

@@ -11,13 +11,13 @@ from uuid import UUID
 
 from kombu.utils import json
 
-from . import stored
-from .async_calls import Threads
-from .calls import call, running_job
-from .errors import ChardError
-from .job import Job
-from .steps import Exceptions, InDoubt, NotStarted, Scope, Step, in_own_thread
-from .stored_types import is_named_tuple
+from ._common.errors import ChardError
+from ._common.job import Job
+from ._runtime import stored
+from ._runtime.async_calls import Threads
+from ._runtime.calls import call, running_job
+from ._runtime.steps import Exceptions, InDoubt, NotStarted, Scope, Step, in_own_thread
+from ._runtime.stored_types import is_named_tuple
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm

@@ -81,8 +81,8 @@ class InvalidOptions(ValueError):
 def check_app(app: Celery) -> None:
     """Raises `InvalidOptions` for mistakes in the option `chard` of the tasks that have been imported."""
     # Imported late, because every app that uses the types imports this module.
-    from .settings import Unsupported, option_rules, tasks
-    from .settings.report import Report
+    from ._settings import Unsupported, option_rules, tasks
+    from ._settings.report import Report
 
     try:
         _, entries = tasks.translate(app, Report(for_file=False))

@@ -47,7 +47,7 @@ extension StateScripts {
     /// Returns a ``StateReply``, or `{2, version}` if the write was applied before, or `{3, fence}` if the fence is stale.
     /// The log outlives the document by a day, so that a redelivery cannot restore a deleted document.
     ///
-    /// `python/chard_worker/state/commit_script.py` has a copy, which a Python client calls without a log.
+    /// `python/chard_worker/_storage/commit_script.py` has a copy, which a Python client calls without a log.
     static let commit = RedisScript(
         isApplied + """
             local action, ttl, expected, id, delivery, fence = ARGV[1], ARGV[3], ARGV[4], ARGV[5], ARGV[6], ARGV[7]

@@ -2,7 +2,7 @@
 ///
 /// Every rule for names is here, and is applied while the settings load. A name that already belongs to the
 /// environment stays as it is, so Chard and plain Celery clients can share their URLs.
-/// `python/chard_worker/environment.py` repeats the rules for virtual hosts and Redis keys.
+/// `python/chard_worker/_patches/environment.py` repeats the rules for virtual hosts and Redis keys.
 public struct DeploymentEnvironment: Sendable, Hashable {
     /// Nil if no environment is set. All names then stay as they are configured.
     public let name: String?

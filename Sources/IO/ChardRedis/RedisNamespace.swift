@@ -10,7 +10,7 @@ import Synchronization
 /// * Neither key exists, and a worker of an earlier release is running with this prefix.
 /// * The user may not use the current key, because its permissions were written for an earlier release.
 ///
-/// `python/chard_worker/state/namespace.py` is the counterpart.
+/// `python/chard_worker/_storage/namespace.py` is the counterpart.
 package final class RedisNamespace: Sendable {
     /// Follows the app's prefix if Chard cannot write results as the app does.
     private static let ownResults = "chard-own:"

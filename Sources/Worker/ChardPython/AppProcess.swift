@@ -7,7 +7,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// A Python process that has imported the app of `-A`, and serves requests. `python/chard_worker/gateway` is the other side.
+/// A Python process that has imported the app of `-A`, and serves requests. `_gateway` is the other side.
 package final class AppProcess: Sendable {
     package enum Source: Sendable {
         case new(SpawnRequest)

@@ -16,7 +16,7 @@ package struct AppVersion: Sendable, Hashable {
     /// Of the task modules.
     private let fingerprint: String?
 
-    /// - Parameter code: What `python/chard_worker/code_version.py` reports; nil without a Python app.
+    /// - Parameter code: What `python/chard_worker/_launcher/code_version.py` reports; nil without a Python app.
     package init(_ code: CeleryValue? = nil) {
         (setting, fingerprint) = (code?["version"]?.stringValue, code?["fingerprint"]?.stringValue)
     }

@@ -1,7 +1,7 @@
 import ChardChildProcesses
 import ChardSettings
 
-/// Passes the container's limits to `python/chard_worker/container.py`, which derives the default concurrency.
+/// Passes the container's limits to `_launcher/container.py`, which derives the default concurrency.
 ///
 /// A reload gets the numbers of the first import. A different concurrency would turn it into a restart.
 enum PythonContainer {

@@ -1,6 +1,6 @@
 import CeleryProtocol
 
-/// The frames between the worker and a Python child (`python/chard_worker/channel.py`).
+/// The frames between the worker and a Python child (`python/chard_worker/_protocol/channel.py`).
 ///
 /// An order is its length, its kind, the job's number, a byte of flags, the length of a JSON text, that text, and a
 /// body. A report is its length, its kind, the job's number, and the fields of that kind.

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardIO
 import ChardSettings
 
-/// The `tls` blocks for a Python app's own connections. `python/chard_worker/tls.py` applies them.
+/// The `tls` blocks for a Python app's own connections. `python/chard_worker/_patches/tls.py` applies them.
 enum PythonTLS {
     static let variable = "CHARD_APP_TLS"
 

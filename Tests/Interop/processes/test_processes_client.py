@@ -20,6 +20,7 @@ from support.services import ROOT
 from support.waiting import eventually
 
 sys.path.insert(0, str(ROOT / "python"))
+from chard_worker._settings import translate  # noqa: E402
 from chard_worker.processes import (  # noqa: E402
     ProcessCancelled,
     ProcessConflict,
@@ -33,7 +34,6 @@ from chard_worker.processes import (  # noqa: E402
     StepState,
     UnsupportedBackend,
 )
-from chard_worker.settings import translate  # noqa: E402
 
 pytestmark = pytest.mark.chard
 

@@ -67,7 +67,7 @@ def test_every_function_that_a_worker_has_replaced_is_in_the_list(proj, chard):
     patched = set(proj.call("patched"))
     assert {"mark_as_done", "publish"} <= patched
     assert not proj.call("has_module", "prompt_toolkit")
-    assert not patched - listed_names(), "add these names to python/chard_worker/patches/declared.py"
+    assert not patched - listed_names(), "add these names to python/chard_worker/_patches/declared.py"
 
 
 @pytest.mark.chard

@@ -92,7 +92,7 @@ def test_a_pydantic_model_is_restored(redis_proj):
     """Pydantic comes with Chroma, and Celery from the virtualenv of the tests."""
     source = """if True:
         import datetime, pydantic, pytest, typing
-        from chard_worker import stored
+        from chard_worker._runtime import stored
 
         class Receipt(pydantic.BaseModel, strict=True):
             day: datetime.date = pydantic.Field(alias="Day")

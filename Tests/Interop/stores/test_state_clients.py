@@ -24,6 +24,7 @@ from support.waiting import eventually
 
 sys.path.insert(0, str(ROOT / "python"))
 
+from chard_worker._storage.commit_script import COMMIT  # noqa: E402
 from chard_worker.state import (  # noqa: E402
     NEVER,
     AlreadyExists,
@@ -35,7 +36,6 @@ from chard_worker.state import (  # noqa: E402
     Unavailable,
     VersionConflict,
 )
-from chard_worker.state.commit_script import COMMIT  # noqa: E402
 
 pytestmark = pytest.mark.chard
 WAIT = 60

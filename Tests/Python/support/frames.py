@@ -6,7 +6,7 @@ import socket
 import struct
 from typing import Any, NamedTuple
 
-from chard_worker.channel import Channel, End
+from chard_worker._protocol.channel import Channel, End
 from kombu.utils import json as kombu_json
 
 from . import WAIT

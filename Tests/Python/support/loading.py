@@ -8,7 +8,7 @@ import sys
 import textwrap
 import traceback
 
-from chard_worker import commands
+from chard_worker._launcher import commands
 
 from .frames import Peer
 

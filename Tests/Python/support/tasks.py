@@ -6,10 +6,12 @@ from types import SimpleNamespace
 
 from celery import Task, signals
 from celery.concurrency.prefork import TaskPool
-from chard_worker import channel, in_process, request_stacks
-from chard_worker.execution import Executor
-from chard_worker.job import Job
-from chard_worker.message import Message
+from chard_worker._child.execution import Executor
+from chard_worker._child.message import Message
+from chard_worker._common.job import Job
+from chard_worker._main import in_process
+from chard_worker._patches import request_stacks
+from chard_worker._protocol import channel
 from kombu.utils import json
 
 HOSTNAME = "celery@test"

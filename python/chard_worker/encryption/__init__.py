@@ -12,7 +12,8 @@ from collections.abc import Iterable
 from celery import Celery
 from celery.exceptions import ImproperlyConfigured
 
-from .. import chord_parts, patches
+from .. import _patches as patches
+from .._patches import chord_parts
 from . import keys, messages, results
 from .keys import DecryptionError
 from .results import SERIALIZER

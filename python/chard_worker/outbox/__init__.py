@@ -14,8 +14,8 @@ from typing import Any, Protocol, TypeVar, cast
 
 from celery import Signature
 
-from .. import celery_worker  # noqa: F401 (under `celery worker`, it passes a task's tenant on)
-from ..errors import ChardError
+from .._common.errors import ChardError
+from .._runtime import celery_worker  # noqa: F401 (under `celery worker`, it passes a task's tenant on)
 from . import recording
 
 __all__ = ["enqueue", "enqueue_async"]

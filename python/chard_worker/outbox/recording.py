@@ -11,7 +11,7 @@ from typing import Any
 
 from celery import Celery
 
-from .. import patches
+from .. import _patches as patches
 from .rows import Row, make_row
 
 patches.verify(patches.OUTBOX)

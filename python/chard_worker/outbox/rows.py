@@ -12,7 +12,7 @@ from kombu import Queue, serialization
 from kombu.compression import compress
 from kombu.entity import maybe_delivery_mode
 
-from .. import declarations
+from .._settings import declarations
 
 Row = dict[str, Any]
 

@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-from ..times import seconds
+from .._common.times import seconds
 from . import builder_calls
 from .definition_text import text
 from .expressions import Value

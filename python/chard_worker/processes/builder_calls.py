@@ -7,7 +7,7 @@ from celery import Task
 from celery.canvas import Signature
 from celery.exceptions import NotRegistered
 
-from ..parameters import of_task
+from .._common.parameters import of_task
 
 _OPTIONS = ("queue", "priority")
 

@@ -8,7 +8,7 @@ from uuid import uuid4
 from celery import Celery
 from celery.canvas import Signature
 
-from ..times import seconds
+from .._common.times import seconds
 from .builder import Process
 from .handle import ProcessHandle
 from .replies import replies_of

@@ -9,7 +9,7 @@ from typing import Any
 
 from kombu.exceptions import OperationalError
 
-from .. import times
+from .._common import times
 from .errors import ProcessCancelled, ProcessError, ProcessFailed, ProcessNotFound, ResultTimeout
 from .replies import pauses
 from .requests import Requests, threads

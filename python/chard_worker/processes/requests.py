@@ -6,8 +6,8 @@ from uuid import uuid4
 
 from celery import Celery
 
-from .. import patches
-from ..async_calls import Threads
+from .. import _patches as patches
+from .._runtime.async_calls import Threads
 from .errors import ProcessConflict, ProcessError, ProcessNotFound, RequestRejected, RequestTimeout
 from .replies import Replies, Reply
 

@@ -12,7 +12,8 @@ import celery
 from celery import Celery
 from kombu import serialization
 
-from .. import patches, times
+from .. import _patches as patches
+from .._common import times
 from . import publishing
 from .settings import SigningSettings, variable
 

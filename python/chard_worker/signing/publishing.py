@@ -17,7 +17,7 @@ from kombu import Producer, compression
 from kombu.utils import json as kombu_json
 from kombu.utils.encoding import ensure_bytes
 
-from .. import redis_transport, times
+from .._common import redis_transport, times
 
 CONTENT_TYPE = "application/data"
 #: False while a worker answers an unsigned command, whose client may be unable to read a signed reply.

@@ -15,8 +15,8 @@ from typing import Any
 
 from celery import current_task
 
-from ..definitions import Definition, definition_of
-from .access import Operation
+from .._common.definitions import Definition, definition_of
+from .._storage.access import Operation
 
 Stack = list[tuple[CodeType, int]]
 

@@ -5,21 +5,21 @@ from uuid import UUID
 
 from celery import Celery
 
-from ..job import current_job
-from ..steps import enclosing_step
-from . import settings
-from .access import Access
-from .connection import Connection
+from .._common.job import current_job
+from .._runtime.steps import enclosing_step
+from .._storage import settings
+from .._storage.access import Access
+from .._storage.connection import Connection
+from .._storage.values import FRAMES, checked_id
+from .._storage.write_names import TaskWrites
 from .direct import DirectAccess
 from .document import Document, T
 from .metric import Metric
 from .running import delivered_request, running_id
 from .threads import threads
 from .through_worker import WorkerAccess, settings_of_worker
-from .values import FRAMES, checked_id
 from .watch import Watch
 from .weights import Weights
-from .write_names import TaskWrites
 
 
 class State:

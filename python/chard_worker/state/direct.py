@@ -4,12 +4,12 @@ import contextlib
 import logging
 from typing import Any
 
-from .access import Operation, Write
-from .commit_script import COMMIT
-from .connection import Connection
-from .errors import AlreadyExists, NotFound, Unavailable, VersionConflict
-from .values import Versioned, pack, unpack, wrong_data
-from .write_names import Series, TaskWrites
+from .._storage.access import Operation, Write
+from .._storage.commit_script import COMMIT
+from .._storage.connection import Connection
+from .._storage.errors import AlreadyExists, NotFound, Unavailable, VersionConflict
+from .._storage.values import Versioned, pack, unpack, wrong_data
+from .._storage.write_names import Series, TaskWrites
 
 logger = logging.getLogger(__name__)
 

@@ -10,16 +10,16 @@ from uuid import UUID
 
 from kombu.utils import json
 
-from ..calls import step_name
-from ..stored import check, restorer, to_plain
-from ..stored_changes import first_change
+from .._runtime.calls import step_name
+from .._runtime.stored import check, restorer, to_plain
+from .._runtime.stored_changes import first_change
+from .._storage.access import Access, Expected, Operation, Write
+from .._storage.connection import Connection
+from .._storage.errors import AlreadyExists, NotFound, StateError, VersionConflict
+from .._storage.values import Lifetime, TimeToLive, Versioned, milliseconds
 from . import branches, unknown_fields
-from .access import Access, Expected, Operation, Write
-from .connection import Connection
 from .encoding import encode
-from .errors import AlreadyExists, NotFound, StateError, VersionConflict
 from .threads import threads
-from .values import Lifetime, TimeToLive, Versioned, milliseconds
 from .watch import Watch
 
 _ATTEMPTS = 100

@@ -5,7 +5,7 @@ from typing import Any
 
 from kombu.utils import json as kombu_json
 
-from .values import MAX_DOCUMENT_BYTES
+from .._storage.values import MAX_DOCUMENT_BYTES
 
 _MAX_DEPTH = 100
 _ENVELOPE = {"__type__", "__value__"}

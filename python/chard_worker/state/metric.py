@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from .connection import Connection
+from .._storage.connection import Connection
+from .._storage.values import wrong_data
 from .threads import threads
-from .values import wrong_data
 from .watch import Watch
 
 # All Python processes share one node's fields, so the hash does not grow with each new process.

@@ -11,7 +11,7 @@ from uuid import UUID
 from amqp.exceptions import AccessRefused, NotFound, PreconditionFailed
 from kombu import Exchange, Queue
 
-from .. import parameters
+from .._common import parameters
 
 
 def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, headers: Any) -> str | None:

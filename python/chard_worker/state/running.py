@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from celery import _state
 
-from .errors import StateError
+from .._storage.errors import StateError
 from .routing import find_id
 
 _remembered: ContextVar[Any] = ContextVar("chard_delivered_request", default=None)

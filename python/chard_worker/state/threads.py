@@ -1,11 +1,11 @@
 """The threads of the state API's `_async` methods."""
 
-from ..async_calls import Threads
-from ..job import current_job
+from .._common.job import current_job
+from .._runtime.async_calls import Threads
+from .._storage.write_names import TaskWrites
 from .branches import remember_callers
 from .running import remember_request
 from .through_worker import may_repeat
-from .write_names import TaskWrites
 
 
 def _prepare() -> None:

@@ -6,13 +6,13 @@
 from dataclasses import asdict
 from typing import Any
 
-from ..calls import call_ids
-from ..job import Job, Stopped
-from ..steps import enclosing_step
-from .access import Operation, Write
-from .errors import AlreadyExists, NotFound, StateError, Unavailable, VersionConflict
-from .settings import Settings
-from .values import Versioned
+from .._common.job import Job, Stopped
+from .._runtime.calls import call_ids
+from .._runtime.steps import enclosing_step
+from .._storage.access import Operation, Write
+from .._storage.errors import AlreadyExists, NotFound, StateError, Unavailable, VersionConflict
+from .._storage.settings import Settings
+from .._storage.values import Versioned
 
 _ERRORS: dict[str, type[Exception]] = {
     "exists": AlreadyExists,
@@ -49,7 +49,7 @@ class WorkerAccess:
 
 def may_repeat(job: Job) -> bool:
     # Not at the top, because a producer needs nothing of the worker.
-    from ..channel import MAY_REPEAT
+    from .._protocol.channel import MAY_REPEAT
 
     return bool(job.order.flags & MAY_REPEAT)
 

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any
 
-from ..async_calls import Threads
-from ..times import seconds
-from .connection import Connection
-from .errors import Unavailable
-from .namespace import permits
-from .values import FRAMES
+from .._common.times import seconds
+from .._runtime.async_calls import Threads
+from .._storage.connection import Connection
+from .._storage.errors import Unavailable
+from .._storage.namespace import permits
+from .._storage.values import FRAMES
 
 #: A watch needs one thread for as long as it waits, so it must not wait for the threads of other watches.
 _threads = Threads(sys.maxsize)

@@ -3,12 +3,12 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from .access import Write
-from .connection import Connection
+from .._storage.access import Write
+from .._storage.connection import Connection
+from .._storage.errors import Unavailable
+from .._storage.values import TimeToLive, Versioned, milliseconds, new_writer, unpack, wrong_data
 from .direct import DirectAccess
-from .errors import Unavailable
 from .threads import threads
-from .values import TimeToLive, Versioned, milliseconds, new_writer, unpack, wrong_data
 from .watch import Watch
 
 _HEADER_BYTES = 64

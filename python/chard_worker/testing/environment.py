@@ -18,14 +18,15 @@ from celery.canvas import Signature
 from celery.exceptions import Retry
 from kombu.utils import json
 
-from .. import async_tasks, inline_calls, owner, request_stacks
-from ..calls import step_name
-from ..direct.attempt import answer_text
-from ..direct.store import Store
-from ..job import current_job
+from .._common.job import current_job
+from .._patches import owner, request_stacks
+from .._runtime import async_tasks, inline_calls
+from .._runtime.calls import step_name
+from .._storage.attempt import answer_text
+from .._storage.settings import session_ttl
+from .._storage.store import Store
 from ..options import check_app
 from ..state import Document, State
-from ..state.settings import session_ttl
 from .loop import Loop
 from .memory import Memory, MemoryConnection
 from .outbox import Message, Outbox

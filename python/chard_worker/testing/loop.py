@@ -12,7 +12,7 @@ from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 from unittest import mock
 
-from ..direct.event_loop import would_block
+from .._runtime.event_loop import would_block
 
 T = TypeVar("T")
 Start = Callable[[], Coroutine[Any, Any, T]]

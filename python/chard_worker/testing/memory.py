@@ -11,13 +11,13 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..direct import scripts
-from ..job import current_job
+from .._common.job import current_job
+from .._storage import scripts
+from .._storage.commit_script import COMMIT
+from .._storage.connection import Connection
+from .._storage.errors import StateError
+from .._storage.settings import Settings
 from ..state import metric, weights
-from ..state.commit_script import COMMIT
-from ..state.connection import Connection
-from ..state.errors import StateError
-from ..state.settings import Settings
 
 _DAY = 86_400_000
 

@@ -5,11 +5,11 @@ import concurrent.futures
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from ..async_tasks import outcome
-from ..direct.pool import DirectPool
-from ..direct.run import Run
-from ..direct.store import Store
-from ..job import Job
+from .._common.job import Job
+from .._runtime.async_tasks import outcome
+from .._runtime.direct_pool import DirectPool
+from .._storage.run import Run
+from .._storage.store import Store
 from .loop import Loop
 
 

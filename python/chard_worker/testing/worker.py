@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from uuid import uuid4
 
-from ..job import current_job
+from .._common.job import current_job
 
 _START_SECONDS, _STOP_SECONDS = 60, 10
 _PR_SET_PDEATHSIG = 1

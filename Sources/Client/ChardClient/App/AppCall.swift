@@ -62,7 +62,7 @@ package struct AppCall: Sendable {
         return queue == routes.queue(forTask: task).name ? nil : queue
     }
 
-    /// The arguments of `Builder.build` in `chard_worker/gateway/sending.py`.
+    /// The arguments of `Builder.build` in `chard_worker/_gateway/sending.py`.
     func request(_ routes: QueueCatalogue) -> CeleryValue {
         let own = ownQueue(over: routes)
         var options = options

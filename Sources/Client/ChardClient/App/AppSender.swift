@@ -5,7 +5,7 @@ import Synchronization
 ///
 /// Every sender uses it, and then publishes the messages itself, with confirms.
 package final class AppSender: Sendable {
-    /// Calls `Builder.build_all` in `chard_worker/gateway/sending.py`, in a process that has imported the app.
+    /// Calls `Builder.build_all` in `chard_worker/_gateway/sending.py`, in a process that has imported the app.
     package typealias Connection = @Sendable (_ calls: [CeleryValue]) async throws -> CeleryValue
 
     /// Makes the connection of a client that has no other. It is set when the app has been loaded.

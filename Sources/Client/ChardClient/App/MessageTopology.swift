@@ -8,7 +8,7 @@ package enum MessageTopology: Sendable, Hashable {
     /// The declarations of a Python app, from a `RecordedMessage`.
     case app(exchanges: [CeleryValue], queues: [CeleryValue])
 
-    /// - Parameter declarations: What `chard_worker/declarations.py` has written.
+    /// - Parameter declarations: What `chard_worker/_settings/declarations.py` has written.
     package init(declarations: CeleryValue) {
         let (exchanges, queues) = (declarations["exchanges"]?.arrayValue, declarations["queues"]?.arrayValue)
         self = .app(exchanges: exchanges ?? [], queues: queues ?? [])

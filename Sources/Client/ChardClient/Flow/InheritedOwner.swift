@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// Passes a task's tenant and gateway client on to the tasks that it sends. `python/chard_worker/owner.py` does the same.
+/// Passes a task's tenant and gateway client on to the tasks that it sends. `_patches/owner.py` does the same.
 package struct InheritedOwner: Sendable {
     /// Lists the headers that a message has inherited, with commas between them. In earlier releases it lacked them.
     package static let header = "chard_inherited"

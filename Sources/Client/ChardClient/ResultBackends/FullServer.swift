@@ -3,7 +3,7 @@ import ChardRedis
 /// Stores results in a Redis that has reached `maxmemory` and is also the broker.
 ///
 /// Only finished tasks free its memory, and they finish only when their results are stored. So results may exceed the
-/// memory that was in use when the server became full by a tenth. `python/chard_worker/full_server.py` does the same.
+/// memory that was in use when the server became full by a tenth. `_patches/full_server.py` does the same.
 package struct FullServer: Sendable {
     /// Holds that number of bytes.
     let key: String

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// What the loader reports about an app (`python/chard_worker/manifest.py`).
+/// What the loader reports about an app (`python/chard_worker/_launcher/manifest.py`).
 package struct PythonManifest: Sendable, Equatable {
     /// Celery's `--pool`.
     package enum Pool: String, Sendable {
@@ -15,7 +15,7 @@ package struct PythonManifest: Sendable, Equatable {
         package var runsOneTaskPerChild: Bool { self == .prefork || self == .solo }
     }
 
-    /// How the app fits its container (`python/chard_worker/container.py`).
+    /// How the app fits its container (`python/chard_worker/_launcher/container.py`).
     package struct Container: Sendable {
         /// The bytes of the main process after the import. Nil without a memory limit.
         package var appSize: Int?

@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 import Synchronization
 
-/// Answers the calls of the app's main process (`python/chard_worker/worker_state.py` and `stand_ins.py`).
+/// Answers the calls of the app's main process (`python/chard_worker/_main/worker_state.py` and `stand_ins.py`).
 extension WorkerCore {
     func answerPython(_ name: String, _ arguments: CeleryMap) -> CeleryValue? {
         let ids = arguments["ids"]?.arrayValue?.compactMap(\.stringValue) ?? []

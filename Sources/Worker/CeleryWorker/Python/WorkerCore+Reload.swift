@@ -5,7 +5,7 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// Reloads the Python app. `python/chard_worker/reloading.py` decides whether the old and the new code may overlap.
+/// Reloads the Python app. `_main/reloading.py` decides whether the old and the new code may overlap.
 extension WorkerCore {
     /// With `--reload`, calls `reload` after each change of the app's files, until the worker stops.
     func watchSources(_ reload: () -> Void) async {

@@ -22,7 +22,7 @@ final class RunMeasurement: Sendable {
         static let isOutOfMemory = Array(#", "out_of_memory": true"#.utf8)
     }
 
-    /// Reads what follows the end of a job (`python/chard_worker/usage.py`). Nil if the run was not measured.
+    /// Reads what follows the end of a job (`python/chard_worker/_child/usage.py`). Nil if the run was not measured.
     init?(_ frame: inout PoolFrameReader) {
         guard let microseconds = frame.int64() else { return nil }
         cpuTime = max(0, Int(microseconds))

@@ -5,7 +5,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Sends requests to the app's main process (`python/chard_worker/helper.py`).
+/// Sends requests to the app's main process (`python/chard_worker/_main/helper.py`).
 package struct PythonHelper: Sendable {
     struct Failure: Error, CustomStringConvertible {
         let description: String

@@ -3,7 +3,7 @@ import ChardIO
 import ChardPython
 import Synchronization
 
-/// What a Python child is for. The raw value is `Role` in `python/chard_worker/channel.py`.
+/// What a Python child is for. The raw value is `Role` in `python/chard_worker/_protocol/channel.py`.
 enum PythonRole: UInt32, CaseIterable {
     /// Runs ordinary tasks.
     case tasks

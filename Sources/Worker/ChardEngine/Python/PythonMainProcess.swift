@@ -6,7 +6,7 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// The Python process that does the work of Celery's main process (`python/chard_worker/main_process.py`).
+/// The Python process that does the work of Celery's main process (`python/chard_worker/_main/main_process.py`).
 ///
 /// It runs Celery's bootsteps, and waits for an ``Order`` wherever a step depends on the worker. It makes calls to
 /// report its progress and to read the worker's state.
@@ -37,7 +37,7 @@ final class PythonMainProcess: Sendable {
         fileprivate var notices: [CeleryValue] = []
     }
 
-    /// Opens the socket for calls. `Role.CALLS` in `python/chard_worker/channel.py`.
+    /// Opens the socket for calls. `Role.CALLS` in `python/chard_worker/_protocol/channel.py`.
     private static let callsRole: UInt32 = 3
 
     let loader: PythonLoader
@@ -98,7 +98,7 @@ final class PythonMainProcess: Sendable {
     }
 }
 
-/// Real-time signals, which Celery and apps do not use. They are also in `python/chard_worker/channel.py`.
+/// Real-time signals, which Celery and apps do not use. They are also in `python/chard_worker/_protocol/channel.py`.
 enum PythonSignal {
     /// A child that runs one task at a time is to read its socket.
     static let readSocket: Int32 = 40

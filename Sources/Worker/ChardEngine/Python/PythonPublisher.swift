@@ -4,7 +4,7 @@ import ChardStores
 import Logging
 import Synchronization
 
-/// Publishes the messages that a Python task has routed and serialized. `python/chard_worker/publishing.py` sends them.
+/// Publishes the messages that a Python task has routed and serialized. `_child/publishing.py` sends them.
 final class PythonPublisher: EngineComponent {
     struct Message: Sendable {
         let id: String

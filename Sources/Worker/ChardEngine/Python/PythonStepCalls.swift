@@ -4,7 +4,7 @@ import Synchronization
 
 /// Serves one Python task's calls for `once`. No call waits for another run, so Python can wait without a thread.
 ///
-/// `python/chard_worker/steps.py` is the other side. `attempt` identifies a call of `once`, and `action` is `begin`,
+/// `_runtime/steps.py` is the other side. `attempt` identifies a call of `once`, and `action` is `begin`,
 /// `finish`, `leave` or `doubt`.
 final class PythonStepCalls: Sendable {
     private struct Open {

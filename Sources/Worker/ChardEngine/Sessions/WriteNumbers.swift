@@ -4,7 +4,7 @@ import ChardIO
 ///
 /// Another delivery does not always repeat the same code: it resumes from a checkpoint, skips a `once` step, or finds that a
 /// session exists. So writes are counted separately after each checkpoint, inside each step, and for each operation or name.
-/// `python/chard_worker/state/write_names.py` does the same under `celery worker`.
+/// `python/chard_worker/_storage/write_names.py` does the same under `celery worker`.
 struct WriteNumbers {
     enum Operation: String, Sendable { case create, update, write, delete, expire }
 

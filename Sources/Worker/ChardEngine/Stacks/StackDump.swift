@@ -1,6 +1,6 @@
 /// The stacks of a Python process, as `faulthandler` writes them.
 struct StackDump: Sendable {
-    /// How many marks `run_marked` in `python/chard_worker/stacks.py` has.
+    /// How many marks `run_marked` in `python/chard_worker/_child/stacks.py` has.
     static let marks: UInt32 = 1024
 
     /// By the thread's identifier, in hexadecimal without leading zeros. The innermost frame is last.

@@ -3,7 +3,7 @@ import ChardChildProcesses
 import ChardIO
 import Synchronization
 
-/// Asks a Python child where its jobs are (`python/chard_worker/stacks.py`). It costs nothing until somebody asks.
+/// Asks a Python child where its jobs are (`_child/stacks.py`). It costs nothing until somebody asks.
 final class StackProbe: Sendable {
     enum Finding: Sendable {
         /// From the child's thread. There are no frames if the task's code is not running.

@@ -7,7 +7,7 @@ extension TaskStack {
     /// - Parameter packages: The app's top-level packages, which are not libraries even if pip has installed them.
     init(python all: [Frame], packages: [String], note: String? = nil) {
         let tracer = all.firstIndex { $0.function == "trace_task" && $0.file.hasSuffix("/celery/app/trace.py") }
-        let outer = tracer ?? all.lastIndex { $0.file.contains("/chard_worker/pools/") } ?? -1
+        let outer = tracer ?? all.lastIndex { $0.file.contains("/chard_worker/_child/pools/") } ?? -1
         // A task that is in the tracer itself keeps that frame.
         let frames = all[max(0, min(outer + 1, all.count - 1))...].suffix(Self.maxFrames).map { frame in
             var frame = frame

@@ -14,7 +14,7 @@ struct TaskStackTests {
     @Test(arguments: ["/srv/celery", "/venv/lib/python3.12/site-packages/shop"])
     func outerFramesAreLeftOutAndTheAppsAreMarked(folder: String) {
         let frames = [
-            frame("\(Self.libraries)/chard_worker/pools/exclusive.py", "run_next"),
+            frame("\(Self.libraries)/chard_worker/_child/pools/exclusive.py", "run_next"),
             frame("\(Self.libraries)/celery/app/trace.py", "trace_task"),
             frame("\(Self.libraries)/celery/app/trace.py", "__protected_call__"),
             frame("\(folder)/tasks.py", "charge"),

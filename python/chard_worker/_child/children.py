@@ -1,0 +1,144 @@
+"""The life of a child of the prefork pool."""
+
+import atexit
+import contextlib
+import ctypes
+import functools
+import os
+import signal
+import sys
+import traceback
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+from celery import platforms
+from celery.concurrency import prefork
+
+from .._common.job import current_job
+from .._patches import request_stacks
+from .._protocol.channel import Channel, Role
+from .._protocol.exiting import exit_process
+from .._runtime import async_tasks
+from . import stacks
+from .execution import Executor
+from .pools.exclusive import ExclusivePool
+
+_PR_SET_PDEATHSIG = 1
+_EXIT_SECONDS = 60
+
+
+@dataclass
+class Setup:
+    #: Celery's worker.
+    worker: Any
+    pool: str
+    async_tasks: list[str]
+    runs_beat: bool
+
+
+def die_with_parent(parent: int) -> None:
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, int(signal.SIGKILL), 0, 0, 0)
+    if os.getppid() != parent:
+        os._exit(1)
+
+
+def allow_setsid() -> None:
+    """A child leads a process group, so that it can be killed with its subprocesses. `setsid` fails for a leader."""
+    setsid = os.setsid
+
+    @functools.wraps(setsid)
+    def leave_group_first() -> None:
+        if os.getpgrp() != os.getpid() or os.getsid(0) == os.getpid():
+            return setsid()
+        os.setpgid(0, os.getpgid(os.getppid()))
+        try:
+            setsid()
+        finally:
+            if os.getsid(0) != os.getpid():
+                os.setpgid(0, 0)
+
+    os.setsid = leave_group_first
+
+
+def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
+    # The main process runs the handlers that were registered before the fork.
+    atexit._clear()
+    _forget_sentry_events()
+    status = 0
+    try:
+        _run_tasks(setup, role, channel)
+    except BaseException:
+        traceback.print_exc(file=sys.__stderr__)
+        status = 1
+    # Celery's children run no exit handlers, so these must neither delay the next child nor hang.
+    with contextlib.suppress(OSError):
+        channel.post_finished()
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(_EXIT_SECONDS)
+    exit_process(status)
+
+
+def _forget_sentry_events() -> None:
+    """The main process sends its own. A child would wait at its exit for one that was being sent during the fork."""
+    if sentry := sys.modules.get("sentry_sdk"):
+        with contextlib.suppress(AttributeError):
+            sender = sentry.get_client().transport._worker
+            sender._queue = type(sender._queue)(sender._queue.maxsize)
+
+
+def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
+    app, hostname = setup.worker.app, setup.worker.hostname
+    request_stacks.install(app)
+    loop = None
+    if role is Role.ASYNC_TASKS:
+        # First, so that `worker_process_init` handlers can attach their clients to it.
+        loop = new_event_loop()
+    async_tasks.prepare_wrapped(app)
+    async_tasks.prepare(app, setup.async_tasks)
+    inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
+    # Done already. Celery's way imports cffi if it is installed, which costs each child several megabytes.
+    set_pdeathsig, platforms.set_pdeathsig = platforms.set_pdeathsig, lambda _: None
+    prefork.process_initializer(app, hostname)
+    platforms.set_pdeathsig = set_pdeathsig
+    for number, handler in inherited.items():
+        if signal.getsignal(number) is signal.SIG_DFL:
+            signal.signal(number, handler)
+    _reset_signals_in_forks(channel)
+    executor = Executor(app, hostname)
+    exit_code = 0
+    if loop:
+        serve_async_tasks(channel, executor, loop)
+    else:
+        pool = ExclusivePool(channel, executor)
+        stacks.serve(channel, role, pool)
+        pool.serve()
+        exit_code = pool.exit_code
+    prefork.process_destructor(os.getpid(), exit_code)
+
+
+def _reset_signals_in_forks(channel: Channel) -> None:
+    """A process that a task forks, as `multiprocessing` does, must end on SIGTERM and must not use the socket."""
+
+    def reset() -> None:
+        for number in signal.SIGTERM, signal.SIGQUIT:
+            signal.signal(number, signal.SIG_DFL)
+        current_job.set(None)
+        channel.socket.close()
+
+    os.register_at_fork(after_in_child=reset)
+
+
+def new_event_loop() -> Any:
+    # Imported here, because asyncio takes memory that most apps can save.
+    import asyncio
+
+    asyncio.set_event_loop(loop := asyncio.new_event_loop())
+    return loop
+
+
+def serve_async_tasks(channel: Channel, executor: Executor, loop: Any) -> None:
+    from .pools.event_loop import EventLoopPool
+
+    pool = EventLoopPool(channel, executor, loop)
+    stacks.serve(channel, Role.ASYNC_TASKS, pool)
+    pool.serve()

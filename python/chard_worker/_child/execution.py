@@ -1,0 +1,207 @@
+"""Runs one task with Celery's own tracer, so that handlers, signals and instrumentation work unchanged."""
+
+import contextlib
+import contextvars
+import logging
+import os
+import threading
+import time
+import traceback
+from collections.abc import Callable
+from datetime import datetime, timezone
+from typing import Any
+
+from billiard.einfo import ExceptionInfo
+from celery import signals, states
+from celery.app import trace
+from celery.backends.base import Backend
+from celery.exceptions import (
+    InvalidTaskError,
+    NotRegistered,
+    Reject,
+    SoftTimeLimitExceeded,
+    WorkerShutdown,
+    WorkerTerminate,
+)
+from celery.utils.log import get_logger
+from kombu import Exchange, Queue
+from kombu.exceptions import ContentDisallowed
+from kombu.serialization import prepare_accept_content
+from kombu.utils.encoding import safe_repr
+
+from .. import signing
+from .._common.job import Job, current_job
+from .._patches import chords, full_server, outages, owner, retry_state, shortcuts
+from .._protocol import channel
+from .._protocol.channel import End
+from . import gateway_ends, handover, ignored_steps, monitor_log, publishing
+from .celery_request import RecordedRequest, has_own_request
+from .message import Message
+
+logger = get_logger("celery.worker.request")
+# Celery's logger for "Task ... received".
+_received = get_logger("celery.worker.strategy")
+_KINDS = {states.RETRY: channel.RETRIED, states.REJECTED: channel.REJECTED, states.IGNORED: channel.IGNORED}
+_STORES_ANY_EXCEPTION = "BaseException" in Backend.encode_result.__code__.co_names
+
+
+class Executor:
+    """Create it once per process, after the tracers have been built."""
+
+    def __init__(self, app: Any, hostname: str, stop_worker: Callable[[SystemExit], None] | None = None) -> None:
+        self._app = app
+        #: Set if a task can raise `WorkerShutdown`, as in Celery's solo and gevent pools.
+        self._stop_worker = stop_worker
+        self._hostname = hostname
+        self._tasks = app.tasks
+        self._queues = app.amqp.queues
+        self._accept = prepare_accept_content(app.conf.accept_content) | signing.opened_types()
+        self._own_requests = {name for name, task in app.tasks.items() if has_own_request(task)}
+        self._handover = handover.Handover(app)
+        publishing.install(app)
+        outages.install(app)
+        owner.install()
+        retry_state.install(app.backend)
+        full_server.install(app.backend)
+        shortcuts.install()
+
+    def run(self, job: Job) -> End:
+        order, job.thread = job.order, threading.get_ident()
+        message = Message(order.value(), order.body)
+        try:
+            message.unpack(self._accept)
+            job.task = task = self._tasks[message.headers["task"]]
+        except Exception as error:
+            return self._undecodable(message, error)
+        flags = order.flags
+        if flags & channel.EVENTS:
+            monitor_log.attach()
+        if flags & channel.IGNORE_RESULT:
+            message.headers["ignore_result"] = True
+        job.request = request = message.request(self._hostname)
+        job.has_next_step = bool(request.get("chain"))
+        owner.task_starts(request)
+        job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
+        info = message.delivery_info
+        if not info["exchange"] and info["routing_key"] not in self._queues:
+            self._know_queue(info["routing_key"])
+        if _received.isEnabledFor(logging.INFO):
+            # In an empty context: libraries such as structlog still have the previous task's variables in this one.
+            contextvars.Context().run(_log_received, request)
+        token = current_job.set(job)
+        try:
+            if info["redelivered"] and flags & channel.LATE and request.get("chord"):
+                chords.release_claim(task.backend, request.get("group"))
+            return self._trace(job, message)
+        except Exception as error:
+            # The tracer raises only when it can store neither the outcome nor that error.
+            logger.exception("Task %s[%s] could not be completed: %r", task.name, request["id"], error)
+            return End(channel.UNSTORED, text=safe_repr(error), traceback=traceback.format_exc())
+        except (SystemExit, KeyboardInterrupt) as error:
+            code = getattr(error, "code", 1)
+            if self._stop_worker and isinstance(error, (WorkerShutdown, WorkerTerminate)):
+                self._stop_worker(error)
+            return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
+        except BaseException as error:
+            # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.
+            recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
+            _notify(recorded.request.on_failure, _storable_info(error))
+            return End(channel.FAILED, recorded.answer, safe_repr(error), traceback.format_exc())
+        finally:
+            job.has_ended = True
+            current_job.reset(token)
+
+    def _trace(self, job: Job, message: Message) -> End:
+        task, request, flags = job.task, job.request, job.order.flags
+        recorded = None
+        if task.name in self._own_requests:
+            recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
+            _notify(recorded.request.on_accepted, os.getpid(), time.monotonic())
+        try:
+            try:
+                job.is_traced = True
+                job.pool.enter(job)
+                value, info, runtime, text = task.__trace__(request["id"], request["args"], request["kwargs"], request)
+                if job.step_calls:
+                    _wait_for_steps(job)
+            finally:
+                job.is_traced = False
+                job.pool.leave(job)
+        except Reject as error:
+            value, info, runtime = ExceptionInfo(), trace.TraceInfo(states.REJECTED, error), None
+        if gateway_ends.is_unstored(task, request):
+            gateway_ends.store(task, request, value, info)
+        if info is None:
+            if recorded:
+                _notify(recorded.request.on_success, (0, text, runtime))
+            shown = (text or "") if flags & channel.EVENTS else ""
+            return End(channel.SUCCEEDED, channel.ACKNOWLEDGE, shown, "", job.result, 0)
+        recorded = recorded or RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
+        _notify(recorded.request.on_success, (1, value, runtime))
+        kind, cause = _KINDS.get(info.state, channel.FAILED), info.retval
+        if kind == channel.IGNORED:
+            ignored_steps.report(task, request, cause)
+        if kind == channel.RETRIED:
+            return End(kind, recorded.answer, safe_repr(cause.exc), value.traceback, delay=_seconds_until(cause.when))
+        # Without late acknowledgement Celery drops a rejected message. Chard keeps it as a dead letter.
+        answer = channel.REJECT if kind == channel.REJECTED and not cause.requeue else recorded.answer
+        return End(kind, answer, safe_repr(cause), value.traceback)
+
+    def _know_queue(self, name: str) -> None:
+        """A retry must not declare a queue that only queues.yaml knows: its arguments would differ."""
+        self._queues[name] = Queue(name, Exchange(name, "direct"), name, no_declare=True)
+
+    def _undecodable(self, message: Message, error: Exception) -> End:
+        if isinstance(error, NotRegistered):
+            logger.error("Task %s was registered after this child started; register it at import", error.args[0])
+        else:
+            logger.error("Can't decode message body: %r [type:%r]", error, message.content_type, exc_info=True)
+        try:
+            if task_id := message.headers.get("id"):
+                backend = self._tasks.get(message.headers.get("task"), self._app).backend
+                backend.mark_as_failure(task_id, error, request=trace.Context(message.request(self._hostname)))
+        except Exception as failure:
+            return End(channel.UNSTORED, text=safe_repr(failure))
+        if isinstance(error, (ContentDisallowed, InvalidTaskError)):
+            signals.task_rejected.send(sender=None, message=message, exc=error)
+        return End(channel.UNDECODABLE, channel.REJECT, safe_repr(error))
+
+
+def _wait_for_steps(job: Job) -> None:
+    """For steps in threads that the task has left running. The worker would put them in doubt while they still run."""
+    with contextlib.suppress(SoftTimeLimitExceeded):
+        while job.step_calls and not job.interruption:
+            time.sleep(0.01)
+
+
+def _notify(hook: Any, *arguments: Any) -> None:
+    """The task's state is stored already, so an error in a `Request` hook changes nothing."""
+    try:
+        hook(*arguments)
+    except Exception as error:
+        logger.exception("%s raised %r", hook.__qualname__, error)
+
+
+def _storable_info(error: BaseException) -> Any:
+    """Older versions of Celery can store only an `Exception`, and would leave the task pending."""
+    if _STORES_ANY_EXCEPTION:
+        return ExceptionInfo()
+    kind = type(type(error).__name__, (Exception,), {"__module__": type(error).__module__})
+    return ExceptionInfo((kind, kind(*error.args), error.__traceback__))
+
+
+def _log_received(request: dict[str, Any]) -> None:
+    context = {
+        "id": request["id"],
+        "name": request.get("shadow") or request["task"],
+        "args": request.get("argsrepr", ""),
+        "kwargs": request.get("kwargsrepr", ""),
+        "eta": request.get("eta"),
+    }
+    _received.info(trace.LOG_RECEIVED, context, extra={"data": context})
+
+
+def _seconds_until(when: Any) -> int:
+    if isinstance(when, datetime):
+        when = (when.astimezone() - datetime.now(timezone.utc)).total_seconds()
+    return int(min(max(when + 1, 0), 2**31)) if isinstance(when, (int, float)) else 0

@@ -1,0 +1,196 @@
+"""Has the worker publish a task's messages, after the app's routers, signals and serializers have prepared them.
+
+The worker waits for the broker's confirm, outlasts an outage, and gives each message a token, so that sending it again
+runs its task once. `PythonPublisher.swift` is the other side.
+
+This applies to what continues the task: its retry, its replacement and its workflow. What the task's own code sends is
+left to kombu and the app's settings, because a confirm for each message would make a large fan-out much slower. The
+exception is a list of Redis URLs, where kombu would stay with a frozen server or a replica.
+"""
+
+import contextlib
+import functools
+import json
+import os
+import sys
+import threading
+from types import FrameType
+from typing import Any
+
+import amqp
+from amqp.exceptions import MessageNacked
+from celery.utils.log import get_logger
+from kombu import Connection, Exchange, Producer, Queue, pools
+from kombu.exceptions import OperationalError
+from kombu.utils import json as kombu_json
+
+from .._common.job import Job, current_job
+from .._runtime.calls import call_ids
+from .._settings import declarations
+
+logger = get_logger("chard.broker")
+#: A plugin's exchange, such as x-delayed-message, reports every message as unroutable.
+_ROUTING_TYPES = ("direct", "topic", "fanout", "headers")
+#: The transport options that decide where a message goes.
+_PLACES = ("global_keyprefix", "virtual_host", "master_name", "sep", "priority_steps")
+_CONTINUING = {("celery.app.task", "replace"), ("celery.app.trace", "_dispatch_callbacks_and_chain")}
+
+
+def install(app: Any) -> None:
+    """Call it in the process that runs the tasks."""
+    original, pid = Producer.publish, os.getpid()
+    own_broker = functools.cache(lambda: _place(app.connection_for_read()))
+
+    @functools.wraps(original)
+    def publish(producer: Any, *args: Any, **options: Any) -> Any:
+        job, headers = current_job.get(), options.get("headers")
+        # A process that the task has forked shares its socket to the worker.
+        if job is None or not headers or "task" not in headers or job.has_ended or os.getpid() != pid:
+            return original(producer, *args, **options)
+        connection, continues = producer.connection, _continues_task(job, headers)
+        driver = connection.transport.driver_type if connection else None
+        is_redis = driver == "redis"
+        may_fail_over = is_redis and len(connection.alt) > 1 and options.get("retry")
+        if not (may_fail_over or continues and driver in ("redis", "amqp")):
+            return original(producer, *args, **options)
+        if _place(connection) == own_broker() and _may_call(job, headers):
+            recorder = _Recorder(producer, is_redis)
+            original(recorder, *args, **{**options, "retry": False})
+            with contextlib.suppress(_Undeclarable):
+                return _send(job, recorder, options.get("exchange"), continues)
+        if is_redis:
+            return original(producer, *args, **options)
+        confirms = {**connection.transport_options, "confirm_publish": True}
+        confirming = Connection(**{**connection.info(), "transport_options": confirms})
+        with pools.producers[confirming].acquire(block=True) as other:
+            return original(other, *args, **options)
+
+    Producer.publish = publish
+
+
+class _Undeclarable(Exception):
+    """Only kombu can declare the message's queue."""
+
+
+class _Recorder(Producer):  # type: ignore[misc]
+    """A producer that is its own channel, and keeps what kombu would send to the broker."""
+
+    def __init__(self, producer: Any, is_redis: bool) -> None:
+        self.__dict__.update(vars(producer), _channel=self, _batch_local=None, __connection__=producer.connection)
+        self.is_redis = is_redis
+        self.declared: list[Any] = []
+
+    def maybe_declare(self, entity: Any, *_args: Any, **_options: Any) -> None:
+        self.declared.append(entity)
+
+    def prepare_message(
+        self, body: Any, priority: Any, content_type: str, encoding: str, headers: Any, properties: dict[str, Any]
+    ) -> None:
+        codec = "utf-8" if self.is_redis or not encoding else encoding
+        self.body = body.encode(codec) if isinstance(body, str) else bytes(body)
+        self.headers, self._fields = (headers, (priority, content_type, encoding, properties))
+
+    def basic_publish(self, _message: None, exchange: str, routing_key: str, **_options: Any) -> None:
+        self.route = exchange or "", routing_key or ""
+        priority, content_type, encoding, properties = self._fields
+        if self.is_redis:
+            fields = {"content-type": content_type, "content-encoding": encoding, "headers": self.headers}
+            text = kombu_json.dumps({"body": "", **fields, "properties": {**properties, "priority": priority or 0}})
+            self.properties = text.encode()
+        else:
+            fields = {"content_type": content_type, "content_encoding": encoding, "application_headers": self.headers}
+            self.properties = amqp.Message(priority=priority, **fields, **properties)._serialize_properties()
+
+
+def _continues_task(job: Job, headers: dict[str, Any]) -> bool:
+    request = job.request
+    in_workflow = job.has_next_step or any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
+    return headers.get("id") == request["id"] or in_workflow and _is_sent_by_celery()
+
+
+def _is_sent_by_celery() -> bool:
+    """Whether the tracer, the backend or `replace` is sending, and not the task's own code."""
+    frame: FrameType | None = sys._getframe()
+    callee = ""
+    while frame:
+        module, function = frame.f_globals.get("__name__", ""), frame.f_code.co_name
+        if module.startswith("celery.backends.") or (module, function) in _CONTINUING:
+            return True
+        if module == "celery.app.trace" and (callee == "celery.canvas" or function == "trace_task"):
+            return callee == "celery.canvas"
+        callee, frame = module, frame.f_back
+    return False
+
+
+def _place(connection: Any) -> tuple[object, ...]:
+    """The same for all connections that reach the same queues."""
+    info = connection.info()
+    servers = sorted(connection.alt) or (info["hostname"], info["port"], info["virtual_host"])
+    return info["transport"], servers, [connection.transport_options.get(name) for name in _PLACES]
+
+
+def _may_call(job: Job, headers: dict[str, Any]) -> bool:
+    """False outside the tracer, in a thread that may outlive it, and in a signal handler during another call."""
+    thread = threading.get_ident()
+    if not job.is_traced or getattr(job.pool, "caller", None) == thread:
+        return False
+    if thread == job.thread or headers.get("id") == job.request["id"]:
+        return True
+    # Not imported here, because it would add to the memory of every child.
+    if job.handle is not None and (asyncio := sys.modules.get("asyncio")):
+        with contextlib.suppress(RuntimeError):
+            return asyncio.current_task() is job.handle
+    return False
+
+
+def _send(job: Job, message: _Recorder, exchange: Any, continues: bool) -> None:
+    (name, key), headers = message.route, message.headers
+    queues = job.task.app.amqp.queues.values() if name else ()
+    # A retry names only its exchange and routing key.
+    bound = [(queue, one) for queue in queues for one in _exchanges_of(queue) if one.name == name]
+    named = [one for one in (exchange, *(one for queue in message.declared for one in _exchanges_of(queue))) if one]
+    known = [one for one in (*named, *(one for _, one in bound)) if isinstance(one, Exchange) and one.name == name]
+    kind = known[0].type if known else None
+
+    def publish(entities: list[Any]) -> bool:
+        try:
+            described = json.dumps(declarations.describe(entities))
+        except ValueError:
+            raise _Undeclarable from None
+        fields = {"task": headers["task"], "task_id": str(headers.get("id")), "continues": continues}
+        retries = headers.get("retries")
+        reply = job.pool.call(
+            job,
+            {
+                "id": next(call_ids),
+                "name": "publish",
+                **fields,
+                "retries": retries if isinstance(retries, int) else 0,
+                "exchange": name,
+                "routing_key": key,
+                "mandatory": message.is_redis or not name or kind in _ROUTING_TYPES,
+                "declarations": described,
+                "is_json": message.is_redis,
+                "attachments": (message.properties, message.body),
+            },
+        )
+        if reply.get("error"):
+            error = MessageNacked if reply["error"] == "nacked" else OperationalError
+            raise error(f"cannot send {headers['task']}: {reply['text']}")
+        return bool(reply["value"])
+
+    if publish(message.declared):
+        return
+    if name and publish([*message.declared, *known[:1], *(queue for queue, _ in bound if not queue.auto_delete)]):
+        return
+    problem = f"no queue is bound to the exchange {name!r} with the routing key {key!r}"
+    is_retry = headers.get("id") == job.request["id"]
+    has_queue = any(one.name == name for queue in message.declared for one in _exchanges_of(queue))
+    # Celery drops all of these. A topic may have no subscriber on purpose.
+    if continues and (is_retry or has_queue or kind in (None, "direct")):
+        raise OperationalError(f"cannot send {headers['task']}: {problem}; check the route, or start its worker")
+    logger.warning("Task %s[%s] was dropped: %s", headers["task"], headers.get("id"), problem)
+
+
+def _exchanges_of(entity: Any) -> list[Any]:
+    return [one.exchange for one in (entity, *entity.bindings) if one.exchange] if isinstance(entity, Queue) else []

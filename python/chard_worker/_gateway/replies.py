@@ -1,0 +1,67 @@
+"""Receives the results of an app with the `rpc://` backend, which the gateway then stores in its Redis."""
+
+import contextlib
+from datetime import datetime, timezone
+from typing import Any
+
+from celery import states
+from kombu import Exchange, Queue
+
+from .._common import redis_transport
+from . import results
+
+_BATCH = 100
+_WAIT = 0.5
+
+
+class Replies:
+    def __init__(self, app: Any) -> None:
+        self._app = app
+        #: All replicas share it, so a result outlives the replica that sent its task.
+        self.queue = Queue("chard.gateway.replies", Exchange(""), "chard.gateway.replies")
+        self._connection: Any = None
+        self._arrived: list[Any] = []
+        self._batch = 0
+
+    def take(self, stored: int | None) -> dict[str, Any]:
+        """The next states. Those of the last call come again, unless `stored` is the number of its batch."""
+        try:
+            return self._take(stored)
+        except BaseException:
+            # The broker delivers the unacknowledged replies again.
+            connection, self._connection, self._arrived = self._connection, None, []
+            if connection:
+                connection.collect()
+            raise
+
+    def _take(self, stored: int | None) -> dict[str, Any]:
+        if self._connection is None:
+            self._connect()
+        if stored == self._batch and self._arrived:
+            # kombu's Redis transport ignores `multiple`.
+            for message in self._arrived if redis_transport.is_used_by(self._connection) else self._arrived[-1:]:
+                message.ack(multiple=True)
+            self._arrived = []
+        with contextlib.suppress(TimeoutError):
+            while len(self._arrived) < _BATCH:
+                self._connection.drain_events(timeout=0.001 if self._arrived else _WAIT)
+        self._connection.heartbeat_check()
+        self._batch += 1
+        return {"batch": self._batch, "states": [self._state(message) for message in self._arrived]}
+
+    def _connect(self) -> None:
+        self._connection = self._app.connection_for_read(heartbeat=30)
+        self._connection.ensure_connection(max_retries=0)
+        consumer = self._connection.Consumer([self.queue], prefetch_count=_BATCH, accept=self._app.backend.accept)
+        consumer.on_message = lambda message: self._arrived.append(message)
+        consumer.consume()
+
+    def _state(self, message: Any) -> tuple[str, str]:
+        task_id = str(message.properties.get("correlation_id"))
+        try:
+            meta = message.decode()
+            task_id = str(meta["task_id"])
+            done = datetime.now(timezone.utc) if meta["status"] in states.READY_STATES else None
+        except (*results.UNREADABLE, KeyError, TypeError) as error:
+            return task_id, results.unreadable(task_id, error)
+        return task_id, results.document(self._app.backend, task_id, {**meta, "date_done": done})

@@ -1,0 +1,214 @@
+"""Describes the app to the worker. `Sources/Core/ChardSettings/Python/PythonManifest.swift` reads it."""
+
+import importlib.util
+import logging
+import os
+import sys
+from typing import Any
+
+import celery
+import click
+from celery import signals
+from celery.exceptions import SecurityError
+from celery.utils.nodenames import node_format
+
+from .. import _patches as patches
+from .. import signing
+from .._child.children import Setup
+from .._main import compatibility, task_manifest
+from .._main.control import own_commands
+from .._patches import environment, tls
+from .._runtime import async_tasks
+from .._settings import Translation, Unsupported, option_rules, translate
+from .._settings.backend import class_and_url
+from . import code_version, container, monkey_patching, way_back
+from .command_line import CommandLine
+from .secret_files import URL_VARIABLES
+from .worker_options import WorkerOptions, unused_daemon_options
+
+#: Changes with the manifest or the frames.
+PROTOCOL = 2
+_SIGNALS = ("task_received", "task_rejected", "task_unknown")
+_DEFAULT_ASYNC_CONCURRENCY = 100
+_FIRST_DIRECTORY = os.getcwd()
+
+
+def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
+    _sign_by_variables(app)
+    translation = translate(app, for_file=for_file)
+    manifest = _common(app, translation, [line.command, *line.rest] if line.command else [])
+    if line.command == "check":
+        option_rules.check_values(translation.tasks)
+        _check_backend_class(app)
+    if line.command == "check" or line.command == "call" and translation.shares_backend:
+        # A sender needs the tasks' options and parameters to recognize duplicates, and `check` to validate them.
+        manifest["tasks"] = {
+            name: task_manifest.describe(app.tasks[name], one, False) for name, one in translation.tasks.items()
+        }
+    if line.command == "process" and {"publish", "test"} & set(line.rest):
+        from ..processes import builder_export
+
+        manifest["process_definitions"] = builder_export.definitions(line.rest)
+    return manifest
+
+
+def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
+    app, pool = worker.app, compatibility.pool_name(worker)
+    compatibility.check(worker)
+    monkey_patching.follow(worker, pool)
+    _sign_by_variables(app)
+    signals.celeryd_after_setup.send(sender=worker.hostname, instance=worker, conf=app.conf)
+    # First: translating the routes adds their queues to the app's.
+    options = WorkerOptions(worker, pool)
+    translation = translate(app)
+    option_rules.check_values(translation.tasks)
+    translation.settings.setdefault("worker", {}).update(options.settings)
+    notes = translation.notes
+    notes += [*options.notes(), *compatibility.notes(worker, pool), *patches.verify_loaded_app()]
+    notes += way_back.of_worker(app, translation.settings.get("result_backend", {}), own_options)
+    beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
+    if beat_reasons:
+        notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
+    arguments = ["worker", *options.arguments(), *own_options, *(["-B"] if worker.beat and not beat_reasons else [])]
+    asynchronous = _async_tasks(app, pool, notes)
+    count = sum(not name.startswith("celery.") for name in app.tasks)
+    manifest = _common(app, translation, arguments) | _daemon_options(worker.hostname)
+    manifest |= {
+        "summary": f"app {app.main or '__main__'}: {count} {'task' if count == 1 else 'tasks'}, "
+        f"Celery {celery.__version__}, {sys.executable}, concurrency {options.concurrency} ({pool})",
+        "pool": pool,
+        "container": container.describe(app),
+        "code": code_version.describe(app),
+        "tasks": {
+            name: task_manifest.describe(app.tasks[name], translation.tasks.get(name, {}), name in asynchronous)
+            for name in sorted(app.tasks)
+        },
+        "signals": [name for name in _SIGNALS if getattr(signals, name).receivers],
+        "commands": own_commands(),
+        "async_concurrency": _async_concurrency(async_concurrency or app.conf.get("chard_async_concurrency")),
+        "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
+    }
+    return manifest, Setup(worker, pool, asynchronous, runs_beat=bool(beat_reasons))
+
+
+def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
+    beat.app.loader.init_worker()
+    beat.app.finalize(auto=True)
+    by_variables = _sign_by_variables(beat.app)
+    translation = translate(beat.app)
+    if reasons := _reasons_for_celery_beat(translation, beat.scheduler_cls, own_options):
+        if tls.applies_to(beat.app):
+            raise Unsupported(
+                "this app needs Celery's own beat, which does not read Chard's tls settings; set broker_use_ssl in "
+                "the app"
+            )
+        if by_variables:
+            raise Unsupported(
+                "this app needs Celery's own beat, which does not read the CHARD_SIGNING_ variables; call "
+                "chard_worker.signing.setup(app) in the app"
+            )
+        return {
+            "protocol": PROTOCOL,
+            "replacement": [*environment.celery_command(beat.app), *line.globals, "beat", *line.rest],
+            "notes": [f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"],
+        }
+    arguments = ["beat", *own_options]
+    if beat.max_interval:
+        arguments.append(f"--max-interval={beat.max_interval}")
+    if beat.loglevel != logging.WARNING:
+        arguments.append(f"--loglevel={logging.getLevelName(beat.loglevel)}")
+    if beat.schedule != "celerybeat-schedule":
+        translation.notes.append(
+            "the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis"
+        )
+    if getattr(beat, "remote_control", None) or getattr(beat, "hostname", None):
+        translation.notes.append(
+            "Chard's beat does not answer remote control (--enable-remote-control, --hostname); use its health port"
+        )
+    translation.notes += unused_daemon_options()
+    return _common(beat.app, translation, arguments) | _daemon_options("celery")
+
+
+def _check_backend_class(app: Any) -> None:
+    """A worker cannot start without it. The error's text may contain the URL."""
+    try:
+        class_and_url(app)
+    except Exception as error:
+        raise Unsupported(
+            f"the class of the app's result_backend cannot be imported ({type(error).__name__}); correct the setting, "
+            "or install the backend's package"
+        ) from None
+
+
+def _sign_by_variables(app: Any) -> bool:
+    try:
+        return signing.follow_variables(app)
+    except (ImportError, OSError, TypeError, ValueError, SecurityError) as error:
+        raise Unsupported(f"applying the CHARD_SIGNING_ variables to the app: {error}") from None
+
+
+def _common(app: Any, translation: Translation, arguments: list[str]) -> dict[str, Any]:
+    return {
+        "protocol": PROTOCOL,
+        "arguments": arguments,
+        "settings": translation.settings,
+        "notes": translation.notes,
+        "task_names": list(translation.tasks),
+        "has_routes": bool(app.conf.task_routes),
+        "content_types": sorted(translation.content_types),
+        "shares_backend": translation.shares_backend,
+        "foreign_backend": translation.has_foreign_backend,
+        "unpickles_results": translation.unpickles_results,
+        "given_urls": [section for section, name in URL_VARIABLES.items() if os.environ.get(name)],
+        "workdir": None if os.getcwd() == _FIRST_DIRECTORY else os.getcwd(),
+    }
+
+
+def _daemon_options(hostname: str) -> dict[str, Any]:
+    given = click.get_current_context().params
+    paths = {
+        name: os.path.abspath(node_format(given[name], hostname)) for name in ("logfile", "pidfile") if given[name]
+    }
+    user = [os.getuid(), os.getgid(), *os.getgroups()] if given["uid"] or given["gid"] else None
+    return {**paths, "user": user}
+
+
+def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_options: list[str]) -> list[str]:
+    reasons = list(translation.beat_notes)
+    if not reasons and scheduler not in (None, "celery.beat:PersistentScheduler", "celery.beat.PersistentScheduler"):
+        reasons.append(f"the scheduler is {scheduler}")
+    has_redis = not translation.settings.get("result_backend", {}).get("url", "rpc").startswith("rpc")
+    if not has_redis and not has_own_settings(own_options):
+        reasons.append("Chard's beat needs Redis for its lock and the last runs")
+    return reasons
+
+
+def has_own_settings(own_options: list[str]) -> bool:
+    return bool(own_options or os.path.exists("queues.yaml") or os.environ.get("CHARD_CONFIG"))
+
+
+def _async_tasks(app: Any, pool: str, notes: list[str]) -> list[str]:
+    names = sorted(name for name, task in app.tasks.items() if async_tasks.is_async(task))
+    if names and pool == "gevent":
+        raise Unsupported(f"the task {names[0]} is `async def`, which does not work with gevent; use another pool")
+    if names and importlib.util.find_spec("greenlet") is None:
+        notes.append("each running async task takes a thread; install greenlet to run thousands at once")
+    for name, task in sorted(app.tasks.items()):
+        if (
+            name not in names
+            and async_tasks.has_async_body(task)
+            and "async" not in (getattr(task, "chard", None) or {})
+        ):
+            notes.append(
+                f"{name} is `async def` behind a synchronous wrapper, so it runs as an ordinary task; give it the "
+                'option chard={"async": True} to run it on the event loop, or False if the wrapper runs it'
+            )
+    return names
+
+
+def _async_concurrency(value: Any) -> int:
+    if value is None:
+        return _DEFAULT_ASYNC_CONCURRENCY
+    if not str(value).isdecimal() or not 1 <= int(value) <= 60_000:
+        raise Unsupported(f"--async-concurrency must be a whole number from 1 to 60000, not {value!r}")
+    return int(value)

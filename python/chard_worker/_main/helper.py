@@ -1,0 +1,81 @@
+"""Serves the worker's requests for the work that Celery's main process does."""
+
+import json
+import traceback
+from functools import cached_property
+from typing import Any
+
+from celery.utils.log import get_logger
+from kombu.exceptions import ContentDisallowed, EncodeError, SerializerNotInstalled
+from kombu.serialization import prepare_accept_content
+from kombu.utils.encoding import safe_repr
+
+from .. import _patches as patches
+from .. import signing
+from .._child.message import Message
+from .._common import django_connections
+from .._patches import outages, owner
+from .._protocol.channel import ACKNOWLEDGE, FAILED, REQUEUE, SUCCEEDED, UNSTORED, Channel, End, Order
+from .control import Control
+from .duplicates import Duplicates
+from .endings import Endings
+from .reloading import Reloading
+
+logger = get_logger("celery.worker")
+#: An error inside one of these backend methods may pass, and comes before any handler of the app has run.
+_BACKEND_CALLS = {"store_result", "get_task_meta"}
+#: These never pass.
+_PERMANENT_ERRORS = (ContentDisallowed, EncodeError, SerializerNotInstalled)
+
+
+class Helper:
+    """A request's name is a method of one of the parts. It gets the message, if there is one, and the arguments."""
+
+    def __init__(self, worker: Any) -> None:
+        accept = prepare_accept_content(worker.app.conf.accept_content) | signing.opened_types()
+        self._app = worker.app
+        parts = Endings(worker, accept), Control(worker, accept), Duplicates(worker.app, accept), Reloading(worker)
+        self._parts = self, *parts
+
+    def serve_one(self, channel: Channel) -> bool:
+        """Returns false when the worker has closed the socket."""
+        if (order := channel.receive()) is None:
+            return False
+        # `WorkerShutdown` passes through and stops the worker.
+        end = End(FAILED, text="the app's code has stopped the worker")
+        try:
+            end = self._handle(order)
+        finally:
+            channel.send_end(order.job, end)
+        return True
+
+    def ping(self) -> None:
+        """Shows that the main process is not blocked."""
+
+    def build_all(self, calls: list[dict[str, Any]]) -> End:
+        """The messages that Swift code sends to the app's tasks."""
+        return End(SUCCEEDED, result=json.dumps(self._builder.build_all(calls)).encode())
+
+    @cached_property
+    def _builder(self) -> Any:
+        patches.verify(patches.GATEWAY)
+        # Not before: importing it patches Celery's producer.
+        from .._gateway.sending import Builder
+
+        return Builder(self._app, None)
+
+    def _handle(self, order: Order) -> End:
+        name, arguments, fields = order.value()
+        method = next(getattr(part, name) for part in self._parts if hasattr(part, name))
+        try:
+            messages = [Message(fields, order.body)] if fields else []
+            with owner.ending(messages[0].headers if messages else {}):
+                return method(*messages, **arguments) or End(SUCCEEDED)
+        except Exception as error:
+            calls = {frame.f_code.co_name for frame, _ in traceback.walk_tb(error.__traceback__)}
+            if calls & _BACKEND_CALLS and not isinstance(error, _PERMANENT_ERRORS):
+                return End(UNSTORED, REQUEUE if outages.is_unavailable(error) else ACKNOWLEDGE, safe_repr(error))
+            logger.exception("The app's code raised %r during %s", error, name)
+            return End(FAILED, text=safe_repr(error))
+        finally:
+            django_connections.close_old()

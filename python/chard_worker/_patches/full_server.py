@@ -1,0 +1,39 @@
+"""Stores results in a Redis that has reached `maxmemory` and is also the broker. FullServer.swift has the rule."""
+
+import functools
+import sys
+from typing import Any
+
+from .._common.job import current_job
+from .._protocol import channel
+
+#: Keys: the result, and the memory that was in use when the server became full. Arguments: the result and its seconds.
+_STORE = """
+local used = tonumber(string.match(redis.call('INFO', 'memory'), 'used_memory:(%d+)'))
+if redis.call('EXPIRE', KEYS[2], 3600) == 0 then redis.call('SET', KEYS[2], used, 'EX', 3600) end
+if used > 1.1 * redis.call('GET', KEYS[2]) then
+  return redis.error_reply("OOM command not allowed when used memory > 'maxmemory'.")
+end
+if ARGV[2] == '0' then redis.call('SET', KEYS[1], ARGV[1]) else redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1]) end
+redis.call('PUBLISH', KEYS[1], ARGV[1])
+"""
+
+
+def install(backend: Any) -> None:
+    module = sys.modules.get("celery.backends.redis")
+    if module is None or not isinstance(backend, module.RedisBackend):
+        return
+    original = module.RedisBackend._set
+
+    @functools.wraps(original)
+    def store(self: Any, key: Any, value: Any, *args: Any, **kwargs: Any) -> Any:
+        try:
+            return original(self, key, value, *args, **kwargs)
+        except Exception as error:
+            job = current_job.get()
+            if "maxmemory" not in str(error) or not (job and job.order.flags & channel.BACKEND_IS_BROKER):
+                raise
+        prefix = self.get_key_for_task("-")[: -len("celery-task-meta--")]
+        return self.client.eval(_STORE, 2, key, prefix + b"chard-full", value, int(self.expires or 0))
+
+    module.RedisBackend._set = store

@@ -1,0 +1,1 @@
+"""The sockets to the Swift worker."""

@@ -1,0 +1,187 @@
+"""Frames to and from the worker. `Sources/Worker/ChardPython/PythonFrame.swift` is the other side."""
+
+import contextlib
+import enum
+import json
+import socket
+import struct
+import threading
+from collections import deque
+from datetime import datetime
+from typing import Any, NamedTuple
+
+from kombu.utils import json as kombu_json
+
+from .._common import own_threads, redis_transport
+
+
+class Role(enum.IntEnum):
+    TASKS = 0
+    ASYNC_TASKS = 1
+    HELPER = 2
+    CALLS = 3
+
+
+# Plain numbers rather than enums: these are used for every task.
+RUN, INTERRUPT, REPLY, REQUEST = 1, 2, 3, 4
+SOFT_LIMIT, STOP, RECYCLE = 1, 2, 3
+#: An interruption with this bit has the number of a signal in its other bits.
+SIGNAL = 128
+MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT, BACKEND_IS_BROKER, REPORTS_START, MAY_REPEAT = 1, 2, 4, 8, 16, 32, 64
+SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
+ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
+
+#: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
+READ_SOCKET, FETCH_NOTICES = 40, 41
+
+_READY, _END, _CALL, _SIGNALLED, _FINISHED = 1, 2, 3, 4, 5
+_ORDER = struct.Struct(">IBIBI")
+_REPORT = struct.Struct(">IBI")
+_END_HEAD = struct.Struct(">IBIBBII")
+_LENGTH = struct.Struct(">I")
+_scan = json.JSONDecoder().raw_decode
+
+
+class Order(NamedTuple):
+    kind: int
+    job: int
+    flags: int
+    text: bytes
+    body: bytes
+
+    def value(self) -> Any:
+        if b'"__type__"' in self.text:
+            try:
+                return self._with_envelopes()
+            except (ValueError, TypeError, KeyError):
+                pass  # A header that only looks like one of kombu's envelopes.
+        return _scan(self.text.decode())[0]
+
+    def _with_envelopes(self) -> Any:
+        value = kombu_json.loads(self.text)
+        if redis_transport.is_worker_broker:
+            return value
+        if fields := value if self.kind == RUN else value[2] if self.kind == REQUEST else None:
+            fields[0] = _naive(fields[0])
+        return value
+
+
+def _naive(value: Any) -> Any:
+    """py-amqp reads the timestamps in headers as naive UTC times."""
+    if isinstance(value, dict):
+        return {key: _naive(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_naive(item) for item in value]
+    return value.replace(tzinfo=None) if isinstance(value, datetime) else value
+
+
+class End(NamedTuple):
+    """How a job ended."""
+
+    kind: int
+    answer: int = ACKNOWLEDGE
+    text: str = ""
+    traceback: str = ""
+    #: JSON: a result for the worker to store, or the main process's reply.
+    result: bytes = b""
+    #: Seconds until a retry.
+    delay: int = 0
+
+
+class Channel:
+    """A child's socket. Any thread may send; one thread at a time may receive."""
+
+    def __init__(self, descriptor: int) -> None:
+        self.socket: socket.socket = own_threads.for_threads("socket", "socket")(fileno=descriptor)
+        self.socket.set_inheritable(False)
+        # The app may have set a default timeout for all sockets.
+        self.socket.settimeout(None)
+        self.sending = threading.Lock()
+        #: Frames that go out with the next one.
+        self._posted: deque[bytes] = deque(maxlen=1000)
+        #: Received bytes that are not part of a returned order.
+        self.buffer = b""
+
+    def receive(self, wait: bool = True) -> Order | None:
+        """The next order. None when the worker has closed the socket, or if `wait` is false and there is none."""
+        data = self.buffer
+        while len(data) < _ORDER.size:
+            try:
+                more = self.socket.recv(16384, 0 if wait or data else socket.MSG_DONTWAIT)
+            except (BlockingIOError, ConnectionError):
+                return None
+            if not more:
+                return None
+            data += more
+        length, kind, job, flags, text_length = _ORDER.unpack_from(data)
+        end = length + 4
+        if len(data) < end:
+            parts, missing = [data], end - len(data)
+            while missing > 0:
+                try:
+                    parts.append(self.socket.recv(min(missing, 1 << 20)))
+                except ConnectionError:
+                    return None
+                if not parts[-1]:
+                    return None
+                missing -= len(parts[-1])
+            data = b"".join(parts)
+        self.buffer = data[end:]
+        body = _ORDER.size + text_length
+        return Order(kind, job, flags, data[_ORDER.size : body], data[body:end])
+
+    def send_ready(self) -> None:
+        self._send(_REPORT.pack(5, _READY, 0))
+
+    def send_end(self, job: int, end: End, usage: bytes = b"") -> None:
+        """`usage` comes from `usage.py`, if the job was measured."""
+        kind, answer, text, traceback, result, delay = end
+        first, second = text.encode(errors="replace"), traceback.encode(errors="replace")
+        length = _END_HEAD.size + len(first) + len(second) + len(result) + len(usage) + 4
+        head = _END_HEAD.pack(length, _END, job, kind, answer, delay, len(first))
+        parts = head, first, _LENGTH.pack(len(second)), second, _LENGTH.pack(len(result)), result, usage
+        self._send(b"".join(parts))
+
+    def send_call(self, job: int, fields: dict[str, Any]) -> None:
+        self._send(_call(job, fields))
+
+    def post_call(self, job: int, fields: dict[str, Any]) -> None:
+        self._post(_call(job, fields))
+
+    def post_signalled(self, job: int) -> None:
+        self._post(_REPORT.pack(5, _SIGNALLED, job))
+
+    def post_finished(self) -> None:
+        self._post(_REPORT.pack(5, _FINISHED, 0))
+
+    def _post(self, frame: bytes) -> None:
+        """Never waits for the lock, because a signal handler or a finalizer may have interrupted its holder."""
+        self._posted.append(frame)
+        if not self.sending.locked():
+            with contextlib.suppress(ConnectionError):
+                self._send(b"")
+
+    def _send(self, frame: bytes) -> None:
+        """Completes the frame before it raises a task's timeout. The worker would take the next frames for its rest."""
+        counts: list[int] = []
+        interruption = None
+        with self.sending:
+            if self._posted:
+                frame = b"".join([*(self._posted.popleft() for _ in range(len(self._posted))), frame])
+            while (sent := sum(counts)) < len(frame):
+                try:
+                    # In one step, because a signal handler could raise before an assignment.
+                    counts.extend(map(self.socket.send, [memoryview(frame)[sent:] if sent else frame]))
+                except BaseException as error:
+                    if not counts or isinstance(error, OSError) and error.errno:
+                        raise
+                    interruption = error
+        if interruption:
+            raise interruption
+
+
+def _call(job: int, fields: dict[str, Any]) -> bytes:
+    """The field `attachments` holds bytes, which follow the JSON as they are."""
+    attachments = fields.pop("attachments", ())
+    parts = [one for part in (json.dumps(fields).encode(), *attachments) for one in (_LENGTH.pack(len(part)), part)]
+    return b"".join([_REPORT.pack(sum(map(len, parts)) + 5, _CALL, job), *parts])

@@ -1,0 +1,93 @@
+"""Where steps and checkpoints are stored: beside the results, under the same keys as in `ChardStores` in Swift."""
+
+import binascii
+import hashlib
+import json
+from collections.abc import Mapping, Sequence
+from typing import Any
+from uuid import UUID
+
+from celery import Celery
+from kombu.utils import json as kombu_json
+
+from .._common.errors import ChardError
+from .._patches import environment
+from .._patches.owner import CLIENT, TENANT, former
+from .._settings import backend
+from .._settings.report import Report
+from .connection import Connection
+from .settings import BACKEND_SETTING, CLUSTER_SCHEMES, Settings, backend_prefix
+
+_KEYS = {"url", "key_prefix"}
+
+
+class Store:
+    def __init__(self, connection: Connection) -> None:
+        self.connection = connection
+        self._prefix = connection.namespace.result_prefix
+        #: The sorted set from which `chard once list` finds the steps in doubt.
+        self.unfinished_key = f"{self._prefix}chard-once.unfinished"
+
+    def step_keys(self, name: str, owner: Mapping[str, Any]) -> list[str]:
+        """The step's key, and for a step with an owner the keys that older releases have used."""
+        shared = f"{self._prefix}chard-once-{name}"
+
+        def key(of: Mapping[str, Any]) -> str:
+            texts = [owner_text(of.get(TENANT)), owner_text(of.get(CLIENT))]
+            digest = hashlib.sha256(json.dumps(texts).encode()).hexdigest()[:32]
+            return f"{self._prefix}chard-once.{digest}.{_tagged(shared)}" if any(texts) else shared
+
+        own, is_cluster = key(owner), self.connection.settings.url.partition("://")[0] in CLUSTER_SCHEMES
+        if own == shared or is_cluster and _slot(own) != _slot(shared):
+            return [own]
+        return [own, shared] if (stated := former(owner)) is None else [own, shared, key(stated)]
+
+    def owner_key(self, task_id: str) -> str:
+        return f"{self._prefix}chard-once.owner.{task_id}"
+
+    def checkpoint_key(self, task_id: str) -> str:
+        result = f"{self._prefix}celery-task-meta-{task_id}"
+        return self.connection.locate(f"chard-checkpoint-{_tagged(result)}")
+
+    def evaluate(self, script: str, keys: Sequence[str], *arguments: Any) -> Any:
+        with self.connection.use(keys[0]) as redis:
+            return redis.eval(script, len(keys), *keys, *arguments)
+
+
+def of_app(app: Celery) -> Store:
+    """The Redis that `chard -A` would use for this app."""
+    if "_chard_store" not in vars(app):
+        own = app.conf.get(BACKEND_SETTING) or {}
+        if not isinstance(own, dict) or not all(isinstance(one, str) for one in own.values()) or own.keys() - _KEYS:
+            raise ChardError(f'{BACKEND_SETTING} must be a dict with the strings "url", "key_prefix" or both')
+        url = (backend.translate(app, Report(False)).section | own).get("url")
+        if not url or url.startswith("rpc"):
+            raise ChardError(
+                "checkpoints and once need Redis, and the app has no Redis result backend; set "
+                f'app.conf.{BACKEND_SETTING} = {{"url": "redis://…"}} to the Redis that Chard\'s workers use'
+            )
+        settings = Settings(url, backend_prefix(app), environment_prefix=environment.key_prefix(app))
+        vars(app).setdefault("_chard_store", Store(Connection(settings)))
+    store: Store = app._chard_store
+    return store
+
+
+def owner_text(header: object) -> str | None:
+    """Equal for the tenants 7 and "7"."""
+    if header is None or isinstance(header, str) and header:
+        return header
+    return str(header if isinstance(header, UUID) else kombu_json.dumps(header))
+
+
+def _tag(key: str) -> str:
+    """The part of a key that selects its slot in a cluster, if it has one."""
+    tag, closed, _ = key.partition("{")[2].partition("}")
+    return tag if closed else ""
+
+
+def _tagged(key: str) -> str:
+    return key if _tag(key) else f"{{{key}}}"
+
+
+def _slot(key: str) -> int:
+    return binascii.crc_hqx((_tag(key) or key).encode(), 0) % 16_384
