@@ -14,7 +14,7 @@ demo: ## Like run, but exit afterwards, with status 0 if every result is correct
 test: ## Run the main test suite, or only tests whose names contain a word (options: TESTS='retry revoke')
 	@scripts/test $(if $(TESTS),named $(TESTS))
 
-lint: ## Check the style of files added since the first release, and type-check python/
+lint: ## Check the style of files added since the first release, and the types and imports of python/
 	@scripts/lint
 
 test-cluster: ## Run the tests that need a cluster, Docker or Kubernetes (options: PART=servers|swarm|packages|kubernetes CLUSTER='-k rabbitmq')

@@ -147,9 +147,10 @@ def test_nothing_remains_after_a_test(app):
 
 
 def test_the_plugin_imports_nothing_of_celery():
+    own = ["chard_worker._moved", "chard_worker", "chard_worker.testing"]
     source = "import sys, chard_worker.testing; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", source], cwd=ROOT / "python", capture_output=True, text=True)
-    assert re.findall(r"\b(?:celery|chard)\S*", done.stdout) == ["chard_worker", "chard_worker.testing"], done.stderr
+    assert re.findall(r"\b(?:celery|chard)\S*", done.stdout) == own, done.stderr
 
 
 def test_all_tests_share_a_loop_but_not_its_tasks(app):

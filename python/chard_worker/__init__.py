@@ -1,5 +1,9 @@
 """Chard's features for Python tasks. They work inside a task that runs under `chard -A proj worker`."""
 
+from . import _moved
+
+_moved.install()
+
 # The `chard` command imports this package, so neither Celery nor `typing` is imported until a feature is used.
 TYPE_CHECKING = False
 
