@@ -10,17 +10,20 @@ TYPE_CHECKING = False
 __all__ = [
     "ChardError",
     "InDoubt",
+    "Lifespan",
     "Options",
     "checkpoint",
     "checkpoint_async",
     "last_checkpoint",
     "last_checkpoint_async",
+    "lifespan",
     "once",
     "once_async",
     "shared_task",
 ]
 
 if TYPE_CHECKING:
+    from ._runtime.lifespans import Lifespan, lifespan
     from ._runtime.shared_tasks import shared_task
     from .features import (
         ChardError,
@@ -40,7 +43,14 @@ else:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         import importlib
 
-        module = {"Options": ".options", "shared_task": "._runtime.shared_tasks"}.get(name, ".features")
+        # So that async tasks run in eager calls, and in a Celery worker that has not loaded the entry point.
+        importlib.import_module("._runtime.celery_worker", __name__)
+        module = {
+            "Lifespan": "._runtime.lifespans",
+            "Options": ".options",
+            "lifespan": "._runtime.lifespans",
+            "shared_task": "._runtime.shared_tasks",
+        }.get(name, ".features")
         return getattr(importlib.import_module(module, __name__), name)
 
     def __dir__() -> list[str]:

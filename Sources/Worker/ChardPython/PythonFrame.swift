@@ -26,6 +26,8 @@ package enum PythonFrame {
         case signalled = 4
         /// A child has run the app's shutdown receivers, and is about to exit.
         case finished = 5
+        /// Like `end`, from an interrupted async task whose threads or subtasks are still running. Its `end` follows.
+        case outcome = 6
     }
 
     package enum Interruption: Equatable {

@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 from conftest import CHARD, clean_environment
-from support.combinations import plan, rules, table
+from support.combinations import plan, rules
 from support.combinations.site import Site
 from support.python_apps import PythonApp
 
@@ -44,13 +44,3 @@ def test_a_fixed_run_keeps_the_promises(run, check):
 @pytest.mark.parametrize("run", plan.all_runs(), ids=lambda run: run.name)
 def test_every_run_keeps_the_promises(run, check, alone):
     check(run, f"make test-combinations RUNS={run.name}", restarts_broker=True)
-
-
-@pytest.mark.parametrize("pair", table.REJECTED, ids="-".join)
-def test_a_pair_that_cannot_work_is_rejected_at_startup(pair, proj, services, management):
-    site = Site(plan.run_with(pair), proj, services, management)
-    with contextlib.closing(site):
-        site.configure()
-        worker = site.start_worker("first")
-        assert worker.wait(site.WAIT) == 1
-    assert table.REJECTED[pair] in worker.log()

@@ -21,12 +21,12 @@ def is_tested(first, second):
     return False
 
 
-def test_every_pair_is_tested_or_rejected():
+def test_every_pair_is_tested():
     names = [name for names in LISTS for name in names]
     assert len(names) == len(set(names))
     pairs = [*itertools.combinations(table.FEATURES, 2)]
     pairs += [pair for two in itertools.combinations(LISTS, 2) for pair in itertools.product(*two)]
-    assert {frozenset(pair) for pair in pairs if not is_tested(*pair)} == set(map(frozenset, table.REJECTED))
+    assert [pair for pair in pairs if not is_tested(*pair)] == []
 
 
 def test_each_accident_hits_every_pair_of_a_tasks_features():

@@ -15,10 +15,9 @@ from celery import platforms
 from celery.concurrency import prefork
 
 from .._common.job import current_job
-from .._patches import request_stacks
 from .._protocol.channel import Channel, Role
 from .._protocol.exiting import exit_process
-from .._runtime import async_tasks
+from .._runtime import async_tasks, startup_context
 from . import stacks
 from .execution import Executor
 from .pools.exclusive import ExclusivePool
@@ -32,8 +31,10 @@ class Setup:
     #: Celery's worker.
     worker: Any
     pool: str
-    async_tasks: list[str]
+    has_async_tasks: bool
     runs_beat: bool
+    #: How many async tasks of one process may have Django's connections open.
+    async_connections: int
 
 
 def die_with_parent(parent: int) -> None:
@@ -88,13 +89,12 @@ def _forget_sentry_events() -> None:
 
 def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     app, hostname = setup.worker.app, setup.worker.hostname
-    request_stacks.install(app)
-    loop = None
     if role is Role.ASYNC_TASKS:
-        # First, so that `worker_process_init` handlers can attach their clients to it.
-        loop = new_event_loop()
-    async_tasks.prepare_wrapped(app)
-    async_tasks.prepare(app, setup.async_tasks)
+        # Imported here, because asyncio takes memory that most apps can save.
+        from .._runtime import event_loop
+
+        event_loop.offer()
+    async_tasks.prepare(app)
     inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
     # Done already. Celery's way imports cffi if it is installed, which costs each child several megabytes.
     set_pdeathsig, platforms.set_pdeathsig = platforms.set_pdeathsig, lambda _: None
@@ -106,8 +106,9 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     _reset_signals_in_forks(channel)
     executor = Executor(app, hostname)
     exit_code = 0
-    if loop:
-        serve_async_tasks(channel, executor, loop)
+    if role is Role.ASYNC_TASKS:
+        startup_context.capture()
+        serve_async_tasks(channel, executor, setup.async_connections)
     else:
         pool = ExclusivePool(channel, executor)
         stacks.serve(channel, role, pool)
@@ -128,17 +129,9 @@ def _reset_signals_in_forks(channel: Channel) -> None:
     os.register_at_fork(after_in_child=reset)
 
 
-def new_event_loop() -> Any:
-    # Imported here, because asyncio takes memory that most apps can save.
-    import asyncio
-
-    asyncio.set_event_loop(loop := asyncio.new_event_loop())
-    return loop
-
-
-def serve_async_tasks(channel: Channel, executor: Executor, loop: Any) -> None:
+def serve_async_tasks(channel: Channel, executor: Executor, connections: int) -> None:
     from .pools.event_loop import EventLoopPool
 
-    pool = EventLoopPool(channel, executor, loop)
+    pool = EventLoopPool(channel, executor, connections)
     stacks.serve(channel, Role.ASYNC_TASKS, pool)
     pool.serve()

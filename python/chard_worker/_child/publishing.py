@@ -137,9 +137,9 @@ def _may_call(job: Job, headers: dict[str, Any]) -> bool:
     if thread == job.thread or headers.get("id") == job.request["id"]:
         return True
     # Not imported here, because it would add to the memory of every child.
-    if job.handle is not None and (asyncio := sys.modules.get("asyncio")):
+    if job.run and job.run.task:
         with contextlib.suppress(RuntimeError):
-            return asyncio.current_task() is job.handle
+            return sys.modules["asyncio"].current_task() is job.run.task
     return False
 
 

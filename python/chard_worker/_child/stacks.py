@@ -121,13 +121,14 @@ def _send(descriptor: int, *replies: dict[str, Any]) -> None:
 def _describe(pool: Pool | None, number: int, runner: int) -> dict[str, Any]:
     if pool is None or (job := pool.running(number)) is None:
         return {}
-    handle, is_on_loop = job.handle, False
+    handle, is_on_loop = _handle(job), False
     # The task goes on meanwhile, and so do the objects that are read here.
     with contextlib.suppress(Exception):
         if hasattr(handle, "get_coro"):
             awaited = list(itertools.islice(_awaited(handle), _MAX_FRAMES))
             is_on_loop = any(is_running for _, is_running in awaited)
-            frames = _callers(_current_frame(runner)) if is_on_loop else [frame for frame, _ in awaited]
+            loop_thread = getattr(handle.get_loop(), "_thread_id", runner)
+            frames = _callers(_current_frame(loop_thread)) if is_on_loop else [frame for frame, _ in awaited]
         elif hasattr(handle, "gr_frame"):
             # The greenlet that is running has no frame of its own.
             frames = _callers(handle.gr_frame or _current_frame(runner))
@@ -136,9 +137,13 @@ def _describe(pool: Pool | None, number: int, runner: int) -> dict[str, Any]:
         else:
             return {}
         places = [[frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name] for frame in frames]
-        if pool.running(number) is job and job.handle is handle:
+        if pool.running(number) is job and _handle(job) is handle:
             return {"frames": places, "on_loop": is_on_loop}
     return {}
+
+
+def _handle(job: Job) -> Any:
+    return job.run and job.run.task or job.handle
 
 
 def _current_frame(thread: int) -> FrameType | None:

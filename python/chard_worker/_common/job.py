@@ -46,8 +46,12 @@ class Job:
     interruption = 0
     #: The signals that the worker has sent to its child for it.
     signals: frozenset[int] = frozenset()
-    #: What the pool needs to interrupt the job: a thread's id, a greenlet or an asyncio task.
+    #: What the pool needs to interrupt the job: a thread's id or a greenlet.
     handle: Any = None
+    #: Whether the tracer has called the task, if that may return an awaitable.
+    is_called = False
+    #: The `CoroutineRun` of that awaitable, or of an async handler.
+    run: Any = None
     #: Whether the task has found a checkpoint.
     has_resumed = False
     #: Gives a checkpoint the type that `last_checkpoint` was last asked for.

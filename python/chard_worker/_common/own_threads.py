@@ -20,6 +20,11 @@ def for_threads(module: str, name: str) -> Any:
     return getattr(importlib.import_module(module), name)
 
 
+def are_green() -> bool:
+    monkey = sys.modules.get("gevent.monkey")
+    return bool(monkey and monkey.is_module_patched("threading"))
+
+
 def start(target: Callable[..., object], *args: Any) -> None:
     thread = threading.Thread(target=target, args=args, daemon=True)
     thread.start()

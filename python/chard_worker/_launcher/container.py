@@ -13,10 +13,11 @@ from typing import Any, NamedTuple
 import click
 from celery.apps.worker import Worker
 
-from .._runtime.async_tasks import is_async
+from .._runtime.task_kinds import is_async
 from .._settings import Unsupported
 
 _VARIABLE = "_CHARD_CONTAINER"
+_cores = 1
 _MIB = 1 << 20
 #: The least memory that is planned for a child, however small the app is.
 _SMALLEST_CHILD = 128 * _MIB
@@ -79,8 +80,15 @@ def describe(app: Any) -> dict[str, Any]:
     return {**_report, "guards_memory": guards}
 
 
+def cores() -> int:
+    """As many children run async tasks, unless `-c` is lower."""
+    return _cores
+
+
 def _fit(worker: Any, given: dict[str, float]) -> None:
+    global _cores
     limits = Limits(len(os.sched_getaffinity(0)), given.get("cpu"))
+    _cores = limits.children()[0]
     limits = limits._replace(has_async_tasks=any(map(is_async, worker.app.tasks.values())))
     if "memory" in given:
         limits = limits._replace(memory=int(given["memory"]), app_size=int(given.get("app_size") or _own_size()))

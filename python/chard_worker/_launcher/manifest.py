@@ -18,7 +18,7 @@ from .._child.children import Setup
 from .._main import compatibility, task_manifest
 from .._main.control import own_commands
 from .._patches import environment, tls
-from .._runtime import async_tasks
+from .._runtime import task_kinds
 from .._settings import Translation, Unsupported, option_rules, translate
 from .._settings.backend import class_and_url
 from . import code_version, container, monkey_patching, way_back
@@ -30,6 +30,8 @@ from .worker_options import WorkerOptions, unused_daemon_options
 PROTOCOL = 2
 _SIGNALS = ("task_received", "task_rejected", "task_unknown")
 _DEFAULT_ASYNC_CONCURRENCY = 100
+#: PostgreSQL allows 100 by default, for all workers and web servers together.
+_DEFAULT_ASYNC_CONNECTIONS = 20
 _FIRST_DIRECTORY = os.getcwd()
 
 
@@ -71,6 +73,9 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
     arguments = ["worker", *options.arguments(), *own_options, *(["-B"] if worker.beat and not beat_reasons else [])]
     asynchronous = _async_tasks(app, pool, notes)
+    async_concurrency = async_concurrency or app.conf.get("chard_async_concurrency")
+    connections = _count("chard_async_connections", app.conf.get("chard_async_connections"), _DEFAULT_ASYNC_CONNECTIONS)
+    loops = min(options.concurrency, container.cores()) if pool == "prefork" else 1
     count = sum(not name.startswith("celery.") for name in app.tasks)
     manifest = _common(app, translation, arguments) | _daemon_options(worker.hostname)
     manifest |= {
@@ -85,10 +90,10 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         },
         "signals": [name for name in _SIGNALS if getattr(signals, name).receivers],
         "commands": own_commands(),
-        "async_concurrency": _async_concurrency(async_concurrency or app.conf.get("chard_async_concurrency")),
+        "async_concurrency": _count("--async-concurrency", async_concurrency, _DEFAULT_ASYNC_CONCURRENCY),
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
-    return manifest, Setup(worker, pool, asynchronous, runs_beat=bool(beat_reasons))
+    return manifest, Setup(worker, pool, bool(asynchronous), bool(beat_reasons), max(1, connections // loops))
 
 
 def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
@@ -188,27 +193,24 @@ def has_own_settings(own_options: list[str]) -> bool:
 
 
 def _async_tasks(app: Any, pool: str, notes: list[str]) -> list[str]:
-    names = sorted(name for name, task in app.tasks.items() if async_tasks.is_async(task))
-    if names and pool == "gevent":
-        raise Unsupported(f"the task {names[0]} is `async def`, which does not work with gevent; use another pool")
+    """The tasks for the pool of async tasks. Under gevent, they run on the loop from its greenlets."""
+    if pool == "gevent":
+        return []
+    names = sorted(name for name, task in app.tasks.items() if task_kinds.is_async(task))
     if names and importlib.util.find_spec("greenlet") is None:
         notes.append("each running async task takes a thread; install greenlet to run thousands at once")
     for name, task in sorted(app.tasks.items()):
-        if (
-            name not in names
-            and async_tasks.has_async_body(task)
-            and "async" not in (getattr(task, "chard", None) or {})
-        ):
+        if name not in names and task_kinds.has_async_body(task) and task_kinds.option(task) is None:
             notes.append(
-                f"{name} is `async def` behind a synchronous wrapper, so it runs as an ordinary task; give it the "
-                'option chard={"async": True} to run it on the event loop, or False if the wrapper runs it'
+                f"{name} is `async def` behind a synchronous wrapper that may run it, so each call takes a -c slot; "
+                'give it the option chard={"async": True} to run many at once, or False to hide this note'
             )
     return names
 
 
-def _async_concurrency(value: Any) -> int:
+def _count(name: str, value: Any, default: int) -> int:
     if value is None:
-        return _DEFAULT_ASYNC_CONCURRENCY
+        return default
     if not str(value).isdecimal() or not 1 <= int(value) <= 60_000:
-        raise Unsupported(f"--async-concurrency must be a whole number from 1 to 60000, not {value!r}")
+        raise Unsupported(f"{name} must be a whole number from 1 to 60000, not {value!r}")
     return int(value)

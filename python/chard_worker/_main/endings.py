@@ -23,7 +23,7 @@ from .._common import times
 from .._patches import chords
 from .._protocol import channel
 from .._protocol.channel import End
-from .._runtime import inline_calls
+from .._runtime import async_tasks, inline_calls
 from .compatibility import pool_name
 
 logger = get_logger("celery.worker.request")
@@ -37,6 +37,8 @@ class Endings:
         self._app = worker.app
         self._accept = accept
         inline_calls.install(self._app)
+        if any(map(async_tasks.async_handlers, self._app.tasks.values())):
+            async_tasks.prepare(self._app)
 
     def log_error(self, line: str) -> None:
         get_logger("celery.worker.consumer.consumer").error("%s", line)

@@ -13,10 +13,9 @@ from .._child.execution import Executor
 from .._child.pools.exclusive import ExclusivePool
 from .._child.pools.shared import SharedPool
 from .._common import own_threads
-from .._patches import request_stacks
 from .._protocol.channel import Channel, Role
 from .._protocol.loader import Loader
-from .._runtime import async_tasks
+from .._runtime import async_tasks, startup_context
 from . import worker_state
 from .main_loop import MainLoop
 
@@ -29,9 +28,8 @@ class InProcess:
         self._loader = loader
         self._loop = loop
         app = setup.worker.app
-        request_stacks.install(app)
-        async_tasks.prepare_wrapped(app)
-        async_tasks.prepare(app, setup.async_tasks)
+        async_tasks.prepare(app)
+        startup_context.capture()
         build_tracers(setup.worker)
         stop_worker = None if setup.pool == "threads" else worker_state.begin_shutdown
         self._executor = Executor(app, setup.worker.hostname, stop_worker)
@@ -49,7 +47,7 @@ class InProcess:
 
     def _start_solo(self, channel: Channel) -> None:
         """As in Celery, a task runs on the main thread, and timers wait for it."""
-        pool = ExclusivePool(channel, self._executor, shares_process=bool(self._setup.async_tasks))
+        pool = ExclusivePool(channel, self._executor, shares_process=self._setup.has_async_tasks)
         is_first = True
 
         def run() -> None:
@@ -70,7 +68,7 @@ class InProcess:
     def _serve(self, number: int, role: Role, channel: Channel) -> None:
         try:
             if role is Role.ASYNC_TASKS:
-                children.serve_async_tasks(channel, self._executor, children.new_event_loop())
+                children.serve_async_tasks(channel, self._executor, self._setup.async_connections)
             elif self._setup.pool == "gevent":
                 from .._child.pools.green import GeventPool
 

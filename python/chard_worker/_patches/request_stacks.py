@@ -31,7 +31,7 @@ def install(app: Any) -> Callable[[], None]:
 
 
 class _ContextStack:
-    """Has the interface of Celery's `LocalStack`."""
+    """Has the interface of Celery's `LocalStack`. What an eager task has pushed before `install` stays in that one."""
 
     _items: ContextVar[tuple[Any, ...]]
 
@@ -41,7 +41,7 @@ class _ContextStack:
     def pop(self) -> Any:
         items = self._items.get()
         self._items.set(items[:-1])
-        return items[-1] if items else None
+        return items[-1] if items else _LocalStack.pop(self)
 
     @property
     def stack(self) -> tuple[Any, ...]:
@@ -50,7 +50,7 @@ class _ContextStack:
     @property
     def top(self) -> Any:
         items = self._items.get()
-        return items[-1] if items else None
+        return items[-1] if items else _LocalStack.top.fget(self)
 
     def __len__(self) -> int:
         return len(self._items.get())

@@ -34,7 +34,7 @@ ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
 #: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
 READ_SOCKET, FETCH_NOTICES = 40, 41
 
-_READY, _END, _CALL, _SIGNALLED, _FINISHED = 1, 2, 3, 4, 5
+_READY, _END, _CALL, _SIGNALLED, _FINISHED, _OUTCOME = 1, 2, 3, 4, 5, 6
 _ORDER = struct.Struct(">IBIBI")
 _REPORT = struct.Struct(">IBI")
 _END_HEAD = struct.Struct(">IBIBBII")
@@ -133,12 +133,12 @@ class Channel:
     def send_ready(self) -> None:
         self._send(_REPORT.pack(5, _READY, 0))
 
-    def send_end(self, job: int, end: End, usage: bytes = b"") -> None:
-        """`usage` comes from `usage.py`, if the job was measured."""
+    def send_end(self, job: int, end: End, usage: bytes = b"", is_running: bool = False) -> None:
+        """`usage` comes from `usage.py`, if the job was measured. A job that `is_running` sends its end again later."""
         kind, answer, text, traceback, result, delay = end
         first, second = text.encode(errors="replace"), traceback.encode(errors="replace")
         length = _END_HEAD.size + len(first) + len(second) + len(result) + len(usage) + 4
-        head = _END_HEAD.pack(length, _END, job, kind, answer, delay, len(first))
+        head = _END_HEAD.pack(length, _OUTCOME if is_running else _END, job, kind, answer, delay, len(first))
         parts = head, first, _LENGTH.pack(len(second)), second, _LENGTH.pack(len(result)), result, usage
         self._send(b"".join(parts))
 

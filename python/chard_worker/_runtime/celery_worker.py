@@ -1,24 +1,30 @@
-"""Makes steps, checkpoints and `async def` tasks work under `celery worker`.
+"""Makes steps, checkpoints and `async def` tasks work under `celery worker` and in eager calls.
 
 The `celery` command imports this module through an entry point, and so does each feature. It changes nothing until a
-worker starts, and it must not import anything that only Linux has.
+worker starts or a task is applied, and it must not import anything that only Linux has.
 """
 
+import functools
 import logging
+import sys
 from typing import Any
 
 import click
-from celery import current_app, signals
+from celery import Task, current_app, signals
 
 from .._common.job import current_job
 from .._patches import owner
+from . import startup_context
 from .direct_pool import DirectPool
 
 #: A custom pool may have its own way to run coroutines.
-_ASYNC_POOLS = {"celery.concurrency.prefork", "celery.concurrency.solo", "celery.concurrency.thread"}
-_GREEN_POOLS = {"celery.concurrency.gevent", "celery.concurrency.eventlet"}
+_ASYNC_POOLS = {f"celery.concurrency.{name}" for name in ("prefork", "solo", "thread", "gevent")}
+_FORK_SECONDS = 10
 _is_installed = False
-_has_async_tasks = False
+#: The tasks that the process's loop is for.
+_async_tasks: set[str] = set()
+#: Whether the loop has been paused for an ordinary task.
+_is_paused = False
 
 #: Celery loads only entry points that are commands.
 command = click.Command(
@@ -35,14 +41,15 @@ def disable() -> None:
 def _worker_starts(sender: Any, **_: object) -> None:
     from celery.concurrency import get_implementation
 
-    from .async_tasks import is_async
+    from .task_kinds import is_async
 
     # A child that is spawned, as on macOS and Windows, imports these modules.
     sender.app.conf.include = (__name__, *sender.app.conf.include)
     pools = {one.__module__ for one in get_implementation(sender.pool_cls).__mro__}
     _install(sender.app, runs_async=bool(pools & _ASYNC_POOLS))
-    if pools & _GREEN_POOLS and (names := [name for name, one in sender.app.tasks.items() if is_async(one)]):
-        text = "the task %s is `async def`, which does not work in this pool; use -P prefork, solo or threads"
+    tasks = sender.app.tasks.items() if "celery.concurrency.eventlet" in pools else ()
+    if names := [name for name, one in tasks if is_async(one)]:
+        text = "the task %s is `async def`, which does not work with eventlet; use another pool"
         logging.getLogger("chard_worker").warning(text, names[0])
 
 
@@ -53,46 +60,88 @@ def _process_starts(sender: str | None = None, **_: object) -> None:
     if not _is_installed and _install(current_app, runs_async=True):
         for name, task in current_app.tasks.items():
             task.__trace__ = trace.build_tracer(name, task, task.app.loader, sender, app=task.app)
-    if _has_async_tasks:
+    if _async_tasks:
         from . import event_loop
 
-        event_loop.prepare()
+        if not event_loop.has_thread_loop():
+            event_loop.offer()
 
 
 def _install(app: Any, runs_async: bool) -> bool:
     """Returns whether tracers that exist already are out of date."""
-    global _is_installed, _has_async_tasks
-    from .._patches import request_stacks
-    from . import async_tasks, inline_calls
+    global _is_installed
+    from . import async_tasks, task_kinds
 
     _is_installed = True
     signals.task_prerun.connect(_task_starts)
     signals.task_postrun.connect(_task_ends)
     owner.install()
-    tasks = [task for task in app.tasks.values() if async_tasks.returns_coroutine(task)]
-    if not tasks or not runs_async:
+    if not runs_async or not any(map(async_tasks.is_needed, app.tasks.values())):
         return False
-    _has_async_tasks = _has_async_tasks or any(map(async_tasks.is_async, tasks))
-    request_stacks.install(app)
-    inline_calls.install(app)
-    for task in tasks:
-        async_tasks.prepare_task(task)
+    _async_tasks.update(name for name, task in app.tasks.items() if task_kinds.is_async(task))
+    signals.worker_ready.connect(startup_context.capture)
+    async_tasks.prepare(app)
     return True
 
 
 def _task_starts(task: Any, **_: object) -> None:
     """A task that runs inline belongs to the job of its caller."""
-    if not task.request.is_eager:
-        owner.task_starts(task.request)
-        current_job.set(DirectPool(task, task.request).job)
+    global _is_paused
+    if task.request.is_eager:
+        return
+    owner.task_starts(task.request)
+    current_job.set(DirectPool(task, task.request).job)
+    if (event_loop := _loaded("event_loop")) and event_loop.is_shared() and task.name not in _async_tasks:
+        _is_paused = event_loop.pause()
 
 
 def _task_ends(task: Any, state: str | None = None, **_: object) -> None:
     job = current_job.get()
     if job and job.context is task.request and isinstance(job.pool, DirectPool):
         current_job.set(None)
+        if _is_paused:
+            _loaded("event_loop").running()
         job.pool.end(state)
+
+
+def _process_ends(**_: object) -> None:
+    if lifespans := _loaded("lifespans"):
+        lifespans.close_all()
+    # The app's receivers may run the loop to close their clients.
+    if (event_loop := _loaded("event_loop")) and event_loop.is_shared():
+        event_loop.pause()
+
+
+def _process_forks(**_: object) -> None:
+    """An async errback or handler has opened them in the main process, and the child must not get its connections."""
+    if lifespans := _loaded("lifespans"):
+        lifespans.close_all(_FORK_SECONDS)
+
+
+def _loaded(name: str) -> Any:
+    """These modules import asyncio, which takes memory that most apps can save."""
+    return sys.modules.get(f"{__package__}.{name}")
+
+
+def _prepare_eager_tasks() -> None:
+    """Otherwise `apply()` would succeed with a coroutine that never runs."""
+    original = Task.apply
+
+    @functools.wraps(original)
+    def apply(self: Any, *args: Any, **options: Any) -> Any:
+        # A worker and the test fixture prepare their tasks themselves.
+        if current_job.get() is None:
+            from . import async_tasks
+
+            async_tasks.prepare_eager(self.app.tasks.get(self.name, self))
+        return original(self, *args, **options)
+
+    Task.apply = apply
 
 
 signals.worker_init.connect(_worker_starts)
 signals.worker_process_init.connect(_process_starts)
+signals.worker_process_shutdown.connect(_process_ends)
+signals.worker_shutdown.connect(_process_ends)
+signals.worker_before_create_process.connect(_process_forks)
+_prepare_eager_tasks()

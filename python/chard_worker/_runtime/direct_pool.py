@@ -2,7 +2,6 @@
 
 import threading
 import time
-from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any
 
 from .._common.job import Job
@@ -32,12 +31,6 @@ class DirectPool:
         with self._lock:
             self._run = self._run or self._new_run()
         return self._run.answer(fields)
-
-    def wait(self, job: Job, body: Coroutine[Any, Any, Any]) -> Any:
-        """Runs the body of an `async def` task, and returns its value."""
-        from . import event_loop
-
-        return event_loop.run(job, body)
 
     def end(self, state: str | None) -> None:
         """`state` is None if the run was stopped. Otherwise this waits for the steps in the task's threads."""

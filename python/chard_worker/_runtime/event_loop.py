@@ -1,110 +1,175 @@
-"""The event loop of a process of `celery worker`. As under Chard, all its async tasks share one.
+"""The one event loop of a process: under Chard, under `celery worker` and in tests.
 
-Under Chard, it runs only the async tasks that Celery calls inline; see `inline_calls.py`.
+It runs on a thread of its own from the first coroutine on, unless Chard's pool of async tasks serves it.
 """
 
 import asyncio
-import concurrent.futures
+import atexit
 import contextlib
-import contextvars
 import os
+import sys
 import threading
-from collections.abc import Coroutine, Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from celery.exceptions import SoftTimeLimitExceeded
-
 from .._common import own_threads
-from .._common.job import Job
-from .async_orm import AsyncORM
-from .async_tasks import outcome
-from .direct_pool import DirectPool
-
-#: How long a terminated task may clean up.
-_STOP_SECONDS = 10.0
-_lock = threading.Lock()
-_orm = AsyncORM()
-#: By process ID, because a forked process must not use its parent's.
-_prepared: dict[int, asyncio.AbstractEventLoop] = {}
-_running: dict[int, asyncio.AbstractEventLoop] = {}
-_is_loop_blocked = contextvars.ContextVar("chard_is_loop_blocked", default=False)
+from . import started_work
 
 
-def prepare() -> None:
+class _State:
+    def __init__(self) -> None:
+        self.lock = threading.RLock()
+        self.loop: asyncio.AbstractEventLoop | None = None
+        #: While a thread runs the loop, an event that it sets when it has stopped.
+        self.stopped: threading.Event | None = None
+        self.is_stopping = False
+        #: The references to the loop when the app was given it.
+        self.references = 0
+        self.is_shared: bool | None = None
+
+
+_state = _State()
+#: A forked process must neither use its parent's loop nor close it, which would change the parent's selector.
+_inherited: list[_State] = []
+
+
+def offer() -> None:
     """Lets `worker_process_init` receivers attach their clients to the loop."""
-    _prepared[os.getpid()] = loop = asyncio.new_event_loop()
-    asyncio.set_event_loop(loop)
+    asyncio.set_event_loop(_loop())
+    _state.references = sys.getrefcount(_state.loop)
 
 
-def run(job: Job, body: Coroutine[Any, Any, Any]) -> Any:
-    """Blocks the tracer's thread, where Celery raises a time limit or a termination. These cancel the coroutine."""
-    loop, done = _loop(), threading.Event()
-
-    def begin() -> None:
-        _orm.task_started()
-        job.handle = loop.create_task(outcome(job, body))
-        job.handle.add_done_callback(_orm.task_ended)
-        job.handle.add_done_callback(lambda _: done.set())
-
-    cancellation: BaseException = concurrent.futures.CancelledError()
-    loop.call_soon_threadsafe(begin)
-    try:
-        done.wait()
-    except BaseException as interruption:
-        job.interruption, cancellation = 1, interruption
-        loop.call_soon_threadsafe(lambda: job.handle.cancel())
-        if not isinstance(interruption, SoftTimeLimitExceeded):
-            done.wait(_STOP_SECONDS)
-            raise
-        done.wait()
-    value, error = (None, asyncio.CancelledError()) if job.handle.cancelled() else job.handle.result()
-    if isinstance(error, asyncio.CancelledError):
-        raise cancellation from error
-    if error is not None:
-        raise error
-    return value
+def has_thread_loop() -> bool:
+    """Whether the app has set a loop for this thread. Asking asyncio would create one."""
+    with contextlib.suppress(AttributeError):
+        policy = getattr(asyncio.events, "_event_loop_policy")  # noqa: B009
+        return policy._local._loop is not None
+    return False
 
 
-def complete(body: Coroutine[Any, Any, Any]) -> Any:
-    """Runs a coroutine that is not the body of the current job."""
-    if would_block(_loop(), context := contextvars.copy_context()):
-        with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            return thread.submit(context.run, asyncio.run, body).result()
-    return run(DirectPool(None, None).job, body)
+def is_shared() -> bool:
+    """Whether the app has kept the offered loop, so that its ordinary tasks may run it. Call it on the main thread."""
+    if _state.is_shared is None:
+        _state.is_shared = 0 < _state.references < sys.getrefcount(_state.loop)
+        if _state.references and not _state.is_shared and has_thread_loop() and asyncio.get_event_loop() is _state.loop:
+            asyncio.set_event_loop(asyncio.new_event_loop())
+    return _state.is_shared
 
 
-def would_block(loop: asyncio.AbstractEventLoop, context: contextvars.Context) -> bool:
-    """Whether the loop waits for the caller, which then needs another loop. Code that runs in `context` does too."""
-    if asyncio._get_running_loop() is loop:
-        context.run(_is_loop_blocked.set, True)
-    return context.get(_is_loop_blocked, False)
+def running() -> asyncio.AbstractEventLoop:
+    with _state.lock:
+        if _state.stopped is None:
+            own_threads.start(_run, *_claim())
+        assert _state.loop is not None
+        return _state.loop
 
 
 @contextlib.contextmanager
-def using(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
-    """For a process of Chard that runs a loop for its async tasks, to which their clients belong."""
-    with _lock:
-        _running[os.getpid()] = loop
+def serving() -> Iterator[tuple[asyncio.AbstractEventLoop, Callable[[], None]]]:
+    """Gives the loop, and a function that runs it on this thread until `pause`."""
+    with _state.lock:
+        pause()
+        loop, stopped = _claim()
     try:
-        yield
+        yield loop, lambda: _run(loop, stopped)
     finally:
-        _running.pop(os.getpid(), None)
+        stopped.set()
+
+
+def pause() -> bool:
+    """Stops the loop, and leaves its tasks as they are. Returns whether it was running."""
+    with _state.lock:
+        if (stopped := _state.stopped) is None or (loop := _state.loop) is None:
+            return False
+
+        def stop() -> None:
+            _state.is_stopping = True
+            loop.stop()
+
+        loop.call_soon_threadsafe(stop)
+        stopped.wait()
+        _state.stopped = None
+        return True
+
+
+def reset() -> None:
+    """Cancels what a test has left running. The loop stays, so that a module's client works in the next test."""
+
+    async def cancel_others() -> None:
+        if left := asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in left:
+                task.cancel()
+            await asyncio.wait(left, timeout=10)
+        # The old one ends its threads when it is collected.
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(thread_name_prefix="asyncio"))
+
+    if _state.stopped and _state.loop and asyncio._get_running_loop() is not _state.loop:
+        with contextlib.suppress(Exception):
+            asyncio.run_coroutine_threadsafe(cancel_others(), _state.loop).result(15)
+            pause()
 
 
 def _loop() -> asyncio.AbstractEventLoop:
-    with _lock:
-        if (pid := os.getpid()) not in _running:
-            if pid in _prepared:
-                # For ordinary tasks that run the thread's loop themselves.
-                asyncio.set_event_loop(asyncio.new_event_loop())
-            _running[pid] = _prepared.get(pid) or asyncio.new_event_loop()
-            own_threads.start(_serve, _running[pid])
-        return _running[pid]
+    # The app may have closed the offered loop, or may run it on a thread of its own.
+    if _state.loop is None or _state.loop.is_closed() or _state.loop.is_running():
+        _state.loop = asyncio.new_event_loop()
+        started_work.watch(_state.loop)
+    return _state.loop
 
 
-def _serve(loop: asyncio.AbstractEventLoop) -> None:
-    asyncio.set_event_loop(loop)
-    while True:
-        # A task's subtask that calls `sys.exit` must not end the other tasks.
-        with contextlib.suppress(SystemExit, KeyboardInterrupt):
-            loop.run_forever()
+def _claim() -> tuple[asyncio.AbstractEventLoop, threading.Event]:
+    loop, _state.stopped, _state.is_stopping = _loop(), threading.Event(), False
+    return loop, _state.stopped
+
+
+def _run(loop: asyncio.AbstractEventLoop, stopped: threading.Event) -> None:
+    state = _state
+    try:
+        asyncio.set_event_loop(loop)
+        with _hidden_from_other_greenlets():
+            while not state.is_stopping:
+                # A subtask that calls `sys.exit` must not end the other tasks.
+                with contextlib.suppress(SystemExit, KeyboardInterrupt):
+                    loop.run_forever()
+    finally:
+        stopped.set()
+
+
+@contextlib.contextmanager
+def _hidden_from_other_greenlets() -> Iterator[None]:
+    """gevent's threads share one real thread. If they saw a running loop, Django and `asyncio.run` would fail."""
+    if not own_threads.are_green():
+        yield
+        return
+    greenlet = sys.modules["greenlet"]
+
+    def switch(event: str, greenlets: tuple[Any, Any]) -> None:
+        origin, target = greenlets
+        origin._chard_loop = asyncio._get_running_loop()
+        asyncio._set_running_loop(getattr(target, "_chard_loop", None))
+        if earlier:
+            earlier(event, greenlets)
+
+    earlier = greenlet.settrace(switch)
+    try:
+        yield
+    finally:
+        greenlet.settrace(earlier)
+
+
+def _forget_in_child() -> None:
+    global _state
+    _inherited.append(_state)
+    _state = _State()
+
+
+@atexit.register
+def _close_if_idle() -> None:
+    """Otherwise asyncio warns of an unclosed loop."""
+    if _state.loop and _state.stopped is None and not _state.references and not _state.loop.is_running():
+        _state.loop.close()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_forget_in_child)

@@ -5,14 +5,13 @@ The app's own call of such a task still returns the coroutine.
 
 import functools
 import inspect
-import sys
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from celery.app.task import Context
 from celery.canvas import Signature
 
-from .._common.job import current_job
+from .._common.job import Job
 
 #: `chunks` sends `celery.starmap`.
 MAPS = ("celery.map", "celery.starmap")
@@ -27,18 +26,20 @@ def install(app: Any) -> None:
 
 
 def complete(result: Any) -> Any:
-    """Blocks until a coroutine has its value. Anything else is returned as it is."""
-    if not inspect.iscoroutine(result):
-        return result
-    if (job := current_job.get()) and (in_test := getattr(job.pool, "complete", None)):
-        return in_test(result)
-    if (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("threading"):
-        import asyncio
+    """Blocks until an awaitable has its value. Anything else is returned as it is."""
+    return wait(None, result) if needs_loop(result) else result
 
-        return asyncio.run(result)
-    from . import event_loop
 
-    return event_loop.complete(result)
+def needs_loop(result: Any) -> bool:
+    """A future is already running, on a loop of the app's own."""
+    return inspect.isawaitable(result) and not hasattr(type(result), "add_done_callback")
+
+
+def wait(job: Job | None, body: Awaitable[Any]) -> Any:
+    # Imported here, because asyncio takes memory that most apps can save.
+    from . import waiting
+
+    return waiting.wait(job, body)
 
 
 def is_applied(task: Any) -> bool:

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any, Concatenate, Literal, ParamSpec, TypeVar,
 __all__ = ["shared_task"]
 
 if TYPE_CHECKING:
-    from celery import Task
+    # It adds `delay_on_commit`, which every task of a Django project has.
+    from celery.contrib.django.task import DjangoTask as Task
 
     from ..options import Options
 

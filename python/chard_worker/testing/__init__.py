@@ -70,6 +70,13 @@ def _check_options() -> Iterator[None]:
         pytest.fail(mistake, pytrace=False)
 
 
+def pytest_runtest_call() -> None:
+    """Lets `apply()` and eager mode run async tasks, also without the fixture."""
+    with contextlib.suppress(Exception):
+        if isinstance(getattr(sys.modules.get("celery.app.task"), "Task", None), type):
+            importlib.import_module("chard_worker._runtime.celery_worker")
+
+
 with contextlib.suppress(ImportError):
     import pytest
 

@@ -20,14 +20,14 @@ from kombu.utils import json
 
 from .._common.job import current_job
 from .._patches import owner, request_stacks
-from .._runtime import async_tasks, inline_calls
+from .._runtime import async_tasks, event_loop, inline_calls, lifespans
 from .._runtime.calls import step_name
+from .._runtime.coroutine_run import CoroutineRun
 from .._storage.attempt import answer_text
 from .._storage.settings import session_ttl
 from .._storage.store import Store
 from ..options import check_app
 from ..state import Document, State
-from .loop import Loop
 from .memory import Memory, MemoryConnection
 from .outbox import Message, Outbox
 from .pool import Crash, MemoryPool
@@ -55,7 +55,6 @@ class Chard:
         self._memory = Memory()
         self._store = Store(MemoryConnection(self._memory))
         self._outbox = Outbox()
-        self._loop = Loop()
         self._patches = contextlib.ExitStack()
         #: Where the next crash happens, and the step's name or the number of checkpoints that are left.
         self._plan: tuple[str, str | int] | None = None
@@ -176,7 +175,8 @@ class Chard:
 
     def __exit__(self, *_: object) -> None:
         with self._patches:
-            self._loop.close()
+            lifespans.close_all(10)
+            event_loop.reset()
 
     def _begin_own_job(self) -> None:
         """For the test's own calls of `once`, and for functions that it calls without their task."""
@@ -190,9 +190,8 @@ class Chard:
                 check_app(task.app)
                 task.app._chard_checked_tasks = len(task.app.tasks)
             self._patches.callback(request_stacks.install(task.app))
-        if async_tasks.returns_coroutine(task):
-            self._patches.callback(async_tasks.prepare_task(task))
-        elif task.name in inline_calls.MAPS:
+        self._patches.callback(async_tasks.prepare_task(task))
+        if task.name in inline_calls.MAPS:
             self._patches.enter_context(mock.patch.object(task, "run", inline_calls.completing_items(task.run)))
 
     def _trace(self, task: Any, tracer: Callable[..., Any], id: str, args: Any, kwargs: Any, request: Any) -> Any:
@@ -217,7 +216,7 @@ class Chard:
         self._prepare(task)
         pool = self._pool(task, {"id": str(uuid4()), "task": task.name}, args, kwargs)
         # The caller gets the coroutine of an async task.
-        pool.job.handle = task
+        pool.job.is_called = True
         with self._running(pool):
             result = call(task, *args, **kwargs)
             if inspect.iscoroutine(result):
@@ -232,9 +231,7 @@ class Chard:
         task.push_request(args=args, kwargs=kwargs)
         try:
             with self._running(pool):
-                value, error = await async_tasks.outcome(pool.job, body)
-                if error is not None:
-                    raise error
+                value = await CoroutineRun.awaited(pool.job, body)
                 pool.end(states.SUCCESS)
                 return value
         finally:
@@ -260,7 +257,7 @@ class Chard:
 
     def _pool(self, task: Any, request: dict[str, Any], args: Any = (), kwargs: Any = None) -> MemoryPool:
         context = trace.Context(request, args=_copy(args), kwargs=_copy(kwargs))
-        return MemoryPool(task, context, self._store, self._loop, self._reach)
+        return MemoryPool(task, context, self._store, self._reach)
 
     def _reach(self, place: str, subject: str) -> bool:
         if place == "after_checkpoint":

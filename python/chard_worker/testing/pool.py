@@ -1,16 +1,12 @@
 """One run of a task in a test."""
 
-import asyncio
-import concurrent.futures
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from typing import Any
 
 from .._common.job import Job
-from .._runtime.async_tasks import outcome
 from .._runtime.direct_pool import DirectPool
 from .._storage.run import Run
 from .._storage.store import Store
-from .loop import Loop
 
 
 class Crash(BaseException):
@@ -20,10 +16,10 @@ class Crash(BaseException):
 class MemoryPool(DirectPool):
     """`reach` is called with each place where the task can crash, and returns whether it crashes there."""
 
-    def __init__(self, task: Any, request: Any, store: Store, loop: Loop, reach: Callable[[str, str], bool]) -> None:
+    def __init__(self, task: Any, request: Any, store: Store, reach: Callable[[str, str], bool]) -> None:
         super().__init__(task, request)
         self._run: Run = Run(store, self.job)
-        self._loop, self._reach = loop, reach
+        self._reach = reach
         self.crash: Crash | None = None
 
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
@@ -39,22 +35,6 @@ class MemoryPool(DirectPool):
         elif reply.get("value") == {"state": "run"}:
             self._pass("before_step", fields["step"])
         return reply
-
-    def wait(self, job: Job, body: Coroutine[Any, Any, Any]) -> Any:
-        async def run() -> tuple[Any, BaseException | None]:
-            job.handle = asyncio.current_task()
-            return await outcome(job, body)
-
-        value, error = self._loop.run(run)
-        if isinstance(error, asyncio.CancelledError):
-            raise concurrent.futures.CancelledError from error
-        if error is not None:
-            raise error
-        return value
-
-    def complete(self, body: Coroutine[Any, Any, Any]) -> Any:
-        """For an errback, or an item of `map`."""
-        return self.wait(Job(None, self), body)
 
     def end(self, state: str | None) -> None:
         super().end(None if self.crash else state)

@@ -10,6 +10,10 @@ extension Settlement {
 
     /// Stops a run and settles it now, whatever its body does.
     package func end(_ run: TaskRun, _ stop: TaskRun.Stop, as outcome: Outcome) {
+        end(run, stop, with: RunReport(outcome))
+    }
+
+    private func end(_ run: TaskRun, _ stop: TaskRun.Stop, with report: RunReport) {
         // Claim it first, or a body that returns as soon as it is stopped would settle it with another outcome.
         guard run.claimSettlement() else {
             // A Python task that has had a signal may still be running.
@@ -19,7 +23,7 @@ extension Settlement {
         }
         runs.stop(run, stop)
         Task(executorPreference: pool.runners) { [self] in
-            await runs.inTrace(of: run) { await self.carryOut(RunReport(outcome), of: run, isCodeRunning: true) }
+            await runs.inTrace(of: run) { await self.carryOut(report, of: run, isCodeRunning: true) }
             outbox.flush()
             await runs.waitForCode(of: run)
             runs.finish(run)
@@ -37,10 +41,22 @@ extension Settlement {
         if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
             exceedHardLimit(run, hard)
         } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds {
-            guard run.state.withLock({ $0.stop == nil }) else { return exceedLimit(ofStopped: run, isHard: false) }
+            guard run.state.withLock({ $0.stop == nil }) else {
+                if !endAfterSoftLimit(run) { exceedLimit(ofStopped: run, isHard: false) }
+                return
+            }
             logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
             run.stop(.softTimeLimit)
         }
+    }
+
+    /// Settles an async Python task that has ended at its soft limit, while work that it has started goes on.
+    private func endAfterSoftLimit(_ run: TaskRun) -> Bool {
+        guard !run.state.withLock(\.isSettled), let report = (run.process as? PythonJob)?.earlyReport else {
+            return false
+        }
+        end(run, .softTimeLimit, with: report)
+        return true
     }
 
     private func exceedLimit(ofStopped run: TaskRun, isHard: Bool) {
@@ -49,6 +65,7 @@ extension Settlement {
 
     private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
         guard run.state.withLock({ !$0.isSettled }) else { return exceedLimit(ofStopped: run, isHard: true) }
+        guard !endAfterSoftLimit(run) else { return }
         let hint =
             run.known.rules.pool == .processes
             ? "" : "; the task was cancelled, but its thread stays busy until it returns"

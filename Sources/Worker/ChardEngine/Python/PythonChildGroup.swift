@@ -90,6 +90,13 @@ struct PythonChildGroup {
         return children.remove(at: position)
     }
 
+    /// A child that is recycled stays until its other jobs have ended. This keeps those from piling up.
+    ///
+    /// - Parameter ending: How many of the child's jobs are about to be removed.
+    func mayRecycle(at position: Int, ending: Int = 0) -> Bool {
+        children[position].jobs.count <= ending || children.count { $0.isRetiring && !$0.jobs.isEmpty } < size
+    }
+
     /// Retires the children beyond `size`, idle ones first.
     mutating func retireSurplus() {
         let active = children.indices.filter { !children[$0].isRetiring }

@@ -49,6 +49,8 @@ final class PythonJob: Sendable {
         var hasExceededSoftLimit = false
         /// Whether its child has sent a call for it since this was last cleared.
         var hasCalled = false
+        /// How its task has ended, if work that the task has started is still running.
+        var outcome: PythonJobResult?
         var calls: PythonCalls?
     }
 
@@ -77,6 +79,11 @@ final class PythonJob: Sendable {
     }
 
     var fork: Fork? { state.withLock(\.fork) }
+
+    /// The outcome that Python has stored after a soft limit, while work that the task has started is still running.
+    var earlyReport: RunReport? {
+        state.withLock(\.outcome).flatMap { $0.kind == .exited || $0.kind == .unstored ? nil : $0.report }
+    }
 
     /// Kills its child. What earlier tasks have left running there goes on, as under Celery.
     func killChild() {

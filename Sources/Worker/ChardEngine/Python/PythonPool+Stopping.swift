@@ -41,7 +41,7 @@ extension PythonPool {
             guard kind.forks, let position = state[job.role].position(of: job) else { return }
             if job.role == .tasks {
                 state[.tasks].children[position].isRetiring = true
-            } else {
+            } else if job.state.withLock({ $0.outcome == nil }) {
                 state[job.role].children[position].overdue.insert(job.number)
             }
         }
@@ -148,7 +148,8 @@ extension PythonPool {
         guard job.role == .asyncTasks else {
             return logger.error("\(Self.stillRunning(job)); only prefork can kill a task")
         }
-        logger.error("\(Self.stillRunning(job)); its child is killed if it blocks the event loop")
+        let remedy = kind.forks ? "its child is replaced when its other tasks have finished" : "it keeps its slot"
+        logger.error("\(Self.stillRunning(job)); \(remedy), and its process is killed if it blocks the event loop")
         maintain()
         // The loop replies to each interruption. While it does, its other tasks can finish.
         while isRunning(job) {

@@ -162,6 +162,9 @@ package final class PythonPool: Sendable {
         case .end:
             guard let end = PythonJobResult(&frame) else { return discard(id, role) }
             ended(number, as: end, in: id, role)
+        case .outcome:
+            guard let outcome = PythonJobResult(&frame) else { return discard(id, role) }
+            decided(number, as: outcome, in: id, role)
         case .call:
             let job = state.withLock { state in
                 state[role].position(of: id).flatMap { state[role].children[$0].jobs[number] }
@@ -174,6 +177,16 @@ package final class PythonPool: Sendable {
         }
     }
 
+    /// The job no longer blocks the event loop, so its child can take other jobs.
+    private func decided(_ number: UInt32, as outcome: PythonJobResult, in id: Int, _ role: PythonRole) {
+        state.withLock { state in
+            guard let position = state[role].position(of: id) else { return }
+            state[role].children[position].jobs[number]?.state.withLock { $0.outcome = outcome }
+            state[role].children[position].overdue.remove(number)
+        }
+        dispatch(role)
+    }
+
     private func ended(_ number: UInt32, as end: PythonJobResult, in id: Int, _ role: PythonRole) {
         let recycles = kind.forks && role != .helper
         let isTooLarge = recycles && exceedsMemoryLimit(id, role)
@@ -182,7 +195,8 @@ package final class PythonPool: Sendable {
             guard let position = state[role].position(of: id) else { return (nil, false, nil) }
             let job = state[role].removeJob(number, at: position)
             if end.measurement != nil { child = state[role].children[position].fork }
-            let isUsedUp = isTooLarge || state[role].children[position].jobsDone >= settings.maxTasksPerChild ?? .max
+            let isDue = isTooLarge || state[role].children[position].jobsDone >= settings.maxTasksPerChild ?? .max
+            let isUsedUp = isDue && state[role].mayRecycle(at: position)
             // After `SystemExit` the state of a process is unknown.
             let hasExited = end.kind == .exited && state[role].isExclusive
             if recycles, isUsedUp || hasExited, !state[role].children[position].isRetiring {
@@ -204,7 +218,12 @@ package final class PythonPool: Sendable {
 
     private func exceedsMemoryLimit(_ id: Int, _ role: PythonRole) -> Bool {
         guard let limit = settings.maxMemoryPerChild else { return false }
-        let pid = state.withLock { $0[role].children.first { $0.id == id && !$0.isRetiring }?.fork.pid }
+        let pid = state.withLock { state -> Int32? in
+            guard let position = state[role].position(of: id), !state[role].children[position].isRetiring else {
+                return nil
+            }
+            return state[role].mayRecycle(at: position, ending: 1) ? state[role].children[position].fork.pid : nil
+        }
         guard let used = pid.flatMap(ChildProcess.residentKiB), used > limit else { return false }
         logger.warning("child process exiting after exceeding memory limit (\(used)KiB / \(limit)KiB)")
         return true

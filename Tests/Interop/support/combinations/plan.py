@@ -11,7 +11,7 @@ import random
 from dataclasses import dataclass, field, replace
 
 from .record import POSITIONS
-from .table import ACCIDENTS, BROKERS, ENDINGS, FEATURES, NEEDS_CHARD, NEIGHBOURS, POOLS, REJECTED, SENDERS
+from .table import ACCIDENTS, BROKERS, ENDINGS, FEATURES, NEEDS_CHARD, NEIGHBOURS, POOLS, SENDERS
 
 APP_FEATURES = [name for name, feature in FEATURES.items() if feature.setup]
 TASK_FEATURES = [name for name in FEATURES if name not in APP_FEATURES]
@@ -107,14 +107,10 @@ def pairs(values):
     return set(itertools.combinations(sorted(values), 2))
 
 
-def is_possible(values):
-    return not any(first in values and second in values for first, second in REJECTED)
-
-
 def required():
     lists = [FEATURES, SENDERS, ENDINGS, ACCIDENTS, POOLS, NEIGHBOURS]
     across = {pair(*two) for lists in itertools.combinations(lists, 2) for two in itertools.product(*lists)}
-    return {two for two in across | pairs(FEATURES) if is_possible(two)}
+    return across | pairs(FEATURES)
 
 
 @functools.cache
@@ -188,14 +184,13 @@ def _fill(planned, chance):
 
     def add(run, features):
         case = Case(f"k{len(run.cases)}", features, chance.choice([*SENDERS]), chance.choice([*ENDINGS]))
-        if is_possible((*run.values, *case.values)):
-            run.cases.append(case)
+        run.cases.append(case)
 
     twos = list(itertools.combinations(TASK_FEATURES, 2))
     for accident in ACCIDENTS:
         own = [run for run in planned if run.accident == accident and run.neighbour != "beside-celery"]
         for two in chance.sample(twos, len(twos)):
-            able = [run for run in own if POOLS[run.pool].is_concurrent and is_possible((*run.values, *two))]
+            able = [run for run in own if POOLS[run.pool].is_concurrent]
             while able and not any(case.features == two for run in own for case in run.held):
                 add(min(able, key=lambda run: len(run.cases)), two)
     for run in planned:
@@ -205,18 +200,18 @@ def _fill(planned, chance):
 
 def _best_case(run, missing):
     """Starts from each sender and ending, and adds the two features that cover most."""
-    index, features = len(run.cases), [name for name in TASK_FEATURES if is_possible((name, *run.values))]
+    index, features = len(run.cases), TASK_FEATURES
 
     def gain(values):
         return len(run.covers(values, index) & missing)
 
     rows = []
     starts = sorted(itertools.product(SENDERS, ENDINGS), key=gain, reverse=True)[:3]
-    for two in sorted(filter(is_possible, itertools.combinations(features, 2)), key=gain, reverse=True)[:6]:
+    for two in sorted(itertools.combinations(features, 2), key=gain, reverse=True)[:6]:
         sender = max(SENDERS, key=lambda name: gain((*two, name)))
         ending = max(ENDINGS, key=lambda name: gain((*two, sender, name)))
         rows += [(*two, sender, ending), *((*two, *start) for start in starts)]
     # A last missing pair of a feature and a sender or an ending does not show in the gains above.
     rows += [(*two, *start) for two in itertools.pairwise(features) for start in starts[:1]]
-    best = max(filter(is_possible, rows), key=gain)
+    best = max(rows, key=gain)
     return Case(f"k{index}", best[:2], *best[2:]) if gain(best) else None

@@ -112,14 +112,11 @@ NEIGHBOURS = ("alone", "beside-chard", "beside-celery")
 #: The whole plan runs on each.
 BROKERS = ("on-rabbitmq", "on-redis")
 
-#: Pairs that cannot work, and the error with which the worker refuses to start.
-REJECTED = {("async", "gevent"): "is `async def`, which does not work with gevent; use another pool"}
-
 #: What the manual does not promise under Celery's worker. Such tasks have a queue that only Chard workers consume.
 NEEDS_CHARD = {
     ("leased",): "Celery takes no lease",
     ("once",): "test_steps_contract.py covers steps under Celery",
-    ("async",): "Celery's gevent pool cannot run a coroutine",
+    ("async",): "test_async_runtime.py covers async tasks under Celery",
     ("process", "ignore"): "Celery does not report Ignore, so the step waits for its timeout",
     ("unique", "ignore"): "the duplicates wait six days for a result",
     ("debounce", "ignore"): "the duplicates wait six days for a result",

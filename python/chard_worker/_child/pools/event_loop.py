@@ -4,21 +4,19 @@ Celery's tracer is synchronous, and it blocks when it stores a result or publish
 on the loop. Its tracer runs in a greenlet on one of a few other threads, and is suspended while the body runs.
 """
 
-import asyncio
-import concurrent.futures
-import contextlib
 import itertools
 import queue
 import threading
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ..._common import own_threads
 from ..._common.job import Job
 from ..._protocol.channel import STOP, Channel
-from ..._runtime.async_orm import AsyncORM
-from ..._runtime.async_tasks import outcome
-from ..._runtime.event_loop import using
+from ..._runtime import event_loop, lifespans, orm_threads, startup_context
+from ..._runtime.coroutine_run import CoroutineRun
+from ..._runtime.orm_connections import ConnectionLimit
+from ..._runtime.started_work import StartedWork
 from ..execution import Executor
 from .shared import SharedPool, exception_type
 
@@ -33,30 +31,30 @@ _Inbox = queue.SimpleQueue[Callable[[], object] | None]
 
 
 class EventLoopPool(SharedPool):
-    def __init__(self, channel: Channel, executor: Executor, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, channel: Channel, executor: Executor, connections: int) -> None:
         super().__init__(channel, executor)
-        self._loop = loop
-        self._orm = AsyncORM()
+        self._connections = ConnectionLimit.of_django(connections)
         self._thread = threading.local()
-        self._all_inboxes = [self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)]
-        self._inboxes = itertools.cycle(self._all_inboxes)
+        #: What interrupted jobs have left running.
+        self._left: dict[Job, StartedWork] = {}
 
     def serve(self) -> None:
-        def read() -> None:
-            try:
-                SharedPool.serve(self)
-            finally:
-                self._loop.call_soon_threadsafe(self._loop.stop)
-                for inbox in self._all_inboxes:
-                    inbox.put(None)
+        """Runs the loop on this thread. A lifespan that fails to open raises its error before the pool is ready."""
+        with event_loop.serving() as (self._loop, run):
+            self._loop.run_until_complete(lifespans.open_all())
+            self._all_inboxes = [self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)]
+            self._inboxes = itertools.cycle(self._all_inboxes)
+            self._loop.call_soon(own_threads.start, self._read)
+            run()
 
-        asyncio.set_event_loop(self._loop)
-        with using(self._loop):
-            own_threads.start(read)
-            while True:
-                # A task's subtask that calls `sys.exit` must not end the other tasks.
-                with contextlib.suppress(SystemExit, KeyboardInterrupt):
-                    return self._loop.run_forever()
+    def _read(self) -> None:
+        try:
+            super().serve()
+        finally:
+            lifespans.close_all()
+            event_loop.pause()
+            for inbox in self._all_inboxes:
+                inbox.put(None)
 
     def _start_thread(self) -> _Inbox:
         def work() -> None:
@@ -71,7 +69,14 @@ class EventLoopPool(SharedPool):
 
     def start(self, job: Job) -> None:
         def run() -> None:
-            self.finish(job, self._executor.run(job))
+            startup_context.apply()
+            end = self._executor.run(job)
+            if self._left and (work := self._left.pop(job, None)) and work.is_running():
+                self._channel.send_end(job.order.job, end, is_running=True)
+                self._suspend(lambda resume: self._loop.call_soon_threadsafe(self._when_stopped, work, resume))
+            # Its exception refers to the job.
+            job.run = None
+            self.finish(job, end)
 
         if greenlet:
             next(self._inboxes).put(lambda: greenlet.greenlet(run).switch())
@@ -79,45 +84,43 @@ class EventLoopPool(SharedPool):
             threading.Thread(target=run, daemon=True).start()
 
     def enter(self, job: Job) -> None:
-        """Only the body can be cancelled."""
+        """Only a coroutine can be cancelled."""
 
-    def leave(self, job: Job) -> None:
-        job.handle = None
+    def leave(self, job: Job) -> None: ...
 
     def interrupt(self, job: Job) -> None:
-        def cancel() -> None:
-            if job.handle:
-                job.handle.cancel()
-            # The worker kills a child whose loop does not get here.
-            self.send(job, {"name": "alive"})
+        if run := job.run:
+            run.cancel(stops=job.interruption == STOP)
+        # The worker kills a child whose loop does not get here.
+        self._loop.call_soon_threadsafe(self.send, job, {"name": "alive"})
 
-        self._loop.call_soon_threadsafe(cancel)
+    def wait(self, job: Job, body: Awaitable[Any], is_handler: bool = False) -> Any:
+        """Runs a task's body or handler on the loop, with the tracer's context variables, and returns its value."""
+        thread = orm_threads.TaskThread(self._connections) if orm_threads.is_needed() else None
+        run = CoroutineRun(job, self._loop, thread)
+        earlier, job.run = job.run, run
+        if job.interruption and not is_handler:
+            run.cancel(stops=job.interruption == STOP)
+        self._suspend(run.start, body)
+        if run.is_interrupted:
+            self._left[job] = run.work
+        elif is_handler:
+            job.run = earlier
+        return run.result(exception_type(job)() if run.is_interrupted else None)
 
-    def wait(self, job: Job, body: Coroutine[Any, Any, Any]) -> Any:
-        """Runs a task's body on the loop, with the tracer's context variables, and returns its value."""
-        resume: Callable[[], object]
-        suspend: Callable[[], object]
+    def _suspend(self, begin: Callable[..., object], *arguments: Any) -> None:
+        """`begin` gets a function that resumes this tracer, as its last argument."""
         if greenlet:
             tracer, inbox = greenlet.getcurrent(), self._thread.inbox
-            resume, suspend = lambda: inbox.put(tracer.switch), tracer.parent.switch
+            begin(*arguments, lambda _: inbox.put(tracer.switch))
+            tracer.parent.switch()
         else:
             done = threading.Event()
-            resume, suspend = done.set, done.wait
+            begin(*arguments, lambda _: done.set())
+            done.wait()
 
-        def begin() -> None:
-            self._orm.task_started()
-            job.handle = self._loop.create_task(outcome(job, body))
-            job.handle.add_done_callback(self._orm.task_ended)
-            job.handle.add_done_callback(lambda _: resume())
-            if job.interruption:
-                self._loop.call_soon(job.handle.cancel)
-
-        self._loop.call_soon_threadsafe(begin)
-        suspend()
-        value, error = (None, asyncio.CancelledError()) if job.handle.cancelled() else job.handle.result()
-        # A task that was stopped has its final state already, whatever its body has done since.
-        if isinstance(error, asyncio.CancelledError) or job.interruption == STOP:
-            raise (exception_type(job) if job.interruption else concurrent.futures.CancelledError)() from error
-        if error is not None:
-            raise error
-        return value
+    def _when_stopped(self, work: StartedWork, resume: Callable[[object], None]) -> None:
+        if work.is_running():
+            self._loop.call_later(0.02, self._when_stopped, work, resume)
+        else:
+            resume(None)

@@ -1,0 +1,119 @@
+"""One awaitable on an event loop, such as a task's body. Every worker and the test fixture run them this way."""
+
+import asyncio
+import concurrent.futures
+import inspect
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from .._common.job import Job
+from . import lifespans, orm_threads, started_work
+from .started_work import StartedWork
+
+
+class CoroutineRun:
+    """`orm` runs the calls of `sync_to_async`. Without it, they run where those of the caller would."""
+
+    __slots__ = ("task", "work", "_job", "_orm", "_value", "_error", "_cancellations", "_is_stopped")
+
+    def __init__(self, job: Job | None, loop: asyncio.AbstractEventLoop, orm: orm_threads.ORMThread | None) -> None:
+        #: Set while it runs.
+        self.task: asyncio.Task[None] | None = None
+        self.work = StartedWork(loop, job and job.task)
+        self._job, self._orm = job, orm
+        self._value: Any = None
+        self._error: BaseException | None = None
+        self._cancellations, self._is_stopped = 0, False
+
+    @classmethod
+    async def awaited(cls, job: Job | None, body: Awaitable[Any]) -> Any:
+        """Runs the body in the caller's own asyncio task."""
+        run = cls(job, asyncio.get_running_loop(), None)
+        await run._perform(body)
+        if run._error is not None:
+            raise run._error
+        return run._value
+
+    @property
+    def is_interrupted(self) -> bool:
+        """False if the coroutine has handled a soft limit and returned. What it has left running is then intended."""
+        return self._is_stopped or self._cancellations > 0 and self._error is not None
+
+    def start(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
+        """The body gets a copy of the caller's context variables. `on_end` is called on the loop."""
+        self.work.loop.call_soon_threadsafe(self._create_task, body, on_end)
+
+    def cancel(self, stops: bool) -> None:
+        """From any thread. With `stops`, the outcome no longer counts."""
+        self._is_stopped |= stops
+        self.work.loop.call_soon_threadsafe(self._cancel)
+
+    def result(self, interruption: BaseException | None = None) -> Any:
+        """Raises `interruption` in place of the `CancelledError` that it has caused."""
+        value, error = self._value, self._error
+        if interruption and self._is_stopped:
+            raise interruption from error
+        if isinstance(error, asyncio.CancelledError):
+            # Unlike asyncio's, this one is an `Exception`, which Celery can store.
+            raise interruption or concurrent.futures.CancelledError() from error
+        if error is not None:
+            raise error
+        return value
+
+    def _create_task(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
+        self._error = _NOT_STARTED
+        self.work.loop.create_task(self._perform(body)).add_done_callback(on_end)
+
+    def _cancel(self) -> None:
+        self._cancellations += 1
+        if self._orm:
+            self._orm.interrupt()
+        if inner := self.work.inner:
+            inner.cancel(self._is_stopped)
+        if self.task:
+            self.task.cancel()
+        # After the first one, the coroutine may need its subtasks to clean up.
+        if self._is_stopped and (self._cancellations > 1 or self.task is None):
+            self.work.stop()
+
+    async def _perform(self, body: Awaitable[Any]) -> None:
+        """Catches `SystemExit` too, which would stop the loop."""
+        self.task, self._error = asyncio.current_task(), None
+        if self._cancellations and self.task:
+            self.work.loop.call_soon(self.task.cancel)
+        token = started_work.current.set(self.work)
+        if self._orm:
+            orm_threads.use(self._orm)
+        try:
+            if lifespans.registered:
+                await lifespans.open_all()
+            self._value = await body
+        except BaseException as error:
+            self._error = error
+            if inspect.iscoroutine(body) and inspect.getcoroutinestate(body) == inspect.CORO_CREATED:
+                body.close()
+        if self._job and self._job.step_calls:
+            await self._wait_for_steps(self._job)
+        self.task = None
+        if self.is_interrupted:
+            self.work.stop()
+        if self._orm:
+            await self._orm.end(self.work.subtasks())
+        started_work.current.reset(token)
+
+    async def _wait_for_steps(self, job: Job) -> None:
+        """`gather` leaves its other steps running when one fails. A retry must not take them for interrupted."""
+        cancelled: set[Any] = set()
+        while job.step_calls:
+            if job.interruption:
+                for caller in {*job.step_calls.copy().values()} - cancelled - {None}:
+                    caller.get_loop().call_soon_threadsafe(caller.cancel)
+                    cancelled.add(caller)
+            try:
+                await asyncio.sleep(0.01)
+            except asyncio.CancelledError as error:
+                self._error = error
+
+
+#: The outcome if something cancels all of the loop's tasks before this one's first step.
+_NOT_STARTED = asyncio.CancelledError()

@@ -1,0 +1,204 @@
+"""Limits how many async tasks of a process have Django's database connections open.
+
+A task that needs one beyond the limit waits. Another task's idle connection is then closed, if that task cannot notice:
+it has no transaction and no cursor, and only the ORM has written its SQL. Its next query connects again.
+"""
+
+import contextlib
+import functools
+import logging
+import sys
+import threading
+import time
+import weakref
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import CancelledError, Executor
+from types import FrameType
+from typing import Any
+
+from .._common import django_connections, own_threads
+
+logger = logging.getLogger("chard_worker")
+SETTING = "chard_async_connections"
+#: A task that makes one query after another keeps its connection.
+_IDLE_SECONDS = 0.1
+_REPORT_SECONDS = 30
+#: These leave no state in the session that outlasts a transaction, or state that each new connection gets.
+_STATELESS = {
+    ("django.db.models.sql.compiler", "execute_sql"),
+    ("django.db.transaction", "__enter__"),
+    ("django.db.transaction", "__exit__"),
+    ("django.db.backends.base.base", "connect"),
+}
+_thread = threading.local()
+
+
+class ConnectionLimit:
+    @classmethod
+    def of_django(cls, count: int) -> "ConnectionLimit | None":
+        """None unless the app uses Django."""
+        conf = sys.modules.get("django.conf")
+        if conf is None or not conf.settings.configured:
+            return None
+        pools = [one.get("OPTIONS", {}).get("pool") for one in conf.settings.DATABASES.values()]
+        # Beyond the size of Django's own pool, a task would fail after that pool's timeout.
+        sizes = [4 if one is True else one.get("max_size") or one.get("min_size", 4) for one in pools if one]
+        return cls(min([count, *sizes]))
+
+    def __init__(self, count: int) -> None:
+        self._free = self._count = count
+        self._lock = threading.Lock()
+        self._waiting: deque[Permit] = deque()
+        #: The permits whose connections may be closed, each since when, oldest first.
+        self._idle: dict[Permit, float] = {}
+        self._is_reclaiming = False
+        self._last_release = 0.0
+        _install()
+
+    def acquire(self, permit: "Permit") -> None:
+        with self._lock:
+            if self._free:
+                self._free, permit.is_held = self._free - 1, True
+                return
+            permit.turn.clear()
+            self._waiting.append(permit)
+            if not self._is_reclaiming:
+                own_threads.start(self._reclaim)
+                self._is_reclaiming, self._last_release = True, time.monotonic()
+        permit.turn.wait()
+        if not permit.is_held:
+            raise CancelledError("the task was cancelled while it waited for a database connection")
+
+    def withdraw(self, permit: "Permit") -> None:
+        with self._lock, contextlib.suppress(ValueError):
+            self._waiting.remove(permit)
+            permit.turn.set()
+
+    def release(self, permit: "Permit") -> None:
+        with self._lock:
+            self._idle.pop(permit, None)
+            permit.is_held, self._last_release = False, time.monotonic()
+            if self._waiting:
+                successor = self._waiting.popleft()
+                successor.is_held = True
+                successor.turn.set()
+            else:
+                self._free += 1
+
+    def set_idle(self, permit: "Permit", is_idle: bool) -> None:
+        with self._lock:
+            self._idle.pop(permit, None)
+            if is_idle:
+                self._idle[permit] = time.monotonic()
+
+    def _reclaim(self) -> None:
+        while True:
+            with self._lock:
+                if not self._waiting:
+                    self._is_reclaiming = False
+                    return
+                now, waiting = time.monotonic(), len(self._waiting)
+                idle = [one for one, since in self._idle.items() if now - since >= _IDLE_SECONDS][:waiting]
+                for permit in idle:
+                    # A cursor may be closed without another call, so the next round tries again.
+                    del self._idle[permit]
+                    self._idle[permit] = now
+                if is_stuck := now - self._last_release > _REPORT_SECONDS:
+                    self._last_release = now
+            if is_stuck:
+                text = "%d async tasks wait for a database connection, because others keep all %d of this process; "
+                logger.warning(text + "if the database allows more, raise %s", waiting, self._count, SETTING)
+            for permit in idle:
+                permit.reclaim()
+            time.sleep(_IDLE_SECONDS / 4)
+
+
+class Permit:
+    """One task's right to have connections open. `executor` is the task's thread, and runs `run` and `close`."""
+
+    def __init__(self, limit: ConnectionLimit, executor: Executor) -> None:
+        self.is_held = False
+        self.turn = threading.Event()
+        self._limit, self._executor = limit, executor
+        self._connections: set[Any] = set()
+        self._cursors: weakref.WeakSet[Any] = weakref.WeakSet()
+        self._has_state = False
+
+    def run(self, call: Callable[[], Any]) -> Any:
+        _thread.permit = self
+        self._limit.set_idle(self, False)
+        try:
+            return call()
+        finally:
+            if self.is_held and all(one.connection is None for one in self._connections):
+                self._release()
+            elif self.is_held:
+                self._limit.set_idle(self, not self._has_state and not self._is_in_transaction())
+
+    def close(self) -> None:
+        django_connections.close_all()
+        self._release()
+
+    def _release(self) -> None:
+        self._has_state = False
+        if self.is_held:
+            self._limit.release(self)
+
+    def stop_waiting(self) -> None:
+        self._limit.withdraw(self)
+
+    def reclaim(self) -> None:
+        with contextlib.suppress(RuntimeError):  # The task has ended.
+            self._executor.submit(self._close_if_unnoticed)
+
+    def connects(self, connection: Any) -> None:
+        if not self.is_held:
+            self._limit.acquire(self)
+        self._connections.add(connection)
+        # Such as for the driver's own connection, whose use cannot be seen.
+        self._has_state = self._has_state or not _is_stateless()
+
+    def opens(self, cursor: Any) -> None:
+        self._cursors.add(cursor)
+        self._has_state = self._has_state or not _is_stateless()
+
+    def _close_if_unnoticed(self) -> None:
+        if self.is_held and not (self._has_state or self._cursors or self._is_in_transaction()):
+            for connection in self._connections:
+                with contextlib.suppress(Exception):
+                    connection.close()
+            self._release()
+
+    def _is_in_transaction(self) -> bool:
+        return any(one.connection and (one.in_atomic_block or not one.autocommit) for one in self._connections)
+
+
+def _is_stateless() -> bool:
+    frame: FrameType | None = sys._getframe(1)
+    while frame and (frame.f_globals.get("__name__"), frame.f_code.co_name) not in _STATELESS:
+        frame = frame.f_back
+    return frame is not None
+
+
+@functools.cache
+def _install() -> None:
+    from django.db.backends.base.base import BaseDatabaseWrapper
+
+    connect, prepare_cursor = BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor
+
+    @functools.wraps(connect)
+    def connect_within_limit(self: Any) -> None:
+        # SQLite has no server whose connections could run out.
+        if (permit := getattr(_thread, "permit", None)) and self.vendor != "sqlite":
+            permit.connects(self)
+        connect(self)
+
+    @functools.wraps(prepare_cursor)
+    def prepare_watched_cursor(self: Any, cursor: Any) -> Any:
+        wrapper = prepare_cursor(self, cursor)
+        if permit := getattr(_thread, "permit", None):
+            permit.opens(wrapper)
+        return wrapper
+
+    BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor = connect_within_limit, prepare_watched_cursor

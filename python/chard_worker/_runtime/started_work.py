@@ -1,0 +1,171 @@
+"""What an async task has started that cancelling its coroutine does not stop.
+
+Calls in executors always count. Subtasks, threads and subprocesses count only if the app's own code has started them,
+because those of a library may serve a client that other tasks share.
+"""
+
+import asyncio
+import contextlib
+import functools
+import importlib
+import os
+import signal
+import subprocess
+import sys
+import threading
+import weakref
+from collections.abc import Callable
+from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
+from contextvars import ContextVar
+from types import FrameType
+from typing import Any
+
+#: Their frames may stand between the app's call and this module.
+_INSTRUMENTATION = {"chard_worker", "ddtrace", "opentelemetry", "sentry_sdk", "wrapt"}
+
+
+class StartedWork:
+    __slots__ = ("loop", "package", "inner", "_items")
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, task: Any) -> None:
+        self.loop = loop
+        #: It counts as the app even if pip has installed it.
+        self.package: str = type(task).__module__
+        #: The run of an `apply` that the task's coroutine is blocked in.
+        self.inner: Any = None
+        #: Each item, and whether a stop ends it. What is running has other references.
+        self._items: dict[weakref.ref[Any], bool] | None = None
+
+    def add(self, item: Any, is_stopped: bool = True) -> None:
+        if self._items is None:
+            self._items = {}
+        self._items[weakref.ref(item, self._items.pop)] = is_stopped
+
+    def subtasks(self) -> list["asyncio.Task[Any]"]:
+        return [one for one, _ in self._running() if asyncio.isfuture(one)]  # type: ignore[misc]
+
+    def is_running(self) -> bool:
+        return bool(self._running())
+
+    def stop(self) -> None:
+        """Call it on the loop. A thread cannot be stopped."""
+        for item, is_stopped in self._running():
+            if not is_stopped:
+                continue
+            if isinstance(item, subprocess.Popen):
+                # Not `kill`, which would reap it before asyncio does.
+                with contextlib.suppress(OSError):
+                    os.kill(item.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
+            elif hasattr(item, "cancel"):
+                item.cancel()
+
+    def _running(self) -> list[tuple[Any, bool]]:
+        items = [(reference(), is_stopped) for reference, is_stopped in (self._items or {}).copy().items()]
+        return [(item, is_stopped) for item, is_stopped in items if item is not None and _is_running(item)]
+
+
+current: ContextVar[StartedWork | None] = ContextVar("chard_started_work", default=None)
+
+
+def watch(loop: asyncio.AbstractEventLoop) -> None:
+    """Not with a task factory, which the app or its instrumentation may replace."""
+
+    def create_task(*args: Any, **options: Any) -> Any:
+        task = type(loop).create_task(loop, *args, **options)
+        if work := current.get():
+            callers = _callers(sys._getframe(1))
+            if _is_app(work, callers[-1]):
+                work.add(task, is_stopped=not any(one.f_code.co_name == "shield" for one in callers[:-1]))
+        return task
+
+    vars(loop)["create_task"] = create_task
+    _install()
+
+
+@functools.cache
+def _install() -> None:
+    for executor in ThreadPoolExecutor, ProcessPoolExecutor:
+        _after(executor, "submit", lambda work, _, future, *__: work.add(future))
+    _after(threading.Thread, "start", _thread_started)
+    _after(subprocess.Popen, "__init__", _subprocess_started)
+    if "anyio" in sys.modules:
+        _watch_anyio(importlib.import_module("anyio.to_thread"))
+
+
+def _after(kind: type, name: str, note: Callable[[StartedWork, Any, Any, FrameType, dict[str, Any]], None]) -> None:
+    original = getattr(kind, name)
+
+    @functools.wraps(original)
+    def call(self: Any, /, *args: Any, **options: Any) -> Any:
+        result = original(self, *args, **options)
+        if work := current.get():
+            note(work, self, result, sys._getframe(1), options)
+        return result
+
+    setattr(kind, name, call)
+
+
+def _thread_started(work: StartedWork, thread: threading.Thread, _: None, frame: FrameType, __: object) -> None:
+    # An executor's thread outlasts its call.
+    callers = [one for one in _callers(frame) if _package(one) not in _INSTRUMENTATION]
+    if not thread.daemon and callers and _is_app(work, callers[0]):
+        work.add(thread)
+
+
+def _subprocess_started(work: StartedWork, process: Any, _: None, frame: FrameType, options: dict[str, Any]) -> None:
+    caller = _callers(frame)[-1]
+    # A thread may have been given `subprocess.run` itself.
+    if not options.get("start_new_session") and (_is_app(work, caller) or _package(caller) == "threading"):
+        work.add(process)
+
+
+def _watch_anyio(to_thread: Any) -> None:
+    """It has threads of its own, which FastAPI's `run_in_threadpool` uses."""
+    run_sync = to_thread.run_sync
+
+    @functools.wraps(run_sync)
+    async def run_watched(func: Callable[..., Any], *args: Any, **options: Any) -> Any:
+        def call(*args: Any) -> Any:
+            running: Future[None] = Future()
+            if work := current.get():
+                work.add(running, is_stopped=False)
+            try:
+                return func(*args)
+            finally:
+                running.set_result(None)
+
+        return await run_sync(call, *args, **options)
+
+    to_thread.run_sync = run_watched
+
+
+def _is_running(item: Any) -> bool:
+    if isinstance(item, threading.Thread):
+        return item.is_alive()
+    if not isinstance(item, subprocess.Popen):
+        return not item.done()
+    # Without reaping it, and an `OSError` means that something else has.
+    with contextlib.suppress(OSError, AttributeError):
+        return item.returncode is None and not os.waitid(os.P_PID, item.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    return False
+
+
+def _callers(frame: FrameType) -> list[FrameType]:
+    """From `frame` to the first one outside the standard library, or to the loop."""
+    frames = [frame]
+    while frame.f_back and frame.f_globals.get("__name__") != "asyncio.events":
+        if (package := _package(frame)) not in sys.stdlib_module_names and package not in _INSTRUMENTATION:
+            break
+        frames.append(frame := frame.f_back)
+    return frames
+
+
+def _package(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def _is_app(work: StartedWork, frame: FrameType) -> bool:
+    package, file = _package(frame), frame.f_code.co_filename
+    if package in sys.stdlib_module_names or package in _INSTRUMENTATION:
+        return False
+    return package == work.package.partition(".")[0] or "site-packages" not in file and "dist-packages" not in file
