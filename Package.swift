@@ -364,12 +364,14 @@ let programs = [
 
 let package = Package(
     name: "chard",
-    products: ["CeleryWorker", "ChardAI", "ChardAITesting", "ChardClient", "ChardTesting", "Cluster", "ProcessEngine"].map {
-        .library(name: $0, targets: [$0])
-    } + [.executable(name: "chard", targets: ["ChardCLI"])],
+    products: ["CeleryWorker", "ChardAI", "ChardAITesting", "ChardClient", "ChardTesting", "Cluster", "ProcessEngine"]
+        .map {
+            .library(name: $0, targets: [$0])
+        } + [.executable(name: "chard", targets: ["ChardCLI"])],
     dependencies: libraries.map { repository, version, _ in
         // By default Hummingbird also builds swift-configuration, which Chard does not use.
-        let traits: Set<Package.Dependency.Trait> = repository.hasSuffix("/hummingbird") ? ["FullFoundation"] : [.defaults]
+        let traits: Set<Package.Dependency.Trait> =
+            repository.hasSuffix("/hummingbird") ? ["FullFoundation"] : [.defaults]
         return .package(url: "https://github.com/\(repository)", from: version, traits: traits)
     },
     targets: targets(sources, in: "Sources") + targets(tests, in: "Tests") + systemLibraries + programs,
@@ -383,7 +385,10 @@ let package = Package(
         modules.map { name, uses -> Target in
             let path = "\(root)/\(layer)/\(name)"
             if name == "ChardCLI" { return program(name, in: path, uses: uses) }
-            guard name.hasSuffix("Tests") else { return .target(name: name, dependencies: imports(uses), path: path) }
+            guard name.hasSuffix("Tests") else {
+                let resources: [Resource] = name == "ChardRedis" ? [.embedInCode("redis_scripts.lua")] : []
+                return .target(name: name, dependencies: imports(uses), path: path, resources: resources)
+            }
             let resources: [Resource] = words(withFixtures).contains(name) ? [.copy("Fixtures")] : []
             return .testTarget(name: name, dependencies: imports(uses), path: path, resources: resources)
         }
@@ -412,7 +417,8 @@ func lastPart(_ path: String) -> String { String(path.split(separator: "/").last
 // MARK: - Build settings
 
 let sharingTheCallersExecutor = [
-    "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardBroker", "ChardClient", "ChardConfig", "ChardEngine", "ChardMemory",
+    "CeleryWorker", "ChardAdmin", "ChardBeat", "ChardBroker", "ChardClient", "ChardConfig", "ChardEngine",
+    "ChardMemory",
     "ChardPython", "ChardRabbitMQ", "ChardRedisBroker", "ChardServices", "ChardSettings", "ChardStores", "ChardTesting",
 ]
 
@@ -450,10 +456,14 @@ if let header = Context.environment["CHARD_COMMIT_HEADER"] {
 // The fuzzer links libFuzzer, so only `make fuzz` builds it.
 if Context.environment["CHARD_FUZZ"] != nil {
     package.targets.append(
-        program("chard-fuzz", in: "Tests/Fuzz/Targets", uses: """
-            CeleryProtocol ChardAMQP ChardChildProcesses ChardConfig ChardDurableProcesses ChardEngine ChardHTTP
-            ChardIO ChardPostgres ChardRedis ChardSettings OrderedCollections
-            """)
+        program(
+            "chard-fuzz",
+            in: "Tests/Fuzz/Targets",
+            uses: """
+                CeleryProtocol ChardAMQP ChardChildProcesses ChardConfig ChardDurableProcesses ChardEngine ChardHTTP
+                ChardIO ChardPostgres ChardRedis ChardSettings OrderedCollections
+                """
+        )
     )
 }
 

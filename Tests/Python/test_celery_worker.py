@@ -10,7 +10,6 @@ import pytest
 from celery import signals
 from celery.app import trace
 from chard_worker import ChardError, checkpoint, last_checkpoint, once
-from chard_worker._launcher import way_back as notes
 from chard_worker._storage import attempt, connection, store
 from redis.exceptions import ConnectionError
 from support import ROOT
@@ -83,20 +82,6 @@ def test_an_app_without_redis_is_told_the_setting(app):
     app.conf.chard_result_backend = {"url": "redis+cluster://a", "key_prefix": "shop"}
     assert store.of_app(app).step_keys("a", {}) == ["shop_chard-once-a"]
     assert [len(store.of_app(app).step_keys(name, {"tenant_id": 1})) for name in ("a", "a}b")] == [2, 1]
-
-
-def test_chard_says_at_startup_if_celery_would_not_find_the_steps(redis_app, tmp_path, monkeypatch):
-    def notes_for(text, *options):
-        (tmp_path / "queues.yaml").write_text(text)
-        return notes.of_worker(redis_app, {}, list(options))
-
-    monkeypatch.chdir(tmp_path)
-    assert notes_for("result_backend:\n  url: redis://redis.invalid/0  # url: a\nbroker:\n  url: amqp://") == []
-    assert "chard_result_backend" in notes_for("result_backend: {key_prefix: a}")[0]
-    moved = "result_backend:\n  url: 'redis://:secret@other'"
-    assert "secret" not in notes_for(moved)[0] and notes_for(moved, "--config", "other.yaml") == []
-    redis_app.conf.chard_result_backend = {"url": "redis://other"}
-    assert notes_for(moved) == []
 
 
 def test_nothing_needs_linux():

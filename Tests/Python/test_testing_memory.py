@@ -1,32 +1,17 @@
 """Python's scripts are the worker's, and `chard_worker.testing` answers them as Redis does."""
 
 import random
-import re
 import time
 
 import pytest
-from chard_worker._storage import scripts
-from chard_worker._storage.commit_script import COMMIT
+from chard_worker._common import redis_scripts as scripts
+from chard_worker._common.redis_scripts import COMMIT
 from chard_worker.testing.memory import Memory
 from support import ROOT
 
-SWIFT = ROOT / "Sources/Client/ChardClient"
 
-
-def swift_script(file, name):
-    """The Lua of a Swift constant, which may begin with other constants."""
-    text = (SWIFT / file).read_text() + (SWIFT / "Flow/FlowScripts.swift").read_text()
-    parts, own = re.search(rf'let {name} = (?:RedisScript\(\s*)?((?:\w+ \+ )*)"""(.*?)"""', text, re.S).groups()
-    return [word for part in re.findall(r"\w+", parts) for word in swift_script(file, part)] + own.split()
-
-
-def test_the_scripts_are_those_of_the_worker():
-    names = [name for name in vars(scripts) if name.isalpha()]
-    assert len(names) == 8
-    for name in names:
-        file = "Checkpoint" if name in ("READ", "WRITE") else "Once"
-        expected = swift_script(f"ResultBackends/Scripts/{file}Scripts.swift", name.lower())
-        assert getattr(scripts, name).split() == expected, name
+def test_the_worker_compiles_in_the_file_that_python_reads():
+    assert (ROOT / "Sources/IO/ChardRedis/redis_scripts.lua").samefile(scripts.__file__.removesuffix("py") + "lua")
 
 
 def step_call(pick):

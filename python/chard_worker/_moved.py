@@ -30,6 +30,9 @@ _PATHS = {
     **{f"state.{name}": f"_storage.{name}" for name in "access connection settings values write_names".split()},
     **{name: f"_{name}" for name in ("gateway", "patches", "settings")},
     "direct": "_storage",
+    "direct.pool": "_runtime.direct_pool",
+    "direct.scripts": "_common.redis_scripts",
+    "state.commit_script": "_common.redis_scripts",
     "launcher": "_launcher.executable",
 }
 

@@ -3,36 +3,7 @@ import ChardRedis
 extension ModelCache {
     static let scripts = [publishScript]
 
-    /// Gives the staged weights their header and puts them in their place. Its second run answers the first one's
-    /// version.
-    static let publishScript = RedisScript(
-        """
-        local head = redis.call('GETRANGE', KEYS[1], 0, 63)
-        local version, writer = string.match(head, '^(%d+) plain (%x+) *\\n')
-        if redis.call('EXISTS', KEYS[2]) == 0 then
-          if writer == ARGV[1] then return {1, tonumber(version)} end
-          return {-1, 0}
-        end
-        local change = 'updated'
-        if not version then
-          if redis.call('EXISTS', KEYS[1]) == 1 then return {-2, 0} end
-          local time = redis.call('TIME')
-          version = time[1] * 1000000 + time[2] - 1
-          change = 'created'
-        end
-        local next = string.format('%.0f', version + 1)
-        local line = next .. ' plain ' .. ARGV[1]
-        redis.call('SETRANGE', KEYS[2], 0, line .. string.rep(' ', 63 - #line) .. '\\n')
-        redis.call('RENAME', KEYS[2], KEYS[1])
-        if ARGV[2] == '0' then
-          redis.call('PERSIST', KEYS[1])
-        else
-          redis.call('PEXPIRE', KEYS[1], ARGV[2])
-        end
-        redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. next .. ', ' .. ARGV[#ARGV] .. '}')
-        return {1, tonumber(next)}
-        """
-    )
+    static let publishScript = SharedScripts["weights-publish"]
 
     func publish(
         _ model: String,

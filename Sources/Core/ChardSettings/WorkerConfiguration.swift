@@ -100,7 +100,13 @@ public struct WorkerConfiguration: Sendable {
         let named = overrides.file ?? environment[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 }
         let app = AppSettings.loaded.withLock { $0 }
         func read(_ source: SettingsSource) throws(ConfigurationError) -> WorkerConfiguration {
-            var settings = try parse(source.text, file: source.path, app: app, overrides: overrides, environment: environment)
+            var settings = try parse(
+                source.text,
+                file: source.path,
+                app: app,
+                overrides: overrides,
+                environment: environment
+            )
             settings.source = source
             settings.check = { (text) throws(ConfigurationError) in
                 _ = try parse(text, file: source.path, app: app, overrides: overrides, environment: environment)
@@ -113,7 +119,8 @@ public struct WorkerConfiguration: Sendable {
         let files = FileManager.default
         // The machine's file describes the packaged worker, not the user's app.
         let mayTakeInstalled = directory == "." && app == nil
-        let takesInstalled = mayTakeInstalled && !files.fileExists(atPath: own) && files.isReadableFile(atPath: installed)
+        let takesInstalled =
+            mayTakeInstalled && !files.fileExists(atPath: own) && files.isReadableFile(atPath: installed)
         let path = named ?? (takesInstalled ? installed : own)
         guard named != nil || FileManager.default.fileExists(atPath: path) else {
             var settings = try read(SettingsSource(requested: nil, path: "queues.yaml", text: nil))
@@ -180,7 +187,7 @@ public struct WorkerConfiguration: Sendable {
             try parse(yaml, file: file, app: app, overrides: overrides, environment: environment, moving: (own, values))
         }
         configuration.python = python
-        configuration.warnings += app?.notes ?? []
+        configuration.warnings += (app?.notes ?? []) + (python?.notes ?? [])
         return configuration
     }
 
@@ -208,9 +215,13 @@ public struct WorkerConfiguration: Sendable {
         applyEnvironment(root)
         health = HealthSettings(reading: root.section(keys.health, known: ConfigKeys.Health.all), consul: consul)
         telemetry = TelemetrySettings(reading: root.section(keys.telemetry, known: ConfigKeys.Telemetry.all))
-        kubernetes = KubernetesSettings(reading: root.section(ConfigKeys.Kubernetes.section, known: ConfigKeys.Kubernetes.all))
+        kubernetes = KubernetesSettings(
+            reading: root.section(ConfigKeys.Kubernetes.section, known: ConfigKeys.Kubernetes.all)
+        )
         reloads = root.flag(keys.reload) ?? (root.context.pod != nil)
-        encryption = EncryptionSettings(reading: root.section(ConfigKeys.Encryption.section, known: ConfigKeys.Encryption.all))
+        encryption = EncryptionSettings(
+            reading: root.section(ConfigKeys.Encryption.section, known: ConfigKeys.Encryption.all)
+        )
         beat = BeatSettings(reading: root.section(keys.beat, known: ConfigKeys.Beat.all), consul: consul)
         signing = SigningSettings(reading: root.section(ConfigKeys.Signing.section, known: ConfigKeys.Signing.all))
         control = ControlSettings(reading: root.section(ConfigKeys.Control.section, known: ConfigKeys.Control.all))

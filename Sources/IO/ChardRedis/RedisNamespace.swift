@@ -15,6 +15,7 @@ package final class RedisNamespace: Sendable {
     /// Follows the app's prefix if Chard cannot write results as the app does.
     private static let ownResults = "chard-own:"
     /// The first half of every mark.
+    /// The script `is-own` searches for it.
     private static let markStart = "c4a2d5e5"
 
     private struct State {
@@ -112,18 +113,7 @@ package final class RedisNamespace: Sendable {
         return found
     }
 
-    /// Returns 0 if the value has another app's mark. Arguments: this app's mark.
-    private static let ownerScript = RedisScript(
-        """
-        local kind, text = redis.call('TYPE', KEYS[1])['ok'], ''
-        if kind == 'string' then text = redis.call('GETRANGE', KEYS[1], 0, 63) end
-        if kind == 'hash' then text = table.concat(redis.call('HKEYS', KEYS[1]), ' ') end
-        for mark in string.gmatch(text, '\(markStart)%x%x%x%x%x%x%x%x') do
-          if mark ~= ARGV[1] then return 0 end
-        end
-        return 1
-        """
-    )
+    private static let ownerScript = SharedScripts["is-own"]
 
     /// Nil if the user has just lost the permission for former keys.
     private static func answer(_ reply: RedisValue) throws(RedisError) -> Bool? {
@@ -192,7 +182,7 @@ extension RedisClient {
     /// Whether the user may run a command with one key or channel; true if the server cannot say. Unlike an attempt, this
     /// adds nothing to the server's ACL log.
     package func permits(_ command: String, _ name: String, timeout: Duration? = nil) async throws(RedisError) -> Bool {
-        let script = "if redis.acl_check_cmd and not redis.acl_check_cmd(ARGV[1], ARGV[2]) then return 0 end return 1"
+        let script = SharedScripts["permits"].source
         return try await pipeline([RedisCommand("EVAL", script, 0, command, name)], timeout: timeout).first?.integer
             != 0
     }

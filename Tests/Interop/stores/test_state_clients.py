@@ -2,9 +2,7 @@
 
 import json
 import os
-import re
 import sys
-import textwrap
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
@@ -24,7 +22,6 @@ from support.waiting import eventually
 
 sys.path.insert(0, str(ROOT / "python"))
 
-from chard_worker._storage.commit_script import COMMIT  # noqa: E402
 from chard_worker.state import (  # noqa: E402
     NEVER,
     AlreadyExists,
@@ -162,14 +159,6 @@ def test_python_stores_only_what_every_reader_accepts(house, id, monkeypatch):
     session.create(nested(100), ttl="never")
     stored = house.call("session.read", session_id=id)
     assert (stored["data"], stored["ttl"]) == (nested(100), None) and session.delete()
-
-
-def test_python_and_swift_commit_with_the_same_script():
-    swift = (ROOT / "Sources/Client/ChardState/StateScripts+Tasks.swift").read_text()
-    parts = [re.search(rf'let {name} = .*?"""\n(.*?) *"""', swift, re.S)[1] for name in ("isApplied", "commit")]
-    length = str(int(re.search(r"loggedWrites = (\w+)", swift)[1]))
-    script = "".join(map(textwrap.dedent, parts)).replace(r"\(loggedWrites)", length).replace("\\\\", "\\")
-    assert COMMIT.strip() == script.strip()
 
 
 def test_a_uuid_is_an_id(house):

@@ -21,7 +21,7 @@ from .._patches import environment, tls
 from .._runtime import task_kinds
 from .._settings import Translation, Unsupported, option_rules, translate
 from .._settings.backend import class_and_url
-from . import code_version, container, monkey_patching, way_back
+from . import code_version, container, monkey_patching
 from .command_line import CommandLine
 from .secret_files import URL_VARIABLES
 from .worker_options import WorkerOptions, unused_daemon_options
@@ -67,7 +67,6 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     translation.settings.setdefault("worker", {}).update(options.settings)
     notes = translation.notes
     notes += [*options.notes(), *compatibility.notes(worker, pool), *patches.verify_loaded_app()]
-    notes += way_back.of_worker(app, translation.settings.get("result_backend", {}), own_options)
     beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
     if beat_reasons:
         notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
@@ -91,6 +90,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         "signals": [name for name in _SIGNALS if getattr(signals, name).receivers],
         "commands": own_commands(),
         "async_concurrency": _count("--async-concurrency", async_concurrency, _DEFAULT_ASYNC_CONCURRENCY),
+        "steps_follow_backend": "chard_worker.features" in sys.modules and not app.conf.get("chard_result_backend"),
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
     return manifest, Setup(worker, pool, bool(asynchronous), bool(beat_reasons), max(1, connections // loops))

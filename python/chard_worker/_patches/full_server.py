@@ -5,15 +5,11 @@ import sys
 from typing import Any
 
 from .._common.job import current_job
+from .._common.redis_scripts import FULL_SERVER
 from .._protocol import channel
 
 #: Keys: the result, and the memory that was in use when the server became full. Arguments: the result and its seconds.
-_STORE = """
-local used = tonumber(string.match(redis.call('INFO', 'memory'), 'used_memory:(%d+)'))
-if redis.call('EXPIRE', KEYS[2], 3600) == 0 then redis.call('SET', KEYS[2], used, 'EX', 3600) end
-if used > 1.1 * redis.call('GET', KEYS[2]) then
-  return redis.error_reply("OOM command not allowed when used memory > 'maxmemory'.")
-end
+_STORE = f"""{FULL_SERVER}
 if ARGV[2] == '0' then redis.call('SET', KEYS[1], ARGV[1]) else redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1]) end
 redis.call('PUBLISH', KEYS[1], ARGV[1])
 """

@@ -11,10 +11,10 @@ from uuid import uuid4
 from kombu.utils import json
 
 from .._common import own_threads
+from .._common import redis_scripts as scripts
 from .._patches import owner
 from .._patches.owner import CLIENT, INHERITED, TENANT
 from ..encryption import keys
-from . import scripts
 from .errors import StateError, Unavailable
 from .store import Store, owner_text
 

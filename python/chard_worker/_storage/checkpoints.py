@@ -4,9 +4,9 @@ import itertools
 from typing import Any
 from uuid import uuid4
 
+from .._common import redis_scripts as scripts
 from .._common.errors import ChardError, Superseded
 from ..encryption import keys
-from . import scripts
 from .store import Store
 from .values import compress, decompress
 from .write_names import TaskWrites

@@ -4,19 +4,11 @@ import hashlib
 import time
 from typing import Any
 
+from .._common.redis_scripts import IS_OWN, PERMITS
 from .._settings.backend import OWN_PREFIX
 
+#: The script `IS_OWN` searches for it.
 _MARK_START = "c4a2d5e5"
-_IS_OURS = f"""
-local kind, text = redis.call('TYPE', KEYS[1])['ok'], ''
-if kind == 'string' then text = redis.call('GETRANGE', KEYS[1], 0, 63) end
-if kind == 'hash' then text = table.concat(redis.call('HKEYS', KEYS[1]), ' ') end
-for mark in string.gmatch(text, '{_MARK_START}%x%x%x%x%x%x%x%x') do
-  if mark ~= ARGV[1] then return 0 end
-end
-return 1
-"""
-_PERMITS = "if redis.acl_check_cmd and not redis.acl_check_cmd(ARGV[1], ARGV[2]) then return 0 end return 1"
 
 
 class Namespace:
@@ -44,7 +36,7 @@ class Namespace:
             return current
         try:
             if redis.exists(former):
-                return former if redis.eval(_IS_OURS, 1, former, self.mark) else current
+                return former if redis.eval(IS_OWN, 1, former, self.mark) else current
         except NoPermissionError:
             return current
         return former if self._has_earlier_workers(redis) else current
@@ -80,7 +72,7 @@ def permits(redis: Any, command: str, name: str) -> bool:
     from redis.exceptions import ResponseError
 
     try:
-        return bool(redis.eval(_PERMITS, 0, command, name))
+        return bool(redis.eval(PERMITS, 0, command, name))
     except ResponseError:
         return True
 

@@ -4,8 +4,8 @@ import contextlib
 import logging
 from typing import Any
 
+from .._common.redis_scripts import COMMIT
 from .._storage.access import Operation, Write
-from .._storage.commit_script import COMMIT
 from .._storage.connection import Connection
 from .._storage.errors import AlreadyExists, NotFound, Unavailable, VersionConflict
 from .._storage.values import Versioned, pack, unpack, wrong_data

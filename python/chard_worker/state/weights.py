@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from .._common import redis_scripts as scripts
 from .._storage.access import Write
 from .._storage.connection import Connection
 from .._storage.errors import Unavailable
@@ -15,25 +16,6 @@ _HEADER_BYTES = 64
 _PART_BYTES = 1 << 20
 _MAX_BYTES = 256 << 20
 _STAGING_SECONDS = 600
-# KEYS: the weights and the upload. An upload that expired or was lost midway lacks its blank header.
-_PUBLISH = r"""
-if redis.call('GETRANGE', KEYS[2], 0, 0) ~= ' ' then
-  redis.call('UNLINK', KEYS[2])
-  return {-1, 0}
-end
-local version = string.match(redis.call('GETRANGE', KEYS[1], 0, 63), '^(%d+) plain %x+ *\n')
-if not version and redis.call('EXISTS', KEYS[1]) == 1 then return {-2, 0} end
-local time = redis.call('TIME')
-local number = version and version + 1 or time[1] * 1000000 + time[2]
-local text = string.format('%.0f', number)
-local line = text .. ' plain ' .. ARGV[1]
-local change = version and 'updated' or 'created'
-redis.call('PUBLISH', KEYS[1], '{"change": "' .. change .. '", "version": ' .. text .. ', ' .. ARGV[#ARGV] .. '}')
-redis.call('SETRANGE', KEYS[2], 0, line .. string.rep(' ', 63 - #line) .. '\n')
-redis.call('RENAME', KEYS[2], KEYS[1])
-if ARGV[2] == '0' then redis.call('PERSIST', KEYS[1]) else redis.call('PEXPIRE', KEYS[1], ARGV[2]) end
-return {1, number}
-"""
 _INFO = "return {redis.call('GETRANGE', KEYS[1], 0, 63), redis.call('STRLEN', KEYS[1])}"
 
 
@@ -63,7 +45,7 @@ class Weights:
             # In parts, so that Redis serves other clients in between.
             for start in range(0, len(view), _PART_BYTES):
                 redis.setrange(upload, _HEADER_BYTES + start, view[start : start + _PART_BYTES])
-            status, version = redis.eval(_PUBLISH, 2, key, upload, writer, lifetime, connection.origin)
+            status, version = redis.eval(scripts.PUBLISH_WEIGHTS, 2, key, upload, writer, lifetime, connection.origin)
         if status == -1:
             raise Unavailable(f"cannot store {key}: Redis lost a part of the upload; try again")
         if status != 1:

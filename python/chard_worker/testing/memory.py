@@ -1,4 +1,4 @@
-"""Takes the place of Redis. Keys, encoding and all other rules are those of `direct` and `state`.
+"""Takes the place of Redis. Keys, encoding and all other rules are those of `_storage` and `state`.
 
 Each Lua script has a method here. `Tests/Python/test_testing_memory.py` compares the two on random calls.
 """
@@ -11,9 +11,8 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from .._common import redis_scripts as scripts
 from .._common.job import current_job
-from .._storage import scripts
-from .._storage.commit_script import COMMIT
 from .._storage.connection import Connection
 from .._storage.errors import StateError
 from .._storage.settings import Settings
@@ -53,10 +52,10 @@ class Memory:
             scripts.TRACK: lambda *_: 1,
             scripts.WRITE: self._write_checkpoint,
             scripts.READ: self._read_checkpoint,
-            COMMIT: self._commit,
+            scripts.COMMIT: self._commit,
             metric._INCREMENT: self._increment,
             metric._DELETE: lambda keys, _: self.delete(keys[0]),
-            weights._PUBLISH: self._publish_weights,
+            scripts.PUBLISH_WEIGHTS: self._publish_weights,
             weights._INFO: lambda keys: [(stored := self.get(keys[0]) or b"")[:64], len(stored)],
         }
 

@@ -4,11 +4,7 @@ import ChardRedis
 enum FlowScripts {
     static let all = [take, keep, holdingQueue, parked, left, closed, lock, unlock] + DuplicateScripts.all
 
-    static let clock = """
-        local t = redis.call('TIME')
-        local now = t[1] * 1000 + math.floor(t[2] / 1000)
-
-        """
+    static let clock = SharedScripts["clock"].source
 
     /// Takes a slot.
     ///

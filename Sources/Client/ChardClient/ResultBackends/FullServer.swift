@@ -8,15 +8,7 @@ package struct FullServer: Sendable {
     /// Holds that number of bytes.
     let key: String
 
-    /// After its first write, a script may add data to a full server. The key is the script's last.
-    private static let prelude = """
-        local used = tonumber(string.match(redis.call('INFO', 'memory'), 'used_memory:(%d+)'))
-        if redis.call('EXPIRE', KEYS[#KEYS], 3600) == 0 then redis.call('SET', KEYS[#KEYS], used, 'EX', 3600) end
-        if used > 1.1 * redis.call('GET', KEYS[#KEYS]) then
-          return redis.error_reply("OOM command not allowed when used memory > 'maxmemory'.")
-        end
-
-        """
+    private static let prelude = SharedScripts["full-server"].source
 
     package static func isCause(of error: RedisServerError?) -> Bool { error.map { "\($0)".contains("OOM ") } ?? false }
 

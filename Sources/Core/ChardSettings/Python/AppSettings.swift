@@ -23,6 +23,8 @@ package struct AppSettings: Sendable {
     package let catalogue: QueueCatalogue
     /// Whether Chard and the app store results in the same Redis, in the same format.
     package private(set) var sharesBackend = false
+    /// What `check` has found that does not keep the worker from starting.
+    private(set) var notes: [String] = []
     private let broker: BrokerSettings
     package let backend: ResultBackendSettings
     private let deployment: DeploymentEnvironment
@@ -142,9 +144,17 @@ package struct AppSettings: Sendable {
             )
         }
         let (backend, appBackend) = (final.resultBackend, self.backend)
-        sharesBackend =
-            manifest.sharesBackend && backend.url?.endpoint == appBackend.url?.endpoint
-            && backend.url?.database == appBackend.url?.database && backend.keyPrefix == appBackend.keyPrefix
+        let isSamePlace =
+            backend.url?.endpoint == appBackend.url?.endpoint && backend.url?.database == appBackend.url?.database
+            && backend.keyPrefix == appBackend.keyPrefix
+        sharesBackend = manifest.sharesBackend && isSamePlace
+        if manifest.stepsFollowBackend, backend.url != nil, !isSamePlace {
+            notes.append(
+                "steps and checkpoints are stored as result_backend in Chard's settings says; for `celery worker` to "
+                    + #"find them, repeat its url and key_prefix in the app: app.conf.chard_result_backend = {"url": "#
+                    + #""redis://…"}"#
+            )
+        }
         guard backend.url == nil else { return }
         for task in tasks where task.options.leased || !FlowRules(task.options, nil).isEmpty {
             context.problem(

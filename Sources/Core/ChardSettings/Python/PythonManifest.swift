@@ -67,6 +67,8 @@ package struct PythonManifest: Sendable, Equatable {
     /// Whether the app unpickles results.
     package var unpicklesResults: Bool { value["unpickles_results"]?.boolValue ?? false }
     /// Whether the app's backend is a Redis that Chard can write results to.
+    /// Whether the app uses steps or checkpoints, and `celery worker` would look for them in its result backend.
+    var stepsFollowBackend: Bool { value["steps_follow_backend"]?.boolValue ?? false }
     var sharesBackend: Bool { value["shares_backend"]?.boolValue ?? false }
     /// The signals of Celery's main process that have receivers.
     package var signals: Set<String> { Set(strings("signals")) }
