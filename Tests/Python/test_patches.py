@@ -25,15 +25,17 @@ UNTESTED = "9.0.0" if tuple(celery.version_info[:2]) >= declared.TESTED["celery"
 DOCUMENTED = set(
     """
     amqp amqp.exceptions billiard billiard.einfo celery celery.__main__ celery.beat celery.bootsteps celery.canvas
-    celery.exceptions celery.platforms celery.schedules celery.signals celery.states celery.backends.base
+    celery.contrib.django.task celery.exceptions celery.platforms celery.schedules celery.signals celery.states
+    celery.backends.base
     celery.utils.collections celery.utils.imports celery.utils.log celery.utils.nodenames celery.utils.time
     celery.utils.timer2 kombu kombu.common kombu.compression kombu.exceptions kombu.serialization kombu.utils
     kombu.utils.encoding kombu.utils.json kombu.utils.url
     """.split()
 )
-#: Private names of the standard library and Sentry, and those that the package gives to objects of its own.
+#: Private names of the standard library, Django and Sentry, and those that the package gives to objects of its own.
 NOT_BORROWED = {"_replace", "_items", "_worker", "_queue", "_fields", "_fut_waiter", "_sock", "_target"}
-NOT_BORROWED |= {"_placed_lines", "_expression", "_is_term", "_self_wrapper"}
+NOT_BORROWED |= {"_placed_lines", "_expression", "_is_term", "_self_wrapper", "_error", "_perform", "_value", "_name"}
+NOT_BORROWED |= {"_values", "_thread_id", "_event_loop_policy", "_loop", "_ready", "_run_once", "_prepare_cursor"}
 ALL_ENTRIES = """
 from chard_worker import _patches as patches
 from chard_worker._patches import declared

@@ -235,8 +235,8 @@ def test_threads_survive_an_interruption_under_a_debugger(app, peer):
 
 
 def serve_loop(app, peer, task):
-    async_tasks.prepare(app, [task.name])
-    arguments = peer.open_channel(), executor_of(app), asyncio.new_event_loop()
+    async_tasks.prepare(app)
+    arguments = peer.open_channel(), executor_of(app), 20
     threading.Thread(target=children.serve_async_tasks, args=arguments, daemon=True).start()
     assert peer.report().kind == READY
 

@@ -38,6 +38,7 @@ MISTAKES = {
     "got the constant True": lambda app, _, __, p: p.wait("a", 1, when=p.input["id"] is not None),
     "format it in a task": lambda app, _, __, p: f"{p.input['id']:05d}",
     'write ."receipt".': lambda app, _, __, p: p.wait("a", 1).result.receipt,
+    "got the number 1": lambda app, _, __, p: p.input["id"] == 1 & p.input["id"],
     "use each=": lambda app, _, __, p: list(p.input["id"]),
     "use its .result": lambda app, charge, _, p: p.task("b", charge.s(p.wait("a", 1))),
     "cannot contain UUID": lambda app, charge, _, p: p.task("a", charge.s(uuid.uuid4())),
@@ -50,6 +51,13 @@ MISTAKES = {
 def test_a_mistake_fails_at_its_line(shop, message):
     with pytest.raises((TypeError, ValueError, LookupError, AttributeError), match=message):
         MISTAKES[message](*shop)
+
+
+def test_a_string_that_is_a_condition_keeps_the_types_of_its_values(shop):
+    *_, process = shop
+    process.wait("a", 1, when=f"{process.input['id']} > 5", catch={(KeyError, OSError): "b"})
+    text = process.yaml()
+    assert '"when": "{{ input.id }} > 5", "catch": {"builtins.KeyError": "b", "builtins.OSError": "b"}' in text
 
 
 def test_a_step_keeps_the_queue_of_its_task_unless_the_signature_has_one(shop):

@@ -150,9 +150,12 @@ private struct Candidate {
         if let row = try await connection.query(Self.select, key).first {
             let (source, language) = (try row.text(0), try row.int(1))
             let known = try DefinitionStore.read(source, language: language, title: definition.title)
-            if source == yaml || (try? DefinitionStore.read(yaml, language: language, title: file)) == known {
-                return (known, false)
+            // Earlier releases of the Python builder wrote the same f-string without a filter.
+            let earlier = yaml.replacing(" | str }}", with: " }}").replacing(" | repr }}", with: " }}")
+            let isKnown = { (text: String) in
+                (try? DefinitionStore.read(text, language: language, title: file)) == known
             }
+            if source == yaml || isKnown(yaml) || earlier != yaml && isKnown(earlier) { return (known, false) }
         }
         throw problems
             ?? ProcessRefusal(

@@ -109,6 +109,23 @@ struct RedisBrokerSettingsTests {
         }
     }
 
+    @Test func stepsThatCeleryWouldNotFindAreNoted() throws {
+        let settings: CeleryValue = ["broker": ["url": "redis://h"], "result_backend": ["url": "redis://h/0"]]
+        let cases = [
+            ("url: 'redis://h/0'", true, 0), ("url: 'redis://h/0', key_prefix: a", true, 1),
+            ("\"url\": 'redis://:secret@other'", true, 1), ("url: 'redis://other'", false, 0),
+        ]
+        for (backend, follows, count) in cases {
+            let manifest = try PythonManifest([
+                "protocol": 2, "settings": settings, "steps_follow_backend": .bool(follows),
+            ])
+            var app = try AppSettings(manifest, fileText: nil)
+            let context = SettingsContext(file: "queues.yaml", environment: [:], overrides: [:])
+            app.check(try configuration("{broker: {url: 'redis://h'}, result_backend: {\(backend)}}"), context)
+            #expect(app.notes.count { $0.contains("chard_result_backend") && !$0.contains("secret") } == count)
+        }
+    }
+
     @Test func redisOptionsHaveNoEffectOnRabbitMQ() throws {
         let warnings = try configuration("broker: {redis: {key_prefix: a}}").warnings
         #expect(warnings == ["broker.redis has no effect, because the broker is RabbitMQ"])

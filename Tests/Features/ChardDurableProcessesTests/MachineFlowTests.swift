@@ -24,6 +24,14 @@ struct MachineFlowTests {
         #expect(process.state.status == .completed && process.status(of: "ship") == .skipped && process.isRebuilt)
     }
 
+    @Test func aBaseClassCatchesAnErrorAlsoAfterTheStateWasStored() throws {
+        var process = try TrialProcess(payment)
+        try process.answer("charge", error: "no money", type: ErrorType(ofTask: ["shop.Expired", "shop.Declined"]))
+        #expect(process.waiting == ["invoice(\"Expired\")"] && process.isRebuilt)
+        let job = process.state[Job("charge")]
+        #expect(JobState(json: job.json).errorType?.bases == ["shop.Declined", "builtins.Exception"])
+    }
+
     @Test func otherErrorsAreRetriedAndASuccessSkipsTheHandler() throws {
         var process = try TrialProcess(payment)
         try process.answer("charge", error: "later", type: "NotDeclined")

@@ -54,7 +54,7 @@ enum RandomDefinition {
         if random.one(in: 6) { steps[0].condition = try Condition("{{input.n}} > 1") }
         if steps[0].isCall, random.one(in: 6) {
             steps.append(try call("\(name)h", isProcess: false, &random))
-            steps[0].catches = [.init(random.one(in: 2) ? "*" : ErrorType.timeout, step: "\(name)h")]
+            steps[0].catches = [.init(random.one(in: 2) ? "*" : ErrorType.timeout.name, step: "\(name)h")]
         }
         if steps[0].isCall, random.one(in: 6) {
             let from = after.last.flatMap { from in earlier.first { $0.name == from && $0.isCall }?.name }

@@ -73,8 +73,12 @@ struct TrialProcess {
     }
 
     /// Answers the first call of that task.
-    mutating func answer(_ task: String, _ value: CeleryValue = .null, error: String? = nil, type: String? = nil) throws
-    {
+    mutating func answer(
+        _ task: String,
+        _ value: CeleryValue = .null,
+        error: String? = nil,
+        type: ErrorType? = nil
+    ) throws {
         let call = try take(task)
         try handle(error.map { .failed(call: call, $0, type: type) } ?? .succeeded(call: call, value))
     }

@@ -92,10 +92,10 @@ steps:
     task: echo
     args:
       - "{{ 1 - input.n * ('1.19' | decimal) }}"
-      - "{{input.n}} of {{ send.result | length }}"
+      - "{{ input.n | str }} of {{ send.result | length | str }}"
       - "{{send.result.0[-1]}}"
     catch: {shop.tasks.Declined: stop}
-  stop: {fail: "declined: {{pay.error}}"}
+  stop: {fail: "declined: {{ pay.error | str }}"}
   paid: {wait: {signal: money, within: 1m}}
   late: {wait: 2d}
   either: {first: [paid, late]}
@@ -153,6 +153,21 @@ def test_a_problem_is_reported_at_its_line_in_python(shop, tmp_path):
     )
     assert re.search(r"bad\.py:4: step b .*nothing", shop("publish", "--check", "bad.py", status=1))
     assert "the app's processes: all, part, texts" in shop("publish", "--check", "al", status=64)
+
+
+def test_a_version_with_an_f_string_from_an_earlier_release_is_still_the_same(shop, processes, tmp_path):
+    def publish(file):
+        words = "-A", "shop", "process", "publish", file, "--json"
+        return json.loads(processes.chard(*words, env=processes.environment | PYTHON)[0])[0]["published"]
+
+    (tmp_path / "old.yaml").write_text(
+        '{process: old, version: 1.0.0, input: {n: int}, steps: {a: {fail: "at {{input.n}}"}}}'
+    )
+    (tmp_path / "old.py").write_text(
+        "from chard_worker.processes import Process\np = Process('old', '1.0.0', input={'n': int})\n"
+        "p.fail('a', f'at {p.input[\"n\"]}')\n"
+    )
+    assert [publish("old.yaml"), publish("old.py")] == ["now", "before"]
 
 
 def test_the_apps_definitions_are_published(shop, processes):

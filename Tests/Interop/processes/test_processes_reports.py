@@ -24,6 +24,13 @@ def unreadable(id): return {"__type__": "mine", "__value__": 1}
 def no_callback(self, id): self.request.callbacks[0]["options"]["serializer"] = "unknown"
 @app.task(name="terminated", bind=True)
 def terminated(self, id): app.control.revoke(self.request.id, terminate=True); time.sleep(30)
+class Refused(OSError): ...
+class Status(Refused):
+    def __init__(self, text, *, code): super().__init__(text)
+class Lone(Exception):
+    def __init__(self, text, *, code): super().__init__(text)
+@app.task(name="raises")
+def raises(id, kind): note(id, kind); raise globals()[kind]("declined", code=402)
 @app.task(name="slow")
 def slow(id):
     while not os.path.exists(id): time.sleep(0.05)
@@ -61,6 +68,25 @@ def test_failures_on_python_workers(site: Site) -> None:
     started = {task: site.send("start", task).id for task in FAILURES}
     for task, process in started.items():
         check(site, process, *FAILURES[task])
+
+
+def caught(site: Site, kind: str, pattern: str, queue: str) -> str:
+    name = unique("caught")
+    raising = {"task": "raises", "args": ["{{process.id}}", kind], "queue": queue, "retries": 2, "no_retry": pattern}
+    handler = {"task": "do", "args": ["{{process.id}}", "{{s.error_type}} {{s.error}}"], "queue": "celery"}
+    site.publish(**{name: {"steps": {"s": {**raising, "catch": {"KeyError": "other", pattern: "handler"}},
+                                     "other": {"fail": "wrong handler"}, "handler": handler}}})
+    return site.send("start", name).id
+
+
+def test_catch_and_no_retry_match_the_raised_class_and_its_bases(site: Site) -> None:
+    site.python("-c", "1", "-Q", "under-chard", tasks=TASKS, under_chard=True)
+    cases = [("Status", one, "under-chard") for one in ("Status", "Refused", "builtins.OSError", "Exception")]
+    # Celery's worker without Chard's package stores only a wrapper that names the class.
+    cases += [("Lone", "Lone", "under-chard"), ("Lone", "Lone", "celery"), ("Lone", "Exception", "celery")]
+    for (kind, *_), process in [(case, caught(site, *case)) for case in cases]:
+        assert site.ended(process, 20) == "completed"
+        assert site.ledger(process) == [kind, f"{kind} {kind}: declined"]
 
 
 def test_failures_on_chard_workers(site: Site) -> None:

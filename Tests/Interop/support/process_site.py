@@ -57,13 +57,14 @@ class Site:
         return self.workers(queues or {"unused": {}}, kind="chard", program=[CHARD, "worker"], env=self.environment,
                             **options)
 
-    def python(self, *options: str, tasks: str = "", settings: str = "") -> WorkerProcess:
-        """Starts Celery's own worker without waiting for it."""
+    def python(self, *options: str, tasks: str = "", settings: str = "", under_chard: bool = False) -> WorkerProcess:
+        """Starts Celery's own worker, or `chard -A`, without waiting for it."""
         name = f"shop{len(self.workers.all)}"
         (self.folder / f"{name}.py").write_text(APP.format(
             broker=self.broker, backend=self.backend, settings=settings, ledger=str(self.folder / "ledger"),
             tasks=tasks))
-        command = [sys.executable, "-m", "celery", "-A", name, "worker", "-l", "info", "-n", f"{name}@site",
+        program = [CHARD, "--python", sys.executable] if under_chard else [sys.executable, "-m", "celery"]
+        command = [*program, "-A", name, "worker", "-l", "info", "-n", f"{name}@site",
                    "--without-mingle", "--without-gossip", *(options or ["-P", "solo"])]
         environment = {**clean_environment(), "C_FORCE_ROOT": "1"}
         self.workers.all.append(WorkerProcess(command, self.folder / f"{name}.log", environment, own_group=True))

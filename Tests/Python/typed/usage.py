@@ -7,11 +7,12 @@ A line that must be rejected has an ignore comment, and an unused comment is an 
 # pyright: reportUnnecessaryTypeIgnoreComment=true
 
 from collections import deque
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, assert_type
 
-from chard_worker import Options, last_checkpoint, last_checkpoint_async, once, once_async, shared_task
+from chard_worker import Options, last_checkpoint, last_checkpoint_async, lifespan, once, once_async, shared_task
 from chard_worker.options import Concurrency, Debounce, Unique
 from chard_worker.outbox import enqueue
 from chard_worker.processes import Processes, ProcessHandle, ProcessSummary
@@ -138,3 +139,16 @@ async def coroutines(state: State, processes: Processes, page: int) -> None:
     assert_type(await order.approve_async("check", by="ann"), ProcessSummary)
     await order.result_async(timedelta(minutes=1))
     await order.approve_async("check")  # type: ignore
+
+
+@lifespan
+async def receipts() -> AsyncIterator[list[Receipt]]:
+    yield []
+
+
+@shared_task
+async def count_receipts(at_least: int) -> int:
+    assert_type(receipts.value, list[Receipt])
+    count_receipts.delay_on_commit(at_least)
+    count_receipts.delay_on_commit("1")  # type: ignore
+    return len(receipts.value)

@@ -31,7 +31,7 @@ from kombu.utils.encoding import safe_repr
 
 from .. import signing
 from .._common.job import Job, current_job
-from .._patches import chords, full_server, outages, owner, retry_state, shortcuts
+from .._patches import chords, full_server, outages, owner, raised_classes, retry_state, shortcuts
 from .._protocol import channel
 from .._protocol.channel import End
 from . import gateway_ends, handover, ignored_steps, monitor_log, publishing
@@ -61,6 +61,7 @@ class Executor:
         publishing.install(app)
         outages.install(app)
         owner.install()
+        raised_classes.install()
         retry_state.install(app.backend)
         full_server.install(app.backend)
         shortcuts.install()

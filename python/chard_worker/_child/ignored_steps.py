@@ -5,13 +5,13 @@ from typing import Any
 from celery.app.trace import Context
 from celery.exceptions import Ignore
 
-_ERRBACK = "chard.process.failed"
+from .._patches.raised_classes import is_step
+
 #: `Task.replace` raises this, after it has passed the callbacks on.
 _REPLACED = ("Replaced by new task",)
 
 
 def report(task: Any, request: dict[str, Any], cause: Any) -> None:
-    errbacks = request.get("errbacks") or ()
-    if getattr(cause, "args", ()) != _REPLACED and any(one.get("task") == _ERRBACK for one in errbacks):
+    if getattr(cause, "args", ()) != _REPLACED and is_step(request):
         error = Ignore("the step was ignored, so it has no result")
         task.backend.mark_as_failure(request["id"], error, request=Context(request))

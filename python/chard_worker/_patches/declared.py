@@ -202,6 +202,8 @@ _TRACER = (
     Entry("celery.app.task:Context.children", "see whether a task has sent others", uses="_children"),
     Entry("celery.app.task:Context._get_custom_headers", "build a task's request faster", "self"),
     Entry("celery.app.autoretry:add_autoretry_behaviour", "find a task's own function", uses="_orig_run"),
+    Entry("celery.backends.base:Backend.prepare_exception", "store the classes of a step's exception", "self exc"),
+    Entry("celery.app.trace:TraceInfo.handle_failure", "find a step's exception", uses="retval", frame=True),
     Entry("celery.utils.threads:_LocalStack", "run async tasks", shape=("has the known methods", _is_plain_stack)),
     Entry(
         "celery._state:_task_stack",

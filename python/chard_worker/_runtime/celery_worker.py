@@ -13,7 +13,7 @@ import click
 from celery import Task, current_app, signals
 
 from .._common.job import current_job
-from .._patches import owner
+from .._patches import owner, raised_classes
 from . import startup_context
 from .direct_pool import DirectPool
 
@@ -76,6 +76,7 @@ def _install(app: Any, runs_async: bool) -> bool:
     signals.task_prerun.connect(_task_starts)
     signals.task_postrun.connect(_task_ends)
     owner.install()
+    raised_classes.install()
     if not runs_async or not any(map(async_tasks.is_needed, app.tasks.values())):
         return False
     _async_tasks.update(name for name, task in app.tasks.items() if task_kinds.is_async(task))

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypedDict
 from .._common.times import seconds
 from . import builder_calls
 from .definition_text import text
-from .expressions import Value
+from .expressions import Value, as_source
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -147,7 +147,8 @@ class Process:
         return self._add(name, {"wait": _duration(duration)}, options)
 
     def wait_until(self, name: str, time: Value | datetime | str, **options: Unpack[StepOptions]) -> Step:
-        return self._add(name, {"wait": {"until": time.isoformat() if isinstance(time, datetime) else time}}, options)
+        time = time.isoformat() if isinstance(time, datetime) else as_source(time) if isinstance(time, str) else time
+        return self._add(name, {"wait": {"until": time}}, options)
 
     def signal(self, name: str, signal: str, *, within: Duration | None = None, **options: Unpack[StepOptions]) -> Step:
         return self._add(name, {"wait": _present({"signal": signal, "within": _duration(within)})}, options)
@@ -200,8 +201,10 @@ def _option(key: str, value: Any) -> object:
     if key in ("when", "until") and not isinstance(value, Value | str):
         # Python evaluates `is None` and `in` at once.
         raise TypeError(f"{key} got the constant {value!r}; to test for a missing value, write `== None` or `!= None`")
+    if key in ("when", "until", "each") and isinstance(value, str):
+        return as_source(value)
     if key == "catch":
-        return {_name(error): _name(handler) for error, handler in value.items()}
+        return {error: _name(handler) for errors, handler in value.items() for error in _names(errors)}
     if key == "repeat":
         return {name: _option(name, one) for name, one in value.items()}
     return _name(value) if key == "from" else value

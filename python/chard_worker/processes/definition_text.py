@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from datetime import date
 from decimal import Decimal
 
-from .expressions import Value, of_decimal
+from .expressions import Value, of_decimal, template, unmarked
 
 #: What YAML forbids in a file, or reads as a line break.
 _UNPRINTABLE = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
@@ -18,7 +18,9 @@ def text(value: object) -> str:
     if isinstance(value, Decimal):
         value = of_decimal(value)
     if isinstance(value, Value):
-        value = repr(value)
+        value = template(value)
+    elif isinstance(value, str):
+        value = unmarked(value)
     if isinstance(value, Mapping):
         for key in value:
             if not isinstance(key, str):

@@ -10,10 +10,19 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, NoReturn
 
 _KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+#: In the text of a formatted value, so that `repr` of that text shows.
+_MARK = "\x01"
+#: A value in an f-string. Two braces occur in an expression only inside its strings.
+_FORMATTED = re.compile(r'\{\{ ((?:"[^"]*"|[^"{}]|\{(?!\{)|\}(?!\}))*?) \| (str|repr) \}\}')
 
 
 def _operator(sign: str, is_reflected: bool = False) -> Callable[[Value, object], Value]:
     def apply(value: Value, other: object) -> Value:
+        if sign in ("and", "or") and isinstance(other, int) and not isinstance(other, bool):
+            raise TypeError(
+                f"& and | combine conditions, but got the number {other}; put each comparison in parentheses, as in "
+                "(a == 1) & (b == 2), and calculate with bits in a task"
+            )
         left, right = (other, value) if is_reflected else (value, other)
         return Value(f"{_operand(left)} {sign} {_operand(right)}", is_term=False)
 
@@ -60,25 +69,47 @@ class Value:
         return Value(f"not {_operand(self)}", is_term=False)
 
     def __bool__(self) -> NoReturn:
-        raise TypeError(f"{self} is known only when the process runs; use when=, and &, | or ~ for and, or and not")
+        raise TypeError(f"{template(self)} is known only at run time; use when=, and &, | or ~ for and, or and not")
 
     def __iter__(self) -> NoReturn:
-        raise TypeError(f"{self} is known only when the process runs; use each= to run a step for each item")
+        raise TypeError(f"{template(self)} is known only at run time; use each= to run a step for each item")
 
     def __format__(self, specification: str) -> str:
         if specification:
-            raise TypeError(f"{self} is known only when the process runs; format it in a task, or use .filter()")
-        return repr(self)
+            raise TypeError(f"{template(self)} is known only at run time; format it in a task, or use .filter()")
+        return str(self)
 
     if not TYPE_CHECKING:
 
         def __getattr__(self, name: str) -> NoReturn:
             raise AttributeError(f'a value of a process has no attribute {name}; for a key, write ["{name}"]')
 
+    def __str__(self) -> str:
+        return template(self.filter("str")) + _MARK
+
     def __repr__(self) -> str:
-        # A space keeps a sign or a brace from joining the delimiters.
-        space = "" if self._is_term else " "
-        return "{{" + space + self._expression + space + "}}"
+        return template(self.filter("repr")) + _MARK
+
+
+def template(value: Value) -> str:
+    # A space keeps a sign or a brace from joining the delimiters.
+    space = "" if value._is_term else " "
+    return "{{" + space + value._expression + space + "}}"
+
+
+def unmarked(text: str) -> str:
+    if re.search(r"\| (str|repr) \}\}\\+x01", text):
+        raise TypeError(
+            "an f-string with a value of the process is a placeholder, so it cannot be quoted by !r, or inside a "
+            "formatted list or dict; use the value itself there, or build the text in a task"
+        )
+    # `json.dumps` escapes it.
+    return re.sub(rf"(\| (?:str|repr) \}}\}})(?:{_MARK}|\\+u0001)", r"\1", text)
+
+
+def as_source(text: str) -> str:
+    """For a string that is itself an expression, such as `when=f"{amount} > 5"`. Its values keep their types."""
+    return _FORMATTED.sub(r"{{ \1 }}", unmarked(text))
 
 
 def _operand(value: object) -> str:
@@ -91,11 +122,23 @@ def _operand(value: object) -> str:
     if isinstance(value, Mapping):
         return f"({{{', '.join(f'{_operand(key)}: {_operand(one)}' for key, one in value.items())}}})"
     if isinstance(value, str):
-        # JSON's \b and \f are not in the language.
-        return '"' + re.sub(r'["\\\x00-\x1f]', lambda found: f"\\u{ord(found[0]):04x}", value) + '"'
+        return _string(value)
     if value is None or isinstance(value, int) or isinstance(value, float) and math.isfinite(value):
         return json.dumps(value)
     raise TypeError(f"an expression cannot contain {value!r}; use strings, numbers, lists and dicts")
+
+
+def _string(text: str) -> str:
+    parts, start, text = [], 0, unmarked(text)
+    for found in _FORMATTED.finditer(text):
+        parts += [_literal(text[start : found.start()]), f"{found[1]} | {found[2]}"]
+        start = found.end()
+    return f"({' ~ '.join([*parts, _literal(text[start:])])})" if parts else _literal(text)
+
+
+def _literal(text: str) -> str:
+    # JSON's \b and \f are not in the language.
+    return '"' + re.sub(r'["\\\x00-\x1f]', lambda found: f"\\u{ord(found[0]):04x}", text) + '"'
 
 
 def of_decimal(number: Decimal) -> Value:

@@ -69,7 +69,7 @@ enum ProcessResource {
         var fields = summary(details.summary)
         fields["input"] = .map(details.state.input)
         fields["output"] = details.state.output
-        fields["error_type"] = text(details.state.errorType)
+        fields["error_type"] = text(details.state.errorType?.name)
         fields["steps"] = .array(
             details.steps.map {
                 [

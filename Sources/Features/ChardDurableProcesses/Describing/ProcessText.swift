@@ -56,8 +56,9 @@ package enum ProcessText {
     }
 
     /// An error with its type, unless the message already begins with that.
-    package static func error(_ message: String, type: String?) -> String {
-        guard let type, let name = type.split(separator: ".").last, !message.hasPrefix(name), !message.hasPrefix(type)
+    package static func error(_ message: String, type: ErrorType?) -> String {
+        guard let type = type?.name, let name = type.split(separator: ".").last, !message.hasPrefix(name),
+            !message.hasPrefix(type)
         else { return message }
         return "\(type): \(message)"
     }

@@ -5,7 +5,7 @@ package enum ProcessCommand: Sendable, Hashable {
     /// A call has succeeded, possibly long after the process stopped waiting for it.
     case succeeded(call: Int, CeleryValue)
     /// `type` is the exception's class, as `module.Class` or `Class`. `inDoubt`: the call may have taken effect.
-    case failed(call: Int, String, type: String? = nil, inDoubt: Bool = false)
+    case failed(call: Int, String, type: ErrorType? = nil, inDoubt: Bool = false)
     /// Of several signals with the same `id`, only the first counts.
     case signal(String, CeleryValue, id: String? = nil)
     case approve(step: String, by: String, comment: String?)
@@ -49,7 +49,7 @@ package enum ProcessEffect: Sendable, Hashable {
     case undo(startedBy: Int, call: Int)
     /// Reports the end to the parent process.
     case report(ProcessState.Parent, CeleryValue)
-    case reportFailure(ProcessState.Parent, String, type: String? = nil)
+    case reportFailure(ProcessState.Parent, String, type: ErrorType? = nil)
     /// An operator must act.
     case alert(String)
 }

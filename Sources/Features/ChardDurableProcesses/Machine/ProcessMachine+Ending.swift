@@ -4,7 +4,7 @@ import OrderedCollections
 /// How a process ends: its output, `finally`, and the report to its parent.
 extension ProcessMachine {
     /// Applies `on_failure`. After a step of `finally`, nothing is left to compensate.
-    mutating func failProcess(_ reason: String, type: String?) {
+    mutating func failProcess(_ reason: String, type: ErrorType?) {
         guard definition.onFailure == .undo, state.ending == nil else { return getStuck(reason, type: type) }
         beginUndoing(.failed, reason, type: type)
     }

@@ -32,7 +32,7 @@ extension ProcessMachine {
     }
 
     /// The step fails although its last round has taken effect.
-    private mutating func failLoop(_ step: StepDefinition, _ error: String, type: String) {
+    private mutating func failLoop(_ step: StepDefinition, _ error: String, type: ErrorType) {
         pin([step.name])
         retire(state.jobs(of: step.name), as: .kept)
         record(ProcessEvent(.reset, Job(step.name), value: true))

@@ -8,7 +8,7 @@ extension ProcessMachine {
         if state[job].status == .running { succeed(job, result) } else { undoSucceeded(job, by: call) }
     }
 
-    mutating func failed(_ call: Int, _ error: String, _ type: String?, inDoubt: Bool) {
+    mutating func failed(_ call: Int, _ error: String, _ type: ErrorType?, inDoubt: Bool) {
         guard let job = state.job(ofCall: call) else { return inDoubt ? () : failedLate(call) }
         if state[job].status == .undoing { return undoFailed(job, error) }
         fail(job, error, type: type, isDoubtful: inDoubt)
@@ -31,7 +31,7 @@ extension ProcessMachine {
     /// - Parameters:
     ///   - isFinal: Whether another attempt cannot help.
     ///   - isDoubtful: Whether it may have taken effect.
-    mutating func fail(_ job: Job, _ error: String, type: String?, isFinal: Bool = false, isDoubtful: Bool = false) {
+    mutating func fail(_ job: Job, _ error: String, type: ErrorType?, isFinal: Bool = false, isDoubtful: Bool = false) {
         guard let step = definition[job.step] else { return }
         let known = state[job]
         let isRetried =
@@ -58,7 +58,7 @@ extension ProcessMachine {
     }
 
     /// Stops waiting for a task or subprocess, which leaves it in doubt.
-    mutating func abandon(_ job: Job, _ error: String, type: String? = nil, isFinal: Bool = true) {
+    mutating func abandon(_ job: Job, _ error: String, type: ErrorType? = nil, isFinal: Bool = true) {
         stopCall(of: job)
         fail(job, error, type: type, isFinal: isFinal, isDoubtful: true)
     }

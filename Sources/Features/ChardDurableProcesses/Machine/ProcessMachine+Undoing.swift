@@ -7,7 +7,7 @@ extension ProcessMachine {
     static let maxUndoFailures = 5
     private static let firstRest = 1000
 
-    mutating func beginUndoing(_ outcome: ProcessState.Status, _ reason: String, type: String? = nil) {
+    mutating func beginUndoing(_ outcome: ProcessState.Status, _ reason: String, type: ErrorType? = nil) {
         record(ProcessEvent(.undoing, text: reason, type: type, status: outcome))
         for step in definition.steps where step.isProcess {
             for job in state.jobs(of: step.name) where state[job].status == .running {

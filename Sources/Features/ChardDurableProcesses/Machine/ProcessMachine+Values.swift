@@ -52,7 +52,7 @@ extension ProcessMachine {
         case "error": return step?.job.error.map(CeleryValue.string) ?? .null
         case "error_type":
             // Without its module, so that `== 'ValueError'` holds where `catch: {ValueError: …}` would match.
-            return step?.job.errorType?.split(separator: ".").last.map { .string(String($0)) } ?? .null
+            return step?.job.errorType?.name.split(separator: ".").last.map { .string(String($0)) } ?? .null
         case "status": return .string((step?.job.status ?? .pending).rawValue)
         default:
             // In a compensation, the step's name means the attempt that is compensated.

@@ -113,7 +113,7 @@ package struct ProcessMachine {
         }
     }
 
-    mutating func getStuck(_ reason: String, type: String? = nil) {
+    mutating func getStuck(_ reason: String, type: ErrorType? = nil) {
         record(ProcessEvent(.stuck, text: reason, type: type))
         cause(.alert(reason))
     }

@@ -38,7 +38,7 @@ package struct JobState: Sendable, Hashable {
     /// The artifact that holds a large result.
     package var artifact: String?
     package var error: String?
-    package var errorType: String?
+    package var errorType: ErrorType?
     /// Times are milliseconds since 1970.
     package var began: Int?
     package var ended: Int?

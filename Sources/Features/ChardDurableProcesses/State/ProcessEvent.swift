@@ -99,7 +99,7 @@ package struct ProcessEvent: Sendable, Hashable {
     package var artifact: String?
     package var status: ProcessState.Status?
     /// The type of the error in `text`.
-    package var type: String?
+    package var type: ErrorType?
     /// The ID of the signal that caused it.
     package var request: String?
     /// How deeply a subprocess is nested.
@@ -111,7 +111,7 @@ package struct ProcessEvent: Sendable, Hashable {
         call: Int? = nil,
         until: Int? = nil,
         text: String? = nil,
-        type: String? = nil,
+        type: ErrorType? = nil,
         value: CeleryValue? = nil,
         status: ProcessState.Status? = nil
     ) {
@@ -131,7 +131,7 @@ package struct ProcessEvent: Sendable, Hashable {
         if let call { map["call"] = .int(call) }
         if let until { map["until"] = .int(until) }
         if let text { map["text"] = .string(text) }
-        if let type { map["type"] = .string(type) }
+        if let type { (map["type"], map["bases"]) = (.string(type.name), type.storedBases) }
         if let request { map["request"] = .string(request) }
         if let depth { map["depth"] = .int(depth) }
         if let status { map["status"] = .string(status.rawValue) }
@@ -147,7 +147,8 @@ package struct ProcessEvent: Sendable, Hashable {
         (step, item, call) = (json["step"]?.stringValue, json["item"]?.intValue, json["call"]?.intValue)
         (until, text, value) = (json["until"]?.intValue, json["text"]?.stringValue, json["value"])
         (artifact, type, request) = (
-            json["artifact"]?.stringValue, json["type"]?.stringValue, json["request"]?.stringValue
+            json["artifact"]?.stringValue, ErrorType(stored: json["type"], bases: json["bases"]),
+            json["request"]?.stringValue
         )
         (former, depth) = (json["former"]?.intValue, json["depth"]?.intValue)
         status = json["status"]?.stringValue.flatMap(ProcessState.Status.init)

@@ -20,7 +20,7 @@ extension ProcessState {
         if !output.isNull { map["output"] = output }
         if let outcome { map["outcome"] = .string(outcome.rawValue) }
         if !signals.isEmpty { map["signals"] = .map(CeleryMap(uniqueKeysWithValues: signals.map { ($0, .array($1)) })) }
-        if let errorType { map["error_type"] = .string(errorType) }
+        if let errorType { (map["error_type"], map["error_bases"]) = (.string(errorType.name), errorType.storedBases) }
         if let ending { map["ending"] = .string(ending.rawValue) }
         if let reopenedFrom { map["reopened_from"] = .string(reopenedFrom.rawValue) }
         if let deadline { map["deadline"] = .int(deadline) }
@@ -68,7 +68,9 @@ extension ProcessState {
         for (name, values) in json["signals"]?.mapValue ?? [:] { signals[name] = values.arrayValue ?? [] }
         self.steps.reserveCapacity(steps.count)
         for (name, step) in steps { self.steps[name] = StepState(json: step) }
-        (errorType, cause) = (json["error_type"]?.stringValue, json["cause"]?.stringValue)
+        (errorType, cause) = (
+            ErrorType(stored: json["error_type"], bases: json["error_bases"]), json["cause"]?.stringValue
+        )
         (ending, deadline) = (json["ending"]?.stringValue.flatMap(Status.init), json["deadline"]?.intValue)
         reopenedFrom = json["reopened_from"]?.stringValue.flatMap(Status.init)
         signalIDs = json["signal_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
@@ -147,7 +149,7 @@ extension JobState {
         if round > 1 { map["round"] = .int(round) }
         if let pins { map["pins"] = .map(pins) }
         if let error { map["error"] = .string(error) }
-        if let errorType { map["error_type"] = .string(errorType) }
+        if let errorType { (map["error_type"], map["error_bases"]) = (.string(errorType.name), errorType.storedBases) }
         if !result.isNull { map["result"] = result }
         if let artifact { map["artifact"] = .string(artifact) }
         return .map(map)
@@ -170,7 +172,7 @@ extension JobState {
             case "rank": rank = value.intValue ?? 0
             case "undo_call": undoCall = value.intValue ?? 0
             case "undo_tries": undoTries = value.intValue ?? 0
-            case "error_type": errorType = value.stringValue
+            case "error_type": errorType = ErrorType(stored: value, bases: json["error_bases"])
             case "manual": isManual = value == true
             case "bypassed": isBypassed = value == true
             case "half_undone": isHalfUndone = value == true

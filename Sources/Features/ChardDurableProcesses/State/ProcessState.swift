@@ -53,7 +53,7 @@ package struct ProcessState: Sendable, Hashable {
     /// Its status after compensation; nil if it is not being compensated.
     package var outcome: Status?
 
-    package var errorType: String?
+    package var errorType: ErrorType?
     /// Its status after the steps of `finally`; nil if they are not running.
     package var ending: Status?
     /// The status that it returns to after handling a late success.

@@ -99,7 +99,7 @@ struct Expectation: Sendable {
             fail("error", "containing \"\(error)\"", state.reason.map { "\"\($0)\"" } ?? "none")
         }
         if let errorType, !ErrorType.matches(state.errorType, errorType) {
-            fail("error_type", errorType, state.errorType ?? "none")
+            fail("error_type", errorType, state.errorType?.name ?? "none")
         }
         for (job, status, line) in steps where state[job].status != status {
             fail("step \(job) to be", status.rawValue, state[job].status.rawValue, line: line)

@@ -53,7 +53,7 @@ package struct ProcessTestResult: Sendable {
         return [
             "file": .string(file), "name": .string(name), "passed": .bool(isPassed),
             "failures": .array(failures.map { .string($0.description) }), "status": .string(state.status.rawValue),
-            "output": state.output, "error": text(state.reason), "error_type": text(state.errorType),
+            "output": state.output, "error": text(state.reason), "error_type": text(state.errorType?.name),
             "seconds": .double(Double(elapsed) / 1000), "steps": .map(CeleryMap(uniqueKeysWithValues: steps)),
             "waiting": .array(waiting.map(CeleryValue.string)), "calls": .array(calls), "timeline": .array(timeline),
         ]

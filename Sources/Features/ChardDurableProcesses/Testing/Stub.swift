@@ -5,7 +5,7 @@ struct Stub: Sendable {
     struct Reply: Sendable {
         enum Outcome: Sendable {
             case result(CeleryValue)
-            case error(String, type: String?, inDoubt: Bool)
+            case error(String, type: ErrorType?, inDoubt: Bool)
             case never
         }
 

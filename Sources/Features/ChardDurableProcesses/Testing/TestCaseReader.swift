@@ -72,7 +72,7 @@ struct TestCaseReader {
         }
         switch kind {
         case "error":
-            let type = section.text("type")
+            let type = ErrorType(ofTask: section.names("type", of: "an exception's class"))
             reply.outcome = .error(section.text("error") ?? "", type: type, inDoubt: section.flag("in_doubt"))
         case "never":
             _ = section.choice(of: ["never", "takes"])

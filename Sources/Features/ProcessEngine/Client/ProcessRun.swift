@@ -66,7 +66,7 @@ public struct ProcessRun: Sendable {
                         id: id,
                         status: state.status.rawValue,
                         reason: state.reason,
-                        errorType: state.errorType
+                        errorType: state.errorType?.name
                     )
                 }
                 guard ContinuousClock.now < end else {

@@ -98,7 +98,7 @@ package struct StepReport: Sendable {
         return [
             "kind": .string(definition.kind), "target": text(definition.target), "queue": text(queue),
             "finally": .bool(definition.isFinally), "status": .string(state.job.status.rawValue),
-            "result": state.result, "error": text(error), "error_type": text(state.job.errorType),
+            "result": state.result, "error": text(error), "error_type": text(state.job.errorType?.name),
             "round": round.map(CeleryValue.int) ?? .null, "started": time(state.job.began),
             "ended": time(state.job.ended), "succeeded_twice": .bool(hasExtraSuccess), "attempts": .array(attempts),
         ]

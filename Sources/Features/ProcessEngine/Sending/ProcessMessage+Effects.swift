@@ -7,6 +7,7 @@ extension ProcessMessage {
     /// Headers carry what release a8a5932 does not know, because its workers reject additional arguments.
     static let depthHeader = "x-chard-process-depth"
     static let errorTypeHeader = "x-chard-error-type"
+    static let errorBasesHeader = "x-chard-error-bases"
 
     /// nil for an effect that sends nothing.
     ///
@@ -67,11 +68,12 @@ extension ProcessMessage {
         _ process: String,
         _ parent: ProcessState.Parent,
         _ text: String,
-        type: String?,
+        type: ErrorType?,
         id: String
     ) -> Self {
         let args: [CeleryValue] = [.string(parent.process), .int(parent.call), .string(text)]
-        let headers: CeleryMap = type.map { [errorTypeHeader: .string($0)] } ?? [:]
+        var headers: CeleryMap = type.map { [errorTypeHeader: .string($0.name)] } ?? [:]
+        headers[errorBasesHeader] = type?.storedBases
         return Self(process, control: ProcessBroken.name, args, id: id, headers: headers)
     }
 

@@ -100,7 +100,7 @@ struct ProcessAction: CeleryTask {
             project: summary.project,
             status: state.status,
             reason: state.reason,
-            errorType: state.errorType
+            errorType: state.errorType?.name
         ).fields
         var steps = CeleryMap()
         for name in details.definition.steps.map(\.name) {

@@ -39,7 +39,11 @@ extension ProcessEngine {
             try await self.report(self.failure(of: task.task, call: task.call), to: task.process)
         }
         celery.register(ProcessBroken.self) { task, context in
-            let type = context.message.customHeaders?[ProcessMessage.errorTypeHeader]?.stringValue
+            let headers = context.message.customHeaders
+            let type = ErrorType(
+                stored: headers?[ProcessMessage.errorTypeHeader],
+                bases: headers?[ProcessMessage.errorBasesHeader]
+            )
             try await self.report(.failed(call: task.call, task.error, type: type), to: task.process)
         }
     }

@@ -54,7 +54,7 @@ struct ProcessTransition {
             project: process.project,
             status: machine.state.status,
             reason: machine.state.reason,
-            errorType: machine.state.errorType
+            errorType: machine.state.errorType?.name
         )
     }
 

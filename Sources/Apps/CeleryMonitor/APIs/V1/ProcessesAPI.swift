@@ -149,7 +149,7 @@ enum ProcessAPI: API {
         let redaction = monitor.redaction
         var fields = details.summary.fields(redaction)
         fields["parent"] = CeleryValue(parent)
-        fields["error_type"] = CeleryValue(details.state.errorType)
+        fields["error_type"] = CeleryValue(details.state.errorType?.name)
         fields["input"] = redaction.value(.map(details.state.input))
         let own = await monitor.redaction(ofResult: ProcessAPIs.senderKey(id), for: request.identity)
         fields["output"] = own.value(details.state.output)

@@ -31,7 +31,7 @@ struct ProcessShow: ProcessSubcommand {
         if let reason = summary.reason { print(reason) }
         let facts = [
             ("id", summary.displayID), ("parent", parent), ("project", summary.project),
-            ("error type", state.errorType),
+            ("error type", state.errorType?.name),
             ("output", state.output.isNull ? nil : ProcessText.json(state.output)),
         ]
         for case (let name, let text?) in facts { print("\(name): \(ProcessText.line(text, 300))") }
@@ -95,7 +95,7 @@ struct ProcessShow: ProcessSubcommand {
             "id": .string(summary.displayID), "process": .string(summary.name), "version": .string(summary.version),
             "project": text(summary.project), "parent": text(parent), "status": .string(summary.status.rawValue),
             "started": .string(summary.started.iso), "ended": text(summary.ended?.iso), "reason": text(summary.reason),
-            "error_type": text(details.state.errorType),
+            "error_type": text(details.state.errorType?.name),
             "steps": .map(CeleryMap(uniqueKeysWithValues: details.steps.map { ($0.name, $0.json) })),
             "state": details.state.json, "changes": .array(changes),
         ])

@@ -71,8 +71,10 @@ package enum Arithmetic: String, Sendable, Hashable {
         case .floorDivide, .remainder:
             let rest = left.truncatingRemainder(dividingBy: right)
             let wraps = rest != 0 && (rest < 0) != (right < 0)
-            if self == .remainder { return wraps ? rest + right : rest }
-            return ((left - rest) / right).rounded() - (wraps ? 1 : 0)
+            // A zero has the sign that Python gives it.
+            if self == .remainder { return wraps ? rest + right : Double(signOf: right, magnitudeOf: rest) }
+            let quotient = ((left - rest) / right).rounded() - (wraps ? 1 : 0)
+            return quotient == 0 ? Double(signOf: left / right, magnitudeOf: 0) : quotient
         }
     }
 

@@ -77,7 +77,10 @@ extension CeleryValue {
         switch (self, other) {
         case (.int(let left), .int(let right)): return ValueOrder(left, right)
         case (.double(let left), .double(let right)): return ValueOrder(left, right)
-        case (.string(let left), .string(let right)): return ValueOrder(left, right)
+        case (.string(let left), .string(let right)):
+            // By code points, as in Python. Swift takes a composed and a decomposed letter for equal.
+            if left.utf8.elementsEqual(right.utf8) { return .same }
+            return left.utf8.lexicographicallyPrecedes(right.utf8) ? .ascending : .descending
         case (.datetime, _), (.date, _), (_, .datetime), (_, .date): return order(by: \.instant)
         case (.time, _), (_, .time): return order { $0.text.flatMap { Timestamp(iso: "1970-01-01T" + $0) } }
         case (.uuid, _), (_, .uuid): return order { $0.text?.lowercased().filter { $0 != "-" } }

@@ -5,6 +5,8 @@ import OrderedCollections
 package enum Filter: String, Sendable, Hashable, CaseIterable {
     case `default`, length, sum, min, max, abs, round, int, float, decimal, string, lower, upper, trim, join
     case first, last, map, list
+    /// Python's functions. The builder writes them for an f-string.
+    case str, repr
 
     /// Its parameters, with Jinja's names and in Jinja's order.
     var parameters: [String] {
@@ -15,7 +17,7 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         case .int, .float, .decimal: ["default"]
         case .join: ["d", "attribute"]
         case .map: ["attribute", "default"]
-        case .length, .min, .max, .abs, .string, .lower, .upper, .trim, .first, .last, .list: []
+        case .length, .min, .max, .abs, .string, .lower, .upper, .trim, .first, .last, .list, .str, .repr: []
         }
     }
 
@@ -41,6 +43,8 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         case .round: try round(input, precision: arguments[0] ?? 0, method: arguments[1] ?? "common")
         case .int, .float, .decimal: try convert(input, fallback: arguments[0])
         case .string: try Self.join([input], separator: "")
+        case .str, .repr:
+            try Self.join([.string(self == .str ? PythonRepr.str(input) : PythonRepr.full(input))], separator: "")
         case .lower: .string(input.interpolated.lowercased())
         case .upper: .string(input.interpolated.uppercased())
         case .trim: .string(String(input.interpolated.trimmed))
