@@ -15,7 +15,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
-from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any
@@ -84,7 +84,8 @@ def watch(loop: asyncio.AbstractEventLoop) -> None:
 
 @functools.cache
 def _install() -> None:
-    for executor in ThreadPoolExecutor, ProcessPoolExecutor:
+    processes = sys.modules.get("concurrent.futures.process")
+    for executor in ThreadPoolExecutor, *([processes.ProcessPoolExecutor] if processes else []):
         _after(executor, "submit", lambda work, _, future, *__: work.add(future))
     _after(threading.Thread, "start", _thread_started)
     _after(subprocess.Popen, "__init__", _subprocess_started)
