@@ -12,7 +12,7 @@ from billiard.pool import soft_timeout_sighandler
 from celery import Task, signals
 from celery.app import trace
 from chard_worker import ChardError, lifespan
-from chard_worker._runtime import async_tasks, celery_worker, task_kinds  # noqa: F401
+from chard_worker._runtime import async_tasks, celery_worker, sql_state, started_work, task_kinds  # noqa: F401
 from chard_worker.testing import Chard
 from support.tasks import Child, define, deliver
 
@@ -37,8 +37,8 @@ def logged(function):
 
 def run_at_once(function):
     @functools.wraps(function)
-    def call():
-        return asyncio.run(function())
+    def call(*args):
+        return asyncio.run(function(*args))
 
     return call
 
@@ -211,29 +211,82 @@ def test_a_lifespan_opens_once_in_order_and_again_after_a_failure(app):
         lifespan(body)
 
 
-def test_a_soft_limit_stops_the_apps_subtasks_and_waits_for_its_threads(app):
+def test_a_soft_limit_waits_for_the_tasks_threads_and_leaves_its_subtasks(app):
     events, release = [], threading.Event()
-    library = {"__name__": "library", "asyncio": asyncio}
-    exec(compile("def start(): return asyncio.create_task(asyncio.sleep(600))", "site-packages/a.py", "exec"), library)
 
     def work():
         signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
         release.wait(30)
         events.append("thread ended")
 
-    async def subtask():
-        try:
-            await asyncio.sleep(600)
-        finally:
-            release.set()
-
     @app.task
     async def job():
-        events.extend([library["start"](), asyncio.create_task(subtask())])
-        await asyncio.sleep(0)
-        await asyncio.to_thread(work)
+        events.append(shared := asyncio.create_task(asyncio.sleep(600)))
+        try:
+            await asyncio.gather(asyncio.shield(shared), asyncio.to_thread(work))
+        finally:
+            asyncio.get_running_loop().call_later(0.05, release.set)
 
     signal.signal(signal.SIGUSR1, soft_timeout_sighandler)
     assert "SoftTimeLimitExceeded" in str(start_celery(app)(job))
-    shared, own, ended = events
-    assert not shared.done() and own.cancelled() and ended == "thread ended"
+    assert events[1:] == ["thread ended"] and not events[0].done()
+
+
+def test_a_librarys_subtask_is_not_the_tasks_work(app):
+    library = {"__name__": "library", "asyncio": asyncio}
+    exec(compile("def start(): return asyncio.create_task(asyncio.sleep(600))", "site-packages/a.py", "exec"), library)
+
+    @app.task
+    async def job():
+        tasks = library["start"](), asyncio.ensure_future(asyncio.sleep(600))
+        return [one in started_work.current.get().subtasks() for one in tasks]
+
+    assert job.apply().get() == [False, True]
+
+
+class RunsInHelper(Task):
+    is_async = True
+
+    def __call__(self):
+        if self.is_async:
+            return asyncio.run(self.call_async())
+        return super().__call__()
+
+    async def call_async(self):
+        return await self.run()
+
+    @run_at_once
+    async def before_start(self, *_): ...
+
+
+class RunsInDecorator(Task):
+    @run_at_once
+    async def __call__(self):
+        return await self.run()
+
+
+class TriesAgain(Task):
+    def __call__(self):
+        for _ in range(2):
+            with contextlib.suppress(IndexError):
+                return self.run()
+
+
+@pytest.mark.parametrize("base", [RunsInHelper, RunsInDecorator, TriesAgain])
+def test_a_task_class_can_run_the_coroutine_in_its_own_way(app, base):
+    values = [[42], []] if base is TriesAgain else [[42]]
+
+    @app.task(base=base)
+    async def job():
+        return values.pop()[0]
+
+    assert not task_kinds.is_async(app.tasks[job.name]) and start_celery(app)(job) == 42
+
+
+STATELESS = ["SELECT 1;", "select count(*) from a where b in (1) and c @> %s", 'INSERT INTO shop."a" (b) VALUES (%s)']
+STATEFUL = ["SET a = 1", "select pg_advisory_lock (1)", "SELECT * FROM login(7)", "select 1; set a = 1", b"select 1"]
+STATEFUL += ["SELECT @a := 1", "SELECT 1 INTO TEMP a", 'select "set_config"(1)', "INSERT INTO a SELECT nextval('b')"]
+
+
+def test_only_plain_sql_counts_as_leaving_no_state():
+    assert [one for one in STATELESS + STATEFUL if sql_state.leaves_no_state(one)] == STATELESS

@@ -13,7 +13,7 @@ from support.services import ROOT
 
 MANUAL = sorted((ROOT / "docs").rglob("*.md"))
 OTHER_PAGES = ("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "deploy/README.md", "Tests/README.md",
-               "Benchmarks/README.md")
+               "Benchmarks/README.md", "scripts/packaging/README.md")
 PAGES = [*(ROOT / name for name in OTHER_PAGES), *MANUAL]
 EXAMPLE = re.compile(r"^```(\w+)\n(.*?)^```", re.M | re.S)
 

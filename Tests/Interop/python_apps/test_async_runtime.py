@@ -7,6 +7,7 @@ import pytest
 import redis
 from billiard.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
 from conftest import clean_environment
+from psycopg.conninfo import conninfo_to_dict
 from support.proc import is_alive
 from support.python_apps import WAIT, descendants, ended
 from support.services import ROOT
@@ -52,6 +53,99 @@ def test_the_fastapi_app_of_the_manual_passes_its_test(tmp_path):
     assert run_pytest(tmp_path) == 2
 
 
+def test_a_lifespan_that_fails_to_open_fails_only_async_tasks_and_only_until_it_opens(proj):
+    worker = proj.write("""
+        from chard_worker import lifespan
+
+        @lifespan
+        async def database():
+            if not is_open():
+                raise OSError("the database is down")
+            yield "connected"
+
+        @app.task(name="query")
+        async def query():
+            return database.value
+
+        @app.task(name="blocks", chard={"async": False})
+        async def blocks():
+            try:
+                note("blocks")
+                time.sleep(600)
+            except SoftTimeLimitExceeded:
+                return database.value
+    """).start("-c", "1")
+    worker.wait_for_log("a lifespan has failed to open: OSError('the database is down')")
+    assert isinstance(ended(proj.send("query")).result, OSError) and proj.call("add", 1, 2) == 3
+    proj.open()
+    assert proj.call("query") == "connected"
+    blocking = proj.send("blocks")
+    proj.noted("blocks")
+    blocking.revoke(terminate=True, signal="SIGUSR1")
+    eventually(lambda: proj.client.backend.get_task_meta(blocking.id, cache=False)["result"] == "connected")
+
+
+DJANGO = """
+import django
+from asgiref.sync import sync_to_async
+from django.conf import settings
+from django.db import connection, transaction
+
+settings.configure(DATABASES={{"default": {database!r}}})
+django.setup()
+
+@sync_to_async
+def sql(*statements):
+    with transaction.atomic(), connection.cursor() as cursor:
+        for one in statements:
+            cursor.execute(one)
+            time.sleep(0.01)
+        return cursor.description and cursor.fetchone()[0]
+
+@app.task(name="sql")
+async def run(*statements, holds=None):
+    value = await sql(*statements)
+    note("queried", holds)
+    while holds and not is_open(holds):
+        await asyncio.sleep(0.02)
+    return value
+
+class Atomic(Task):
+    def __call__(self, *args):
+        with transaction.atomic():
+            return super().__call__(*args)
+
+@app.task(name="atomic", base=Atomic)
+async def atomic(statement, fails):
+    await sql(statement)
+    assert not fails
+"""
+
+
+def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(proj):
+    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": str(proj.folder / "shop.db")}
+    proj.write(DJANGO.format(database=database)).start("-c", "1", CHARD_PYTHON=PYTHON)
+    proj.call("sql", "CREATE TABLE orders (id)")
+    results = [proj.send("sql", "SELECT count(*) FROM orders", "INSERT INTO orders VALUES (1)") for _ in range(20)]
+    assert [ended(one).state for one in results] == ["SUCCESS"] * 20
+    states = [ended(proj.send("atomic", "INSERT INTO orders VALUES (2)", fails)).state for fails in (False, True)]
+    assert states == ["SUCCESS", "FAILURE"] and proj.call("sql", "SELECT count(*) FROM orders") == 21
+
+
+def test_only_a_changed_session_keeps_its_connection_and_waiting_for_one_uses_no_time(proj, services):
+    login = conninfo_to_dict(services.url("postgres1"))
+    database = {"ENGINE": "django.db.backends.postgresql", "NAME": login.pop("dbname"), "OPTIONS": login}
+    proj.write(DJANGO.format(database=database), chard_async_connections=1).start("-c", "1", CHARD_PYTHON=PYTHON)
+    proj.send("sql", "SELECT count(*) FROM pg_class", kwargs={"holds": "gate"})
+    proj.noted("queried")
+    proj.send("sql", "SELECT set_config('search_path', 'a', false)", kwargs={"holds": "session"})
+    proj.noted("queried", 2)
+    waiting = proj.send("sql", "SHOW search_path", time_limit=2)
+    stays(lambda: waiting.state == "PENDING", 2.5)
+    proj.open("session")
+    assert "public" in waiting.get(WAIT)
+
+
 LEAVES_WORK = """
 import subprocess
 
@@ -59,16 +153,15 @@ def write(name):
     note("began", name, os.getpid())
     gate(name)
 
-async def forever():
-    try:
-        await asyncio.Event().wait()
-    finally:
-        note("subtask ended")
+async def follow(name):
+    while not is_open(name + " subtask"):
+        await asyncio.sleep(0.02)
 
 @app.task(name="export", chard={"concurrency": 1})
 async def export(name):
-    note("program", subprocess.Popen(["sleep", "600"]).pid)
-    subtask = asyncio.create_task(forever())
+    if name != "soft_time_limit":
+        note("program", subprocess.Popen(["sleep", "600"]).pid)
+    subtask = asyncio.create_task(follow(name))
     await asyncio.to_thread(write, name)
 
 @app.task(name="neighbour")
@@ -91,11 +184,12 @@ def test_a_slot_stays_taken_until_the_work_of_a_stopped_task_has_ended(proj):
         if name == "terminate":
             result.revoke(terminate=True)
         assert ended(result).state == "REVOKED" or isinstance(result.result, ways[name])
-        proj.noted("subtask ended", count)
         eventually(lambda: not any(is_alive(pid) for (pid,) in proj.notes("program")))
         assert proj.call("neighbour", "open") == child, "the child takes other tasks meanwhile"
-        stays(lambda count=count: len(proj.notes("began")) == count, 0.5)
-        proj.open(name)
+        # After a soft limit, a subtask may go on.
+        for work in [name] if name == "soft_time_limit" else [name, f"{name} subtask"]:
+            stays(lambda count=count: len(proj.notes("began")) == count, 0.3)
+            proj.open(work)
 
 
 def test_a_child_with_a_thread_that_never_ends_is_replaced_after_its_other_tasks(proj):
@@ -110,6 +204,16 @@ def test_a_child_with_a_thread_that_never_ends_is_replaced_after_its_other_tasks
     proj.open()
     assert neighbour.get(WAIT) == child and ended(following).state == "SUCCESS"
     assert proj.notes("began")[1][1] != child and not is_alive(child)
+
+
+def test_a_subtask_is_cancelled_in_the_end_if_its_process_cannot_be_replaced(proj):
+    proj.write(LEAVES_WORK).start("-P", "threads")
+    stopped = proj.send("export", "first")
+    proj.noted("began")
+    stopped.revoke(terminate=True)
+    assert ended(stopped).state == "REVOKED"
+    proj.open("first"), proj.open()
+    assert ended(proj.send("export", "gate")).state == "SUCCESS"
 
 
 def test_recycled_children_do_not_pile_up_behind_long_tasks(proj):

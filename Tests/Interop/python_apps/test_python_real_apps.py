@@ -375,7 +375,7 @@ def test_async_tasks_reconnect_to_the_database_while_others_run(asynchronous):
         "SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity "
         "WHERE datname = current_database() AND query LIKE 'INSERT INTO \"orders_order%%'"
     )
-    assert "OperationalError" in site.call("place_async", "broken", "gus")["result"]
+    assert site.call("place_async", "unaffected", "gus")["status"] == "SUCCESS"
     assert site.call("place_async", "reconnected", "hal", "reconnect")["status"] == "SUCCESS"
     assert [site.finished("task_id = %s", name)["status"] for name in ("dan", "fay")] == ["SUCCESS"] * 2
 

@@ -108,7 +108,7 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     exit_code = 0
     if role is Role.ASYNC_TASKS:
         startup_context.capture()
-        serve_async_tasks(channel, executor, setup.async_connections)
+        serve_async_tasks(channel, executor, setup.async_connections, is_child=True)
     else:
         pool = ExclusivePool(channel, executor)
         stacks.serve(channel, role, pool)
@@ -129,9 +129,9 @@ def _reset_signals_in_forks(channel: Channel) -> None:
     os.register_at_fork(after_in_child=reset)
 
 
-def serve_async_tasks(channel: Channel, executor: Executor, connections: int) -> None:
+def serve_async_tasks(channel: Channel, executor: Executor, connections: int, is_child: bool = False) -> None:
     from .pools.event_loop import EventLoopPool
 
-    pool = EventLoopPool(channel, executor, connections)
+    pool = EventLoopPool(channel, executor, connections, is_child)
     stacks.serve(channel, Role.ASYNC_TASKS, pool)
     pool.serve()

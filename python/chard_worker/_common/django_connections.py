@@ -17,6 +17,17 @@ def close_old() -> None:
     _call(lambda db: db.close_old_connections())
 
 
+def close_broken() -> None:
+    """Leaves the others as they are, because the caller may be in a transaction or hold a lock."""
+
+    def close(db: Any) -> None:
+        for one in db.connections.all():
+            if one.connection is not None and one.errors_occurred and not one.in_atomic_block and not one.is_usable():
+                one.close()
+
+    _call(close)
+
+
 def _call(function: Any) -> None:
     db, conf = sys.modules.get("django.db"), sys.modules.get("django.conf")
     if db is None or conf is None or not conf.settings.configured:

@@ -84,9 +84,13 @@ def _awaiting_body(task: Any, function: Callable[..., Any]) -> Callable[..., Any
             result = function(*args, **kwargs)
             return inline_calls.complete(result) if is_applied else result
         job.is_called = True
-        if not inline_calls.needs_loop(result := function(*args, **kwargs)):
-            return result
-        return getattr(job.pool, "wait", inline_calls.wait)(job, result)
+        try:
+            if not inline_calls.needs_loop(result := function(*args, **kwargs)):
+                return result
+            return getattr(job.pool, "wait", inline_calls.wait)(job, result)
+        finally:
+            # A custom `__call__` may try again, for example after a deadlock.
+            job.is_called = not task_kinds.has_own_call(task)
 
     return run
 
@@ -95,7 +99,8 @@ def _awaiting_handler(task: Any, function: Callable[..., Any]) -> Callable[..., 
     def run(*args: Any, **kwargs: Any) -> Any:
         result = function(*args, **kwargs)
         # The app's own call is awaited by the app.
-        if not str(sys._getframe(1).f_globals.get("__name__")).startswith(("celery.", "chard_worker._main.")):
+        caller = str(sys._getframe(1).f_globals.get("__name__"))
+        if not inline_calls.needs_loop(result) or not caller.startswith(("celery.", "chard_worker._main.")):
             return result
         job = current_job.get()
         if job and job.thread == threading.get_ident() and hasattr(job.pool, "wait"):

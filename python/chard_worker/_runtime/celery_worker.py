@@ -131,7 +131,7 @@ def _prepare_eager_tasks() -> None:
     @functools.wraps(original)
     def apply(self: Any, *args: Any, **options: Any) -> Any:
         # A worker and the test fixture prepare their tasks themselves.
-        if current_job.get() is None:
+        if current_job.get() is None and (self.app.finalized or self.app.autofinalize):
             from . import async_tasks
 
             async_tasks.prepare_eager(self.app.tasks.get(self.name, self))

@@ -14,7 +14,7 @@ from .started_work import StartedWork
 class CoroutineRun:
     """`orm` runs the calls of `sync_to_async`. Without it, they run where those of the caller would."""
 
-    __slots__ = ("task", "work", "_job", "_orm", "_value", "_error", "_cancellations", "_is_stopped")
+    __slots__ = ("task", "work", "_job", "_orm", "_value", "_error", "_cancellations", "is_stopped", "_has_ended")
 
     def __init__(self, job: Job | None, loop: asyncio.AbstractEventLoop, orm: orm_threads.ORMThread | None) -> None:
         #: Set while it runs.
@@ -23,7 +23,7 @@ class CoroutineRun:
         self._job, self._orm = job, orm
         self._value: Any = None
         self._error: BaseException | None = None
-        self._cancellations, self._is_stopped = 0, False
+        self._cancellations, self.is_stopped, self._has_ended = 0, False, False
 
     @classmethod
     async def awaited(cls, job: Job | None, body: Awaitable[Any]) -> Any:
@@ -37,7 +37,12 @@ class CoroutineRun:
     @property
     def is_interrupted(self) -> bool:
         """False if the coroutine has handled a soft limit and returned. What it has left running is then intended."""
-        return self._is_stopped or self._cancellations > 0 and self._error is not None
+        return self.is_stopped or self._cancellations > 0 and self._error is not None
+
+    @property
+    def has_left_work(self) -> bool:
+        """After a soft limit only calls in threads count, because the task's other work may be meant to go on."""
+        return self.is_interrupted and self.work.is_running(only_calls=not self.is_stopped)
 
     def start(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
         """The body gets a copy of the caller's context variables. `on_end` is called on the loop."""
@@ -45,13 +50,15 @@ class CoroutineRun:
 
     def cancel(self, stops: bool) -> None:
         """From any thread. With `stops`, the outcome no longer counts."""
-        self._is_stopped |= stops
+        if self._has_ended:
+            return
+        self.is_stopped |= stops
         self.work.loop.call_soon_threadsafe(self._cancel)
 
     def result(self, interruption: BaseException | None = None) -> Any:
         """Raises `interruption` in place of the `CancelledError` that it has caused."""
         value, error = self._value, self._error
-        if interruption and self._is_stopped:
+        if interruption and self.is_stopped:
             raise interruption from error
         if isinstance(error, asyncio.CancelledError):
             # Unlike asyncio's, this one is an `Exception`, which Celery can store.
@@ -69,12 +76,12 @@ class CoroutineRun:
         if self._orm:
             self._orm.interrupt()
         if inner := self.work.inner:
-            inner.cancel(self._is_stopped)
+            inner.cancel(self.is_stopped)
         if self.task:
             self.task.cancel()
-        # After the first one, the coroutine may need its subtasks to clean up.
-        if self._is_stopped and (self._cancellations > 1 or self.task is None):
-            self.work.stop()
+        # After the first one, the coroutine may still end them itself.
+        if self.is_stopped and self._cancellations > 1:
+            self.work.kill_subprocesses()
 
     async def _perform(self, body: Awaitable[Any]) -> None:
         """Catches `SystemExit` too, which would stop the loop."""
@@ -94,9 +101,9 @@ class CoroutineRun:
                 body.close()
         if self._job and self._job.step_calls:
             await self._wait_for_steps(self._job)
-        self.task = None
-        if self.is_interrupted:
-            self.work.stop()
+        self.task, self._has_ended = None, True
+        if self.is_stopped:
+            self.work.kill_subprocesses()
         if self._orm:
             await self._orm.end(self.work.subtasks())
         started_work.current.reset(token)

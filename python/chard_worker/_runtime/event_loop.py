@@ -75,6 +75,9 @@ def serving() -> Iterator[tuple[asyncio.AbstractEventLoop, Callable[[], None]]]:
         yield loop, lambda: _run(loop, stopped)
     finally:
         stopped.set()
+        with _state.lock:
+            if _state.stopped is stopped:
+                _state.stopped = None
 
 
 def pause() -> bool:

@@ -20,6 +20,7 @@ from . import nested_loop, startup_context
 
 T = TypeVar("T")
 logger = logging.getLogger("chard_worker")
+_SLOW_SECONDS = 10
 _is_opening = contextvars.ContextVar("chard_is_opening", default=False)
 
 
@@ -109,6 +110,18 @@ async def open_all() -> None:
             if (loop, one) not in _holders:
                 _holders[loop, one] = _Holder(one, loop)
             await asyncio.shield(_holders[loop, one].opened)
+
+
+async def open_at_startup() -> None:
+    """Tasks need not wait for this: each opens what is missing, and fails if that fails."""
+    text = "a lifespan is still opening after %d s, and async tasks wait for it; check the servers that it connects to"
+    timer = asyncio.get_running_loop().call_later(_SLOW_SECONDS, logger.warning, text, _SLOW_SECONDS)
+    try:
+        await open_all()
+    except Exception as error:
+        logger.error("a lifespan has failed to open: %r; each async task tries again", error, exc_info=error)
+    finally:
+        timer.cancel()
 
 
 @atexit.register

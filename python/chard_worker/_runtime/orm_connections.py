@@ -1,36 +1,41 @@
 """Limits how many async tasks of a process have Django's database connections open.
 
 A task that needs one beyond the limit waits. Another task's idle connection is then closed, if that task cannot notice:
-it has no transaction and no cursor, and only the ORM has written its SQL. Its next query connects again.
+it has no transaction and no cursor, and none of its SQL can have changed the session. Its next query connects again.
 """
 
 import contextlib
 import functools
 import logging
+import math
 import sys
 import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import CancelledError, Executor
 from types import FrameType
 from typing import Any
 
 from .._common import django_connections, own_threads
+from .._common.job import current_job
+from .sql_state import leaves_no_state
 
 logger = logging.getLogger("chard_worker")
-SETTING = "chard_async_connections"
 #: A task that makes one query after another keeps its connection.
 _IDLE_SECONDS = 0.1
 _REPORT_SECONDS = 30
+_BASE = "django.db.backends.base.base"
 #: These leave no state in the session that outlasts a transaction, or state that each new connection gets.
 _STATELESS = {
     ("django.db.models.sql.compiler", "execute_sql"),
     ("django.db.transaction", "__enter__"),
     ("django.db.transaction", "__exit__"),
-    ("django.db.backends.base.base", "connect"),
+    (_BASE, "connect"),
 }
+#: Held from a call's first use of SQLite to its end.
+_file_lock = threading.Lock()
 _thread = threading.local()
 
 
@@ -66,7 +71,8 @@ class ConnectionLimit:
             if not self._is_reclaiming:
                 own_threads.start(self._reclaim)
                 self._is_reclaiming, self._last_release = True, time.monotonic()
-        permit.turn.wait()
+        with _without_time_limits():
+            permit.turn.wait()
         if not permit.is_held:
             raise CancelledError("the task was cancelled while it waited for a database connection")
 
@@ -86,11 +92,14 @@ class ConnectionLimit:
             else:
                 self._free += 1
 
-    def set_idle(self, permit: "Permit", is_idle: bool) -> None:
+    def begin_idling(self, permit: "Permit") -> None:
         with self._lock:
-            self._idle.pop(permit, None)
-            if is_idle:
-                self._idle[permit] = time.monotonic()
+            self._idle[permit] = time.monotonic()
+
+    def end_idling(self, permit: "Permit") -> bool:
+        """Returns whether it has been idle for a while."""
+        with self._lock:
+            return time.monotonic() - self._idle.pop(permit, math.inf) >= _IDLE_SECONDS
 
     def _reclaim(self) -> None:
         while True:
@@ -101,14 +110,15 @@ class ConnectionLimit:
                 now, waiting = time.monotonic(), len(self._waiting)
                 idle = [one for one, since in self._idle.items() if now - since >= _IDLE_SECONDS][:waiting]
                 for permit in idle:
-                    # A cursor may be closed without another call, so the next round tries again.
+                    # A cursor may be closed without another call, so a later round tries again.
                     del self._idle[permit]
                     self._idle[permit] = now
                 if is_stuck := now - self._last_release > _REPORT_SECONDS:
                     self._last_release = now
             if is_stuck:
                 text = "%d async tasks wait for a database connection, because others keep all %d of this process; "
-                logger.warning(text + "if the database allows more, raise %s", waiting, self._count, SETTING)
+                text += "if the database allows more, raise chard_async_connections"
+                logger.warning(text, waiting, self._count)
             for permit in idle:
                 permit.reclaim()
             time.sleep(_IDLE_SECONDS / 4)
@@ -124,24 +134,34 @@ class Permit:
         self._connections: set[Any] = set()
         self._cursors: weakref.WeakSet[Any] = weakref.WeakSet()
         self._has_state = False
+        #: The app's own cursors that have run no statement that is known to be harmless.
+        self._unexplained = 0
+        self._has_file_lock = False
 
     def run(self, call: Callable[[], Any]) -> Any:
         _thread.permit = self
-        self._limit.set_idle(self, False)
+        if self._limit.end_idling(self) and self._is_replaceable():
+            # The server may have restarted, or closed the idle connection.
+            for connection in self._connections:
+                if connection.connection is not None and not connection.is_usable():
+                    _close(connection)
         try:
             return call()
         finally:
+            if self._has_file_lock:
+                self._has_file_lock = False
+                _file_lock.release()
             if self.is_held and all(one.connection is None for one in self._connections):
                 self._release()
-            elif self.is_held:
-                self._limit.set_idle(self, not self._has_state and not self._is_in_transaction())
+            elif self.is_held and not (self._has_state or self._unexplained or self._is_in_transaction()):
+                self._limit.begin_idling(self)
 
     def close(self) -> None:
         django_connections.close_all()
         self._release()
 
     def _release(self) -> None:
-        self._has_state = False
+        self._has_state, self._unexplained = False, 0
         if self.is_held:
             self._limit.release(self)
 
@@ -153,30 +173,67 @@ class Permit:
             self._executor.submit(self._close_if_unnoticed)
 
     def connects(self, connection: Any) -> None:
+        if connection.vendor == "sqlite":
+            return self._lock_file()
         if not self.is_held:
             self._limit.acquire(self)
         self._connections.add(connection)
         # Such as for the driver's own connection, whose use cannot be seen.
-        self._has_state = self._has_state or not _is_stateless()
+        self._has_state = self._has_state or not _is_called_by(_STATELESS | {(_BASE, "_cursor")})
 
-    def opens(self, cursor: Any) -> None:
+    def opens(self, connection: Any, cursor: Any) -> None:
+        if connection.vendor == "sqlite":
+            return self._lock_file()
         self._cursors.add(cursor)
-        self._has_state = self._has_state or not _is_stateless()
+        if not _is_called_by(_STATELESS):
+            self._unexplained += 1
+            cursor._chard_statements = 0
+
+    def executes(self, cursor: Any, sql: object) -> None:
+        """For a cursor of the app's own."""
+        self._unexplained -= not cursor._chard_statements
+        cursor._chard_statements += 1
+        self._has_state = self._has_state or not leaves_no_state(sql)
+
+    def _lock_file(self) -> None:
+        """SQLite has no connections to run out of, but it fails a transaction that meets another one."""
+        if not self._has_file_lock:
+            with _without_time_limits() if _file_lock.locked() else contextlib.nullcontext():
+                self._has_file_lock = _file_lock.acquire()
+
+    def _is_replaceable(self) -> bool:
+        return not (self._has_state or self._unexplained or self._cursors or self._is_in_transaction())
 
     def _close_if_unnoticed(self) -> None:
-        if self.is_held and not (self._has_state or self._cursors or self._is_in_transaction()):
+        if self.is_held and self._is_replaceable():
             for connection in self._connections:
-                with contextlib.suppress(Exception):
-                    connection.close()
+                _close(connection)
             self._release()
 
     def _is_in_transaction(self) -> bool:
         return any(one.connection and (one.in_atomic_block or not one.autocommit) for one in self._connections)
 
 
-def _is_stateless() -> bool:
+def _close(connection: Any) -> None:
+    with contextlib.suppress(Exception):
+        connection.close()
+
+
+@contextlib.contextmanager
+def _without_time_limits() -> Iterator[None]:
+    """The task waits because of other tasks, as it would for a slot."""
+    if job := current_job.get():
+        job.pool.send(job, {"name": "connection_awaited"})
+    try:
+        yield
+    finally:
+        if job:
+            job.pool.send(job, {"name": "connection_granted"})
+
+
+def _is_called_by(functions: set[tuple[str, str]]) -> bool:
     frame: FrameType | None = sys._getframe(1)
-    while frame and (frame.f_globals.get("__name__"), frame.f_code.co_name) not in _STATELESS:
+    while frame and (frame.f_globals.get("__name__"), frame.f_code.co_name) not in functions:
         frame = frame.f_back
     return frame is not None
 
@@ -184,13 +241,14 @@ def _is_stateless() -> bool:
 @functools.cache
 def _install() -> None:
     from django.db.backends.base.base import BaseDatabaseWrapper
+    from django.db.backends.utils import CursorWrapper
 
+    execute = CursorWrapper._execute_with_wrappers
     connect, prepare_cursor = BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor
 
     @functools.wraps(connect)
     def connect_within_limit(self: Any) -> None:
-        # SQLite has no server whose connections could run out.
-        if (permit := getattr(_thread, "permit", None)) and self.vendor != "sqlite":
+        if permit := getattr(_thread, "permit", None):
             permit.connects(self)
         connect(self)
 
@@ -198,7 +256,14 @@ def _install() -> None:
     def prepare_watched_cursor(self: Any, cursor: Any) -> Any:
         wrapper = prepare_cursor(self, cursor)
         if permit := getattr(_thread, "permit", None):
-            permit.opens(wrapper)
+            permit.opens(self, wrapper)
         return wrapper
 
+    @functools.wraps(execute)
+    def execute_watched(self: Any, sql: object, *args: Any, **options: Any) -> Any:
+        if "_chard_statements" in vars(self) and (permit := getattr(_thread, "permit", None)):
+            permit.executes(self, sql)
+        return execute(self, sql, *args, **options)
+
+    CursorWrapper._execute_with_wrappers = execute_watched
     BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor = connect_within_limit, prepare_watched_cursor

@@ -1,7 +1,8 @@
 """What an async task has started that cancelling its coroutine does not stop.
 
 Calls in executors always count. Subtasks, threads and subprocesses count only if the app's own code has started them,
-because those of a library may serve a client that other tasks share.
+because those of a library may serve a client that other tasks share. So may the app's, which is why its subtasks are
+cancelled only if the process cannot be replaced.
 """
 
 import asyncio
@@ -22,6 +23,8 @@ from typing import Any
 
 #: Their frames may stand between the app's call and this module.
 _INSTRUMENTATION = {"chard_worker", "ddtrace", "opentelemetry", "sentry_sdk", "wrapt"}
+#: How long a stopped task's work may go on before it is ended by other means. `exitLimit` in Swift.
+STOP_SECONDS = 10.0
 
 
 class StartedWork:
@@ -33,35 +36,35 @@ class StartedWork:
         self.package: str = type(task).__module__
         #: The run of an `apply` that the task's coroutine is blocked in.
         self.inner: Any = None
-        #: Each item, and whether a stop ends it. What is running has other references.
-        self._items: dict[weakref.ref[Any], bool] | None = None
+        #: Weak, because what is running has other references.
+        self._items: set[weakref.ref[Any]] | None = None
 
-    def add(self, item: Any, is_stopped: bool = True) -> None:
+    def add(self, item: Any) -> None:
         if self._items is None:
-            self._items = {}
-        self._items[weakref.ref(item, self._items.pop)] = is_stopped
+            self._items = set()
+        self._items.add(weakref.ref(item, self._items.discard))
 
-    def subtasks(self) -> list["asyncio.Task[Any]"]:
-        return [one for one, _ in self._running() if asyncio.isfuture(one)]  # type: ignore[misc]
+    def subtasks(self) -> list[Any]:
+        return [one for one in self._running() if asyncio.isfuture(one)]
 
-    def is_running(self) -> bool:
-        return bool(self._running())
+    def is_running(self, only_calls: bool) -> bool:
+        return any(not only_calls or isinstance(one, Future) for one in self._running())
 
-    def stop(self) -> None:
-        """Call it on the loop. A thread cannot be stopped."""
-        for item, is_stopped in self._running():
-            if not is_stopped:
-                continue
-            if isinstance(item, subprocess.Popen):
+    def kill_subprocesses(self) -> None:
+        for item in self._running():
+            if hasattr(item, "returncode"):
                 # Not `kill`, which would reap it before asyncio does.
                 with contextlib.suppress(OSError):
                     os.kill(item.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
-            elif hasattr(item, "cancel"):
-                item.cancel()
 
-    def _running(self) -> list[tuple[Any, bool]]:
-        items = [(reference(), is_stopped) for reference, is_stopped in (self._items or {}).copy().items()]
-        return [(item, is_stopped) for item, is_stopped in items if item is not None and _is_running(item)]
+    def cancel_subtasks(self) -> None:
+        """From any thread."""
+        for subtask in self.subtasks():
+            self.loop.call_soon_threadsafe(subtask.cancel)
+
+    def _running(self) -> list[Any]:
+        items = [reference() for reference in (self._items or set()).copy()]
+        return [item for item in items if item is not None and _is_running(item)]
 
 
 current: ContextVar[StartedWork | None] = ContextVar("chard_started_work", default=None)
@@ -72,10 +75,8 @@ def watch(loop: asyncio.AbstractEventLoop) -> None:
 
     def create_task(*args: Any, **options: Any) -> Any:
         task = type(loop).create_task(loop, *args, **options)
-        if work := current.get():
-            callers = _callers(sys._getframe(1))
-            if _is_app(work, callers[-1]):
-                work.add(task, is_stopped=not any(one.f_code.co_name == "shield" for one in callers[:-1]))
+        if (work := current.get()) and _is_app(work, _callers(sys._getframe(1))[-1]):
+            work.add(task)
         return task
 
     vars(loop)["create_task"] = create_task
@@ -93,7 +94,9 @@ def _install() -> None:
         _watch_anyio(importlib.import_module("anyio.to_thread"))
 
 
-def _after(kind: type, name: str, note: Callable[[StartedWork, Any, Any, FrameType, dict[str, Any]], None]) -> None:
+def _after(kind: Any, name: str, note: Callable[[StartedWork, Any, Any, FrameType, dict[str, Any]], None]) -> None:
+    if not isinstance(kind, type):
+        return
     original = getattr(kind, name)
 
     @functools.wraps(original)
@@ -129,7 +132,7 @@ def _watch_anyio(to_thread: Any) -> None:
         def call(*args: Any) -> Any:
             running: Future[None] = Future()
             if work := current.get():
-                work.add(running, is_stopped=False)
+                work.add(running)
             try:
                 return func(*args)
             finally:
@@ -141,9 +144,10 @@ def _watch_anyio(to_thread: Any) -> None:
 
 
 def _is_running(item: Any) -> bool:
-    if isinstance(item, threading.Thread):
-        return item.is_alive()
-    if not isinstance(item, subprocess.Popen):
+    # Not by class, because a test may have replaced the classes with mocks.
+    if hasattr(item, "is_alive"):
+        return bool(item.is_alive())
+    if not hasattr(item, "returncode"):
         return not item.done()
     # Without reaping it, and an `OSError` means that something else has.
     with contextlib.suppress(OSError, AttributeError):

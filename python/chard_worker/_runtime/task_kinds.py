@@ -26,7 +26,7 @@ def is_async(task: Any) -> bool:
         return choice
     # It may hold a lock or a transaction of its thread around the coroutine.
     if has_own_call(task):
-        return has_async_call(task)
+        return _holds(_passes_coroutine, type(task).__call__)
     return _holds(_passes_coroutine, getattr(task, body_attribute(task)))
 
 
@@ -47,13 +47,16 @@ def has_async_call(task: Any) -> bool:
 
 
 def call_returns_body(task: Any) -> bool:
-    """Whether each custom `__call__` leaves the result of `run` as it is."""
+    """Whether each custom `__call__` always returns the result of `run` as it is. A helper method might await it."""
     calls = [vars(base)["__call__"] for base in type(task).__mro__ if base is not Task and "__call__" in vars(base)]
 
     def is_inner(node: ast.AST) -> bool:
-        return isinstance(node, ast.Attribute) and node.attr in ("run", "__call__")
+        return isinstance(node, ast.Attribute) and (node.attr == "__call__" or ast.unparse(node) == "self.run")
 
-    return all(_holds(lambda one: _only_returns(inspect.unwrap(one).__code__, is_inner), call) for call in calls)
+    def is_plain(call: Any) -> bool:
+        return not hasattr(call, "__wrapped__") and _only_returns(call.__code__, is_inner, is_always=True)
+
+    return all(_holds(is_plain, call) for call in calls)
 
 
 def option(task: Any) -> bool | None:
@@ -119,7 +122,7 @@ def _passes_coroutine(function: Any, outer: tuple[Any, ...] = ()) -> bool:
     return bool(names) and _only_returns(function.__code__, lambda node: getattr(node, "id", None) in names)
 
 
-def _only_returns(code: CodeType, is_inner: Callable[[ast.AST], bool]) -> bool:
+def _only_returns(code: CodeType, is_inner: Callable[[ast.AST], bool], is_always: bool = False) -> bool:
     """Whether the function calls the inner one, and does nothing with the result but return it."""
     if (definition := definition_of(code, code.co_filename)) is None:
         return False
@@ -130,8 +133,10 @@ def _only_returns(code: CodeType, is_inner: Callable[[ast.AST], bool]) -> bool:
         if isinstance(node, ast.Assign) and len(node.targets) == 1 and isinstance(name := node.targets[0], ast.Name):
             reads = [one for one in nodes if isinstance(one, ast.Name) and one.id == name.id and one is not name]
             if reads and all(one in returned for one in reads):
-                returned.append(node.value)
+                returned = [*(one for one in returned if one not in reads), node.value]
     passed = [node.func for node in returned if isinstance(node, ast.Call) and is_inner(node.func)]
+    if is_always and len(passed) < sum(not isinstance(node, ast.Constant | None) for node in returned):
+        return False
     # Such as `function.__name__` in a log line.
     described = [node.value for node in nodes if isinstance(node, ast.Attribute) and node.attr != "__call__"]
     return bool(passed) and all(node in passed or node in described for node in nodes if is_inner(node))

@@ -12,11 +12,9 @@ from celery.exceptions import SoftTimeLimitExceeded
 
 from .._common import django_connections
 from .._common.job import Job
-from . import event_loop, nested_loop, orm_threads, started_work, startup_context
+from . import event_loop, nested_loop, orm_threads, started_work, startup_context, task_kinds
 from .coroutine_run import CoroutineRun
-
-#: How long an interrupted task's work may delay its end, where the process's exit or nothing else would stop it.
-_STOP_SECONDS = 10.0
+from .started_work import STOP_SECONDS
 
 
 def wait(job: Job | None, body: Awaitable[Any]) -> Any:
@@ -24,44 +22,84 @@ def wait(job: Job | None, body: Awaitable[Any]) -> Any:
     outer = started_work.current.get()
     if loop := asyncio._get_running_loop():
         return _wait_on(loop, job, body, outer) if nested_loop.is_possible(loop) else _wait_elsewhere(job, body)
+    # A custom `__call__` may have begun a transaction, which only this thread's ORM calls are in.
+    if job and getattr(job.pool, "is_child", False) and not task_kinds.has_own_call(job.task):
+        return _wait_here(job, body)
     # A thread of a task uses that task's loop, which in a test may be the test's.
     loop = outer.loop if outer and outer.loop.is_running() else event_loop.running()
-    with orm_threads.CallerThread() as thread:
-        run = CoroutineRun(job, loop, thread)
-        context = contextvars.copy_context()
-        context.run(startup_context.apply)
-        context.run(run.start, body, thread.finish)
-        if job:
-            job.run = run
-        interruption = _serve(job, run, thread)
-    if job and job.task and not job.task.request.is_eager:
-        django_connections.close_old()
-    return run.result(interruption)
+    try:
+        with orm_threads.CallerThread() as thread:
+            return _complete(job, CoroutineRun(job, loop, thread), body, thread)
+    finally:
+        django_connections.close_broken()
 
 
-def _serve(job: Job | None, run: CoroutineRun, thread: orm_threads.CallerThread) -> BaseException | None:
+def _wait_here(job: Job, body: Awaitable[Any]) -> Any:
+    """In a child that runs one task at a time. On its main thread, a signal also interrupts code that blocks."""
+    try:
+        with event_loop.serving() as (loop, _):
+            run = CoroutineRun(job, loop, orm_threads.TaskThread(None))
+            return _complete(job, run, body, _LoopRunner(loop))
+    finally:
+        # For what runs in the background, such as a lifespan's heartbeat.
+        event_loop.running()
+
+
+class _LoopRunner:
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.is_finished = False
+        self._loop = loop
+        self._is_running = False
+
+    def finish(self, _: object) -> None:
+        self.is_finished = True
+        if self._is_running:
+            self._loop.stop()
+
+    def serve_one(self, timeout: float) -> None:
+        timer = self._loop.call_later(timeout, self._loop.stop)
+        try:
+            self._is_running = True
+            self._loop.run_forever()
+        finally:
+            self._is_running = False
+            timer.cancel()
+
+
+def _complete(
+    job: Job | None, run: CoroutineRun, body: Awaitable[Any], waiter: orm_threads.CallerThread | _LoopRunner
+) -> Any:
     """A time limit or a termination is raised in this thread. It cancels the coroutine."""
+    context = contextvars.copy_context()
+    context.run(startup_context.apply)
+    context.run(run.start, body, waiter.finish)
+    if job:
+        job.run = run
+    # Otherwise the process exits after a stop. In a pool of threads or greenlets it goes on, and the slot stays taken.
+    holds_slot = job and not getattr(job.pool, "is_exclusive", True)
     interruption: BaseException | None = None
     deadline = math.inf
-    while time.monotonic() < deadline:
+    while True:
         try:
-            if thread.is_finished and not (run.is_interrupted and run.work.is_running()):
+            if waiter.is_finished and not (run.has_left_work and (holds_slot or not run.is_stopped)):
                 break
-            if thread.is_finished and isinstance(interruption, SoftTimeLimitExceeded):
-                deadline = min(deadline, time.monotonic() + _STOP_SECONDS)
-            thread.serve_one(0.02 if thread.is_finished else 0.25)
+            if waiter.is_finished or run.is_stopped:
+                deadline = min(deadline, time.monotonic() + STOP_SECONDS)
+            if time.monotonic() > deadline:
+                if not (holds_slot and run.is_stopped):
+                    break
+                run.work.cancel_subtasks()
+                deadline = math.inf
+            waiter.serve_one(0.02 if waiter.is_finished else 0.25)
         except BaseException as error:
-            if interruption and isinstance(error, KeyboardInterrupt):
+            is_soft = isinstance(error, SoftTimeLimitExceeded)
+            if waiter.is_finished and not is_soft or interruption and isinstance(error, KeyboardInterrupt):
                 raise
-            interruption, stops = error, not isinstance(error, SoftTimeLimitExceeded)
+            interruption = error
             if job:
                 job.interruption = job.interruption or 1
-            run.cancel(stops)
-            # In a pool of threads or greenlets, the process goes on, so the slot stays taken.
-            holds_slot = job and not getattr(job.pool, "is_exclusive", True)
-            if stops:
-                deadline = math.inf if holds_slot else min(deadline, time.monotonic() + _STOP_SECONDS)
-    return interruption
+            run.cancel(stops=not is_soft)
+    return run.result(interruption)
 
 
 def _wait_on(

@@ -47,7 +47,8 @@ final class PythonCalls: Sendable {
             let children = try? JSONParser.parse(Array((call["json"]?.stringValue ?? "").utf8)).arrayValue
             context.run.state.withLock { $0.children = children ?? [] }
         case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
-        case "backend_available": resumeTimeLimits()
+        case "connection_awaited": pauseTimeLimits()
+        case "backend_available", "connection_granted": resumeTimeLimits()
         case let name:
             let step = name == "once" ? Result { try steps.start(CallFields(call)) } : nil
             state.withLock { state in

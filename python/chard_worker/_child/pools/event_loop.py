@@ -16,7 +16,7 @@ from ..._protocol.channel import STOP, Channel
 from ..._runtime import event_loop, lifespans, orm_threads, startup_context
 from ..._runtime.coroutine_run import CoroutineRun
 from ..._runtime.orm_connections import ConnectionLimit
-from ..._runtime.started_work import StartedWork
+from ..._runtime.started_work import STOP_SECONDS
 from ..execution import Executor
 from .shared import SharedPool, exception_type
 
@@ -31,17 +31,17 @@ _Inbox = queue.SimpleQueue[Callable[[], object] | None]
 
 
 class EventLoopPool(SharedPool):
-    def __init__(self, channel: Channel, executor: Executor, connections: int) -> None:
+    def __init__(self, channel: Channel, executor: Executor, connections: int, is_child: bool) -> None:
         super().__init__(channel, executor)
         self._connections = ConnectionLimit.of_django(connections)
         self._thread = threading.local()
-        #: What interrupted jobs have left running.
-        self._left: dict[Job, StartedWork] = {}
+        self._is_child = is_child
+        self._interrupted: dict[Job, CoroutineRun] = {}
 
     def serve(self) -> None:
-        """Runs the loop on this thread. A lifespan that fails to open raises its error before the pool is ready."""
+        """Runs the loop on this thread."""
         with event_loop.serving() as (self._loop, run):
-            self._loop.run_until_complete(lifespans.open_all())
+            self._opening = self._loop.create_task(lifespans.open_at_startup())
             self._all_inboxes = [self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)]
             self._inboxes = itertools.cycle(self._all_inboxes)
             self._loop.call_soon(own_threads.start, self._read)
@@ -71,9 +71,9 @@ class EventLoopPool(SharedPool):
         def run() -> None:
             startup_context.apply()
             end = self._executor.run(job)
-            if self._left and (work := self._left.pop(job, None)) and work.is_running():
+            if self._interrupted and (stopped := self._interrupted.pop(job, None)) and stopped.has_left_work:
                 self._channel.send_end(job.order.job, end, is_running=True)
-                self._suspend(lambda resume: self._loop.call_soon_threadsafe(self._when_stopped, work, resume))
+                self._suspend(self._loop.call_soon_threadsafe, self._when_stopped, stopped, self._loop.time())
             # Its exception refers to the job.
             job.run = None
             self.finish(job, end)
@@ -103,7 +103,7 @@ class EventLoopPool(SharedPool):
             run.cancel(stops=job.interruption == STOP)
         self._suspend(run.start, body)
         if run.is_interrupted:
-            self._left[job] = run.work
+            self._interrupted[job] = run
         elif is_handler:
             job.run = earlier
         return run.result(exception_type(job)() if run.is_interrupted else None)
@@ -119,8 +119,11 @@ class EventLoopPool(SharedPool):
             begin(*arguments, lambda _: done.set())
             done.wait()
 
-    def _when_stopped(self, work: StartedWork, resume: Callable[[object], None]) -> None:
-        if work.is_running():
-            self._loop.call_later(0.02, self._when_stopped, work, resume)
-        else:
-            resume(None)
+    def _when_stopped(self, run: CoroutineRun, since: float, resume: Callable[[object], None]) -> None:
+        if not run.has_left_work:
+            return resume(None)
+        # The worker replaces a child instead.
+        if not self._is_child and run.is_stopped and self._loop.time() > since + STOP_SECONDS:
+            run.work.cancel_subtasks()
+            since = self._loop.time()
+        self._loop.call_later(0.02, self._when_stopped, run, since, resume)

@@ -56,13 +56,13 @@ class ExclusivePool:
         #: What `worker_process_shutdown` reports.
         self.exit_code = 0
         self._own_handlers: dict[int, Any] = {}
-        self._is_child = False
+        self.is_child = False
         #: Signals that have arrived without a frame. It may still be unread.
         self._unexplained: set[int] = set()
 
     def serve(self) -> None:
         """Serves a child of the prefork pool."""
-        self._is_child = True
+        self.is_child = True
         for number in _RAISING:
             if number in (signal.SIGUSR1, signal.SIGQUIT) or signal.getsignal(number) is not signal.SIG_IGN:
                 signal.signal(number, self._on_raising_signal)
@@ -157,7 +157,7 @@ class ExclusivePool:
         if order.kind != INTERRUPT or order.job != job.order.job:
             return
         number = _signal_of(order)
-        if order.flags & SIGNAL and self._is_child:
+        if order.flags & SIGNAL and self.is_child:
             job.signals |= {number}
             self.post(job, {"name": "alive"})
             if number in self._unexplained:
