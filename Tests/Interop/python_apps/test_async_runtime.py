@@ -144,6 +144,20 @@ def test_only_a_changed_session_keeps_its_connection_and_waiting_for_one_uses_no
     stays(lambda: waiting.state == "PENDING", 2.5)
     proj.open("session")
     assert "public" in waiting.get(WAIT)
+    # As if the task with the connection were waiting for the other one.
+    proj.send("sql", "SET search_path TO a", kwargs={"holds": "gate"})
+    proj.noted("queried", 4)
+    assert proj.call("sql", "SELECT 1") == 1
+
+
+def test_a_task_has_the_tenant_that_a_receiver_has_chosen(proj, services):
+    login = conninfo_to_dict(services.url("postgres1"))
+    database = {"ENGINE": "django_tenants.postgresql_backend", "NAME": login.pop("dbname"), "OPTIONS": login}
+    source = DJANGO.format(database=database).replace("DATABASES", "INSTALLED_APPS=APPS, DATABASES")
+    receiver = "signals.task_prerun.connect(lambda task_id, **_: connection.set_schema(task_id), weak=False)"
+    proj.write(f"APPS = ['django.contrib.contenttypes']\n{source}\n{receiver}").start("-c", "1", CHARD_PYTHON=PYTHON)
+    results = [proj.send("sql", "SHOW search_path", task_id=f"tenant{number}") for number in range(8)]
+    assert [one.get(WAIT) for one in results] == [f"{one.id}, public" for one in results]
 
 
 LEAVES_WORK = """
@@ -204,6 +218,15 @@ def test_a_child_with_a_thread_that_never_ends_is_replaced_after_its_other_tasks
     proj.open()
     assert neighbour.get(WAIT) == child and ended(following).state == "SUCCESS"
     assert proj.notes("began")[1][1] != child and not is_alive(child)
+
+
+def test_a_soft_limit_alone_does_not_end_a_thread(proj):
+    worker = proj.write(LEAVES_WORK).start("-c", "1")
+    proj.open("open")
+    assert isinstance(ended(proj.send("export", "soft_time_limit", soft_time_limit=2)).result, SoftTimeLimitExceeded)
+    worker.wait_for_log("it keeps its slot until its threads end")
+    assert proj.call("neighbour", "open") == proj.noted("began")[0][1]
+    proj.open("soft_time_limit")
 
 
 def test_a_subtask_is_cancelled_in_the_end_if_its_process_cannot_be_replaced(proj):

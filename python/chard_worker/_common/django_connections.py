@@ -1,4 +1,4 @@
-"""Closes Django's database connections, if the app uses Django. A library may import it without any settings."""
+"""Django's database connections, if the app uses Django. A library may import it without any settings."""
 
 import sys
 from typing import Any
@@ -26,6 +26,19 @@ def close_broken() -> None:
                 one.close()
 
     _call(close)
+
+
+def tenants() -> list[tuple[str, Any, bool]] | None:
+    """What django-tenants has set on this thread's connections."""
+    if "django_tenants.postgresql_backend.base" not in sys.modules:
+        return None
+    connections = sys.modules["django.db"].connections.all()
+    return [(one.alias, one.tenant, one.include_public_schema) for one in connections if hasattr(one, "set_tenant")]
+
+
+def set_tenants(chosen: list[tuple[str, Any, bool]] | None) -> None:
+    for alias, tenant, includes_public in chosen or ():
+        sys.modules["django.db"].connections[alias].set_tenant(tenant, includes_public)
 
 
 def _call(function: Any) -> None:

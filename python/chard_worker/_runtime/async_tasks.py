@@ -79,7 +79,7 @@ def _replace(owner: Any, name: str, wrap: _Wrap, task: Any, undo: contextlib.Exi
 def _awaiting_body(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
     def run(*args: Any, **kwargs: Any) -> Any:
         job, is_applied = current_job.get(), inline_calls.is_applied(task)
-        if job is None or job.task is not task or job.is_called:
+        if job is None or job.task is not task or job.is_called or job.run and _is_on_loop():
             # Other code that calls the task gets the coroutine.
             result = function(*args, **kwargs)
             return inline_calls.complete(result) if is_applied else result
@@ -93,6 +93,10 @@ def _awaiting_body(task: Any, function: Callable[..., Any]) -> Callable[..., Any
             job.is_called = not task_kinds.has_own_call(task)
 
     return run
+
+
+def _is_on_loop() -> bool:
+    return sys.modules["asyncio"]._get_running_loop() is not None
 
 
 def _awaiting_handler(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:

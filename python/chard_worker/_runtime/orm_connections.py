@@ -25,7 +25,8 @@ from .sql_state import leaves_no_state
 logger = logging.getLogger("chard_worker")
 #: A task that makes one query after another keeps its connection.
 _IDLE_SECONDS = 0.1
-_REPORT_SECONDS = 30
+#: The tasks with connections may be waiting for one without, for example on the app's own lock.
+_STUCK_SECONDS = 10
 _BASE = "django.db.backends.base.base"
 #: These leave no state in the session that outlasts a transaction, or state that each new connection gets.
 _STATELESS = {
@@ -63,7 +64,7 @@ class ConnectionLimit:
 
     def acquire(self, permit: "Permit") -> None:
         with self._lock:
-            if self._free:
+            if self._free > 0:
                 self._free, permit.is_held = self._free - 1, True
                 return
             permit.turn.clear()
@@ -84,13 +85,16 @@ class ConnectionLimit:
     def release(self, permit: "Permit") -> None:
         with self._lock:
             self._idle.pop(permit, None)
-            permit.is_held, self._last_release = False, time.monotonic()
+            permit.is_held = False
             if self._waiting:
-                successor = self._waiting.popleft()
-                successor.is_held = True
-                successor.turn.set()
+                self._grant_next()
             else:
                 self._free += 1
+
+    def _grant_next(self) -> None:
+        successor = self._waiting.popleft()
+        successor.is_held, self._last_release = True, time.monotonic()
+        successor.turn.set()
 
     def begin_idling(self, permit: "Permit") -> None:
         with self._lock:
@@ -113,12 +117,13 @@ class ConnectionLimit:
                     # A cursor may be closed without another call, so a later round tries again.
                     del self._idle[permit]
                     self._idle[permit] = now
-                if is_stuck := now - self._last_release > _REPORT_SECONDS:
-                    self._last_release = now
+                if is_stuck := now - self._last_release > _STUCK_SECONDS:
+                    self._free -= 1
+                    self._grant_next()
             if is_stuck:
-                text = "%d async tasks wait for a database connection, because others keep all %d of this process; "
-                text += "if the database allows more, raise chard_async_connections"
-                logger.warning(text, waiting, self._count)
+                text = "async tasks have kept this process's %d database connections for %d s, so another one is "
+                text += "opened; if the database allows more, raise chard_async_connections"
+                logger.warning(text, self._count, _STUCK_SECONDS)
             for permit in idle:
                 permit.reclaim()
             time.sleep(_IDLE_SECONDS / 4)
@@ -174,6 +179,8 @@ class Permit:
 
     def connects(self, connection: Any) -> None:
         if connection.vendor == "sqlite":
+            # A cursor that stayed open between calls would keep other tasks from writing.
+            connection.features.can_use_chunked_reads = False
             return self._lock_file()
         if not self.is_held:
             self._limit.acquire(self)
@@ -197,9 +204,7 @@ class Permit:
 
     def _lock_file(self) -> None:
         """SQLite has no connections to run out of, but it fails a transaction that meets another one."""
-        if not self._has_file_lock:
-            with _without_time_limits() if _file_lock.locked() else contextlib.nullcontext():
-                self._has_file_lock = _file_lock.acquire()
+        self._has_file_lock = self._has_file_lock or _file_lock.acquire()
 
     def _is_replaceable(self) -> bool:
         return not (self._has_state or self._unexplained or self._cursors or self._is_in_transaction())

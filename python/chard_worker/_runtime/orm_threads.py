@@ -43,9 +43,12 @@ def use(thread: ORMThread) -> None:
 
 
 class TaskThread:
-    """A thread that starts with the task's first call, and closes its connections when the task has ended."""
+    """A thread that starts with the task's first call, and closes its connections when the task has ended.
 
-    __slots__ = ("_limit", "_executor", "_permit", "_last", "_has_ended")
+    It has the tenant of the thread that creates it, where `task_prerun` receivers choose one.
+    """
+
+    __slots__ = ("_limit", "_executor", "_permit", "_last", "_has_ended", "_tenants")
 
     def __init__(self, limit: ConnectionLimit | None, has_ended: bool = False) -> None:
         self._limit = limit
@@ -53,10 +56,11 @@ class TaskThread:
         self._permit: Permit | None = None
         self._last: Future[Any] | None = None
         self._has_ended = has_ended
+        self._tenants = django_connections.tenants()
 
     def submit(self, call: Callable[..., Any], /, *args: Any) -> "Future[Any]":
         if self._executor is None:
-            self._executor = ThreadPoolExecutor(1, "chard-orm")
+            self._executor = ThreadPoolExecutor(1, "chard-orm", django_connections.set_tenants, (self._tenants,))
             self._permit = Permit(self._limit, self._executor) if self._limit else None
         call = functools.partial(call, *args)
         last = self._last = self._executor.submit(functools.partial(self._permit.run, call) if self._permit else call)
@@ -79,6 +83,8 @@ class TaskThread:
             for subtask in (left := set(subtasks)):
                 subtask.add_done_callback(close_after_last)
             return
+        # Such as after the task's own timeout. The call must not run after the task has ended.
+        self.interrupt()
         is_idle = self._last and self._last.done()
         if (closed := self._close()) and is_idle:
             # So that the task's locks in the database are free when its result is stored.

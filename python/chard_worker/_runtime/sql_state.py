@@ -9,10 +9,11 @@ _CALLS = re.compile(r"""(\binto\s+[\w."`]*?)?\b(\w+)["`]?\s*\(""", re.I)
 #: Any other function may set something, as `set_config` and `pg_advisory_lock` do.
 _HARMLESS = set(
     """
-    abs all and any array array_agg as avg between by cast coalesce concat conflict count date_trunc dense_rank distinct
-    else exists extract filter from greatest in join json_agg jsonb_agg lateral least length lower max min not now
-    nullif on or over rank returning round row_number select set string_agg sum then union unnest upper using values
-    when where
+    abs all and any array array_agg as avg between by cast ceil coalesce concat conflict count date date_part date_trunc
+    dense_rank distinct else exists extract filter floor from greatest in join json_agg json_build_object jsonb_agg
+    jsonb_build_object lag lateral lead least left length lower max md5 min not now nullif on or over random rank
+    replace returning right round row_number select set string_agg substr substring sum then to_char to_date to_jsonb
+    to_timestamp to_tsquery to_tsvector trim union unnest upper using values when where
     """.split()
 )
 _MAX_LENGTH = 10_000

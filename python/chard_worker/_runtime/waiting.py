@@ -77,13 +77,15 @@ def _complete(
         job.run = run
     # Otherwise the process exits after a stop. In a pool of threads or greenlets it goes on, and the slot stays taken.
     holds_slot = job and not getattr(job.pool, "is_exclusive", True)
+    # Only Chard's worker has limits that the threads of a task with a soft limit must stay within.
+    is_under_chard = job and hasattr(job.pool, "is_exclusive")
     interruption: BaseException | None = None
     deadline = math.inf
     while True:
         try:
             if waiter.is_finished and not (run.has_left_work and (holds_slot or not run.is_stopped)):
                 break
-            if waiter.is_finished or run.is_stopped:
+            if run.is_stopped or waiter.is_finished and not is_under_chard:
                 deadline = min(deadline, time.monotonic() + STOP_SECONDS)
             if time.monotonic() > deadline:
                 if not (holds_slot and run.is_stopped):
@@ -93,8 +95,9 @@ def _complete(
             waiter.serve_one(0.02 if waiter.is_finished else 0.25)
         except BaseException as error:
             is_soft = isinstance(error, SoftTimeLimitExceeded)
-            if waiter.is_finished and not is_soft or interruption and isinstance(error, KeyboardInterrupt):
+            if waiter.is_finished and not (is_soft or holds_slot) or interruption and type(error) is KeyboardInterrupt:
                 raise
+            run.is_stopped |= not is_soft
             interruption = error
             if job:
                 job.interruption = job.interruption or 1

@@ -54,6 +54,20 @@ extension PythonPool {
         }
     }
 
+    /// Lets the threads of an async task that has ended at its soft limit go on, until its hard limit if it has one.
+    func leave(_ job: PythonJob, for time: Duration?) {
+        job.state.withLock { $0.isAbandoned = true }
+        maintain()
+        Task { [self] in
+            try? await Task.sleep(for: time ?? Self.exitLimit)
+            guard isRunning(job) else { return }
+            guard time == nil else { return abandon(job, signal: SIGKILL) }
+            logger.warning(
+                "\(Self.stillRunning(job)); it keeps its slot until its threads end, so give it a time_limit"
+            )
+        }
+    }
+
     /// Kills a job at its hard time limit. As under Celery, a prefork child first gets a moment for its `finally` blocks.
     func kill(_ job: PythonJob) {
         let fork = state.withLock { state -> Fork? in
