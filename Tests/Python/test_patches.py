@@ -36,7 +36,7 @@ DOCUMENTED = set(
 NOT_BORROWED = {"_replace", "_items", "_worker", "_queue", "_fields", "_fut_waiter", "_sock", "_target"}
 NOT_BORROWED |= {"_placed_lines", "_expression", "_is_term", "_self_wrapper", "_error", "_perform", "_value", "_name"}
 NOT_BORROWED |= {"_values", "_thread_id", "_event_loop_policy", "_loop", "_ready", "_run_once", "_prepare_cursor"}
-NOT_BORROWED |= {"_execute_with_wrappers"}
+NOT_BORROWED |= {"_execute_with_wrappers", "_get_running_loop"}
 ALL_ENTRIES = """
 from chard_worker import _patches as patches
 from chard_worker._patches import declared
