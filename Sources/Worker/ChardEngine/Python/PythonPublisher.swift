@@ -56,7 +56,7 @@ final class PythonPublisher: EngineComponent {
     func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
         var (message, nacks) = (sent.message, 0)
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
-        var isDeclared = false
+        var (isDeclared, failedDeclarations) = (false, 0)
         message.request(token)
         let warning = clock.spawn { [self] in
             guard (try? await clock.sleep(for: .seconds(2))) != nil else { return }
@@ -64,8 +64,10 @@ final class PythonPublisher: EngineComponent {
         }
         defer { warning.cancel() }
         while true {
+            var isSent = false
             do throws(BrokerError) {
                 try await declare(sent.declarations, again: isDeclared)
+                isSent = true
                 try await celery.publish([message], timeout: sent.continuesTask ? nil : Self.senderTimeout)
                 return true
             } catch {
@@ -75,6 +77,12 @@ final class PythonPublisher: EngineComponent {
                     continue
                 }
                 if error.kind == .rejected { nacks += 1 }
+                // The server may just have become a replica, and the next attempt goes to the next URL.
+                if !sent.continuesTask, !isSent, error.kind == .unavailable, failedDeclarations < 2 {
+                    failedDeclarations += 1
+                    await delays.sleep(clock)
+                    continue
+                }
                 guard sent.continuesTask, !error.isRefusal, nacks < Self.attemptsAfterNack else { throw error }
                 troubles.note("sending a task's message", error)
             }
