@@ -342,10 +342,13 @@ def test_term_finishes_what_runs_and_returns_the_rest(worker, queue, bare, make_
     sent = [bare.send_task(queue, "examples.abortable", (600,)) for _ in range(12)]
     eventually(lambda: bare.ready(queue) == 0, WAIT, every=0.005, what="all in the worker")
     process.wait_for_log(loglines.received(sent[1]))
+    app = make_app(queue)
+    # Messages that are still on their way are returned too, but not counted.
+    inspect = app.control.inspect([process.name], limit=1, timeout=5)
+    eventually(lambda: len((inspect.reserved() or {}).get(process.name, ())) == 10, WAIT, what="ten reserved tasks")
     process.signal(number)
     process.wait_for_log(loglines.ANY_WARM_SHUTDOWN)
     eventually(lambda: bare.consumers(queue) == 0, WAIT, what="the end of consuming")
-    app = make_app(queue)
     for one in sent:
         AbortableAsyncResult(one, app=app).abort()
     assert process.wait(30) == (1 if number == signal.SIGINT else 0)       # as Celery's worker
