@@ -441,13 +441,13 @@ def test_term_ends_a_worker_that_would_start_anew(worker, queue, bare, make_app)
 def test_what_only_the_start_needed_leaves_memory(worker, queue, make_app):
     process = worker(queue)
 
-    def code():
-        """Kilobytes of files in memory, the program's code most of all."""
-        return next(int(line.split()[1]) for line in Path(f"/proc/{process.pid}/status").read_text().splitlines()
-                    if line.startswith("RssFile:"))
-    begun = code()
+    def share_of_peak():
+        """Of the files in memory, the program's code most of all. The first release can precede any measurement."""
+        status = Path(f"/proc/{process.pid}/status").read_text()
+        files, peak, own = (int(re.search(rf"{name}:\s*(\d+)", status)[1]) for name in ("RssFile", "VmHWM", "RssAnon"))
+        return files / (peak - own)
     # Some of it comes back within a second. Without being let go of, it never gets less.
-    eventually(lambda: code() < 0.9 * begun, 30, every=0.5, what="less code in memory")
+    eventually(lambda: share_of_peak() < 0.9, 30, every=0.5, what="less code in memory")
     assert make_app(queue).send_task("examples.add", (1, 2)).get(timeout=WAIT) == 3
 
 
