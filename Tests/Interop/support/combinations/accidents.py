@@ -53,7 +53,7 @@ def outage(site):
         site.open("gate")
 
         def is_far_enough(one):
-            return one.line("passed") and server in site.case_of(one).waits_for
+            return one.line("leaving") and server in site.case_of(one).waits_for
 
         site.wait(
             lambda: all(is_far_enough(one) for one in site.running() if one.start.run in held), "the tasks to end"

@@ -62,9 +62,12 @@ class Job:
         self.note("effect", part=part)
         if part == 1:
             self.note("gate")
-            while not (self.folder / "gate.open").exists():
-                await self.idle()
-            self.note("passed")
+            try:
+                while not (self.folder / "gate.open").exists():
+                    await self.idle()
+            finally:
+                # Also if a time limit stops it here, after which a step waits for Redis to record the doubt.
+                self.note("leaving")
 
 
 # Features
