@@ -2,6 +2,7 @@
 
 import signal
 import time
+from unittest.mock import Mock
 
 import pytest
 from celery import signals
@@ -51,6 +52,20 @@ def test_a_hard_limit_fails_the_task_once(scene, late):
     end = scene.endings.hard_limit(scene.message, 5, late)
     assert end[:2] == (channel.FAILED, ACKNOWLEDGE) and end.text.startswith("TimeLimitExceeded(5")
     scene.assert_failed_once(TimeLimitExceeded)
+
+
+def test_a_hard_limit_is_logged_once_during_an_outage(scene, caplog, monkeypatch):
+    with monkeypatch.context() as outage:
+        outage.setattr(type(scene.app.backend), "store_result", Mock(side_effect=ConnectionError))
+        for _ in range(3):
+            with pytest.raises(ConnectionError):
+                scene.endings.hard_limit(scene.message, 5, False)
+    scene.endings.hard_limit(scene.message, 5, False)
+    assert caplog.text.count("Hard time limit") == 1
+    scene.assert_failed_once(TimeLimitExceeded)
+    # A later message with the same ID has its own line.
+    scene.endings.hard_limit(scene.message, 5, False)
+    assert caplog.text.count("Hard time limit") == 2
 
 
 def test_a_hard_limit_keeps_the_stack(scene, caplog):

@@ -2,6 +2,7 @@
 
 import contextlib
 import importlib
+import logging
 import traceback
 from collections.abc import Iterator
 from datetime import datetime
@@ -36,6 +37,8 @@ class Endings:
         self._worker = worker
         self._app = worker.app
         self._accept = accept
+        #: The tasks whose hard time limit is logged, but could not be stored.
+        self._unstored: set[str] = set()
         inline_calls.install(self._app)
         if any(map(async_tasks.async_handlers, self._app.tasks.values())):
             async_tasks.prepare(self._app)
@@ -56,7 +59,7 @@ class Endings:
         request, error = recorded.request, TimeLimitExceeded(limit)
         text = f"Traceback (most recent call last):\n{stack}{''.join(traceback.format_exception_only(error))}"
         with _running(request, acks_late=late):
-            with _storing_traceback(request, text):
+            with _storing_traceback(request, text), _logging_limit_once(request.id, self._unstored):
                 request.on_timeout(False, limit)
             if stack:
                 logger.warning("Task %s[%s] was stopped at:\n%s", request.name, request.id, stack.rstrip())
@@ -192,6 +195,23 @@ def _running(request: Any, **options: bool) -> Iterator[None]:
     finally:
         task.request_stack.pop()
         vars(task).update(before)
+
+
+@contextlib.contextmanager
+def _logging_limit_once(task_id: str, unstored: set[str]) -> Iterator[None]:
+    """Celery logs a time limit before it stores it, which the worker repeats while the backend is unavailable."""
+
+    def is_other(record: logging.LogRecord) -> bool:
+        return not (str(record.msg).startswith("Hard time limit") and task_id in record.getMessage())
+
+    if task_id in unstored:
+        logger.addFilter(is_other)
+    unstored.add(task_id)
+    try:
+        yield
+        unstored.discard(task_id)
+    finally:
+        logger.removeFilter(is_other)
 
 
 @contextlib.contextmanager
