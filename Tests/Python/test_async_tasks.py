@@ -11,8 +11,10 @@ import pytest
 from billiard.pool import soft_timeout_sighandler
 from celery import Task, signals
 from celery.app import trace
+from celery.exceptions import SoftTimeLimitExceeded
 from chard_worker import ChardError, lifespan
 from chard_worker._runtime import async_tasks, celery_worker, sql_state, started_work, task_kinds  # noqa: F401
+from chard_worker._runtime.coroutine_run import CoroutineRun
 from chard_worker.testing import Chard
 from support.tasks import Child, define, deliver
 
@@ -230,6 +232,28 @@ def test_a_soft_limit_waits_for_the_tasks_threads_and_leaves_its_subtasks(app):
     signal.signal(signal.SIGUSR1, soft_timeout_sighandler)
     assert "SoftTimeLimitExceeded" in str(start_celery(app)(job))
     assert events[1:] == ["thread ended"] and not events[0].done()
+
+
+@pytest.mark.parametrize("is_on_its_way", [False, True])
+def test_a_soft_limit_during_the_start_cancels_the_coroutine(app, monkeypatch, is_on_its_way):
+    events, start = [], CoroutineRun.start
+
+    def interrupted(*args):
+        monkeypatch.setattr(CoroutineRun, "start", start)
+        if is_on_its_way:
+            start(*args)
+        raise SoftTimeLimitExceeded()
+
+    @app.task
+    async def job():
+        try:
+            await asyncio.sleep(30)
+        except asyncio.CancelledError:
+            events.append("cancelled")
+            raise
+
+    monkeypatch.setattr(CoroutineRun, "start", interrupted)
+    assert "SoftTimeLimitExceeded" in str(start_celery(app)(job)) and events == ["cancelled"]
 
 
 def test_a_librarys_subtask_is_not_the_tasks_work(app):

@@ -14,7 +14,9 @@ from .started_work import StartedWork
 class CoroutineRun:
     """`orm` runs the calls of `sync_to_async`. Without it, they run where those of the caller would."""
 
-    __slots__ = ("task", "work", "_job", "_orm", "_value", "_error", "_cancellations", "is_stopped", "_has_ended")
+    __slots__ = (
+        "task", "work", "_job", "_orm", "_value", "_error", "_cancellations", "is_stopped", "_has_begun", "_has_ended",
+    )  # fmt: skip
 
     def __init__(self, job: Job | None, loop: asyncio.AbstractEventLoop, orm: orm_threads.ORMThread | None) -> None:
         #: Set while it runs.
@@ -23,7 +25,7 @@ class CoroutineRun:
         self._job, self._orm = job, orm
         self._value: Any = None
         self._error: BaseException | None = None
-        self._cancellations, self.is_stopped, self._has_ended = 0, False, False
+        self._cancellations, self.is_stopped, self._has_begun, self._has_ended = 0, False, False, False
 
     @classmethod
     async def awaited(cls, job: Job | None, body: Awaitable[Any]) -> Any:
@@ -45,8 +47,12 @@ class CoroutineRun:
         return self.is_interrupted and self.work.is_running(only_calls=not self.is_stopped)
 
     def start(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
-        """The body gets a copy of the caller's context variables. `on_end` is called on the loop."""
-        self.work.loop.call_soon_threadsafe(self._create_task, body, on_end)
+        """The body gets a copy of the caller's context variables. `on_end` is called on the loop.
+
+        A caller that was interrupted may call it again. The body starts once.
+        """
+        if not self._has_begun:
+            self.work.loop.call_soon_threadsafe(self._create_task, body, on_end)
 
     def cancel(self, stops: bool) -> None:
         """From any thread. With `stops`, the outcome no longer counts."""
@@ -68,7 +74,9 @@ class CoroutineRun:
         return value
 
     def _create_task(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
-        self._error = _NOT_STARTED
+        if self._has_begun:
+            return
+        self._has_begun, self._error = True, _NOT_STARTED
         self.work.loop.create_task(self._perform(body)).add_done_callback(on_end)
 
     def _cancel(self) -> None:

@@ -72,7 +72,6 @@ def _complete(
     """A time limit or a termination is raised in this thread. It cancels the coroutine."""
     context = contextvars.copy_context()
     context.run(startup_context.apply)
-    context.run(run.start, body, waiter.finish)
     if job:
         job.run = run
     # Otherwise the process exits after a stop. In a pool of threads or greenlets it goes on, and the slot stays taken.
@@ -83,19 +82,22 @@ def _complete(
     deadline = math.inf
     while True:
         try:
-            if waiter.is_finished and not (run.has_left_work and (holds_slot or not run.is_stopped)):
-                break
-            if run.is_stopped or waiter.is_finished and not is_under_chard:
-                deadline = min(deadline, time.monotonic() + STOP_SECONDS)
-            if time.monotonic() > deadline:
-                if not (holds_slot and run.is_stopped):
-                    break
-                run.work.cancel_subtasks()
-                deadline = math.inf
-            waiter.serve_one(0.02 if waiter.is_finished else 0.25)
+            # A signal can raise anywhere, so this includes the start and the jump to each next turn.
+            context.run(run.start, body, waiter.finish)
+            while not waiter.is_finished or run.has_left_work and (holds_slot or not run.is_stopped):
+                if run.is_stopped or waiter.is_finished and not is_under_chard:
+                    deadline = min(deadline, time.monotonic() + STOP_SECONDS)
+                if time.monotonic() > deadline:
+                    if not (holds_slot and run.is_stopped):
+                        break
+                    run.work.cancel_subtasks()
+                    deadline = math.inf
+                waiter.serve_one(0.02 if waiter.is_finished else 0.25)
+            break
         except BaseException as error:
             is_soft = isinstance(error, SoftTimeLimitExceeded)
-            if waiter.is_finished and not (is_soft or holds_slot) or interruption and type(error) is KeyboardInterrupt:
+            persists = interruption and type(error) in (KeyboardInterrupt, RecursionError)
+            if persists or waiter.is_finished and not (is_soft or holds_slot):
                 raise
             run.is_stopped |= not is_soft
             interruption = error
@@ -112,10 +114,10 @@ def _wait_on(
     run, ended = CoroutineRun(job, loop, None), list[object]()
     if job:
         job.run = run
-    run.start(body, ended.append)
-    if outer:
-        outer.inner = run
     try:
+        if outer:
+            outer.inner = run
+        run.start(body, ended.append)
         nested_loop.run_until(loop, lambda: bool(ended))
     except BaseException:
         run.cancel(stops=True)
