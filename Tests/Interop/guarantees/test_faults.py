@@ -6,14 +6,13 @@ import re
 import shutil
 import signal
 import time
-from pathlib import Path
 
 import pytest
 from celery.contrib.abortable import AbortableAsyncResult
 from celery.result import AsyncResult
 
 from conftest import EXAMPLE_WORKER
-from support import catalogue, loglines
+from support import catalogue, loglines, proc
 from support.load import SEED, Load, Publisher
 from support.waiting import eventually
 
@@ -443,8 +442,7 @@ def test_what_only_the_start_needed_leaves_memory(worker, queue, make_app):
 
     def share_of_peak():
         """Of the files in memory, the program's code most of all. The first release can precede any measurement."""
-        status = Path(f"/proc/{process.pid}/status").read_text()
-        files, peak, own = (int(re.search(rf"{name}:\s*(\d+)", status)[1]) for name in ("RssFile", "VmHWM", "RssAnon"))
+        peak, own, files = (proc.memory(process.pid, field) for field in ("VmHWM", "RssAnon", "RssFile"))
         return files / (peak - own)
     # Some of it comes back within a second. Without being let go of, it never gets less.
     eventually(lambda: share_of_peak() < 0.9, 30, every=0.5, what="less code in memory")
