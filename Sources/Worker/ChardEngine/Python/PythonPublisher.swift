@@ -56,7 +56,8 @@ final class PythonPublisher: EngineComponent {
     func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
         var (message, nacks) = (sent.message, 0)
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
-        var (isDeclared, failedDeclarations) = (false, 0)
+        var isDeclared = false
+        let deadline = clock.now.advanced(by: Self.senderTimeout)
         message.request(token)
         let warning = clock.spawn { [self] in
             guard (try? await clock.sleep(for: .seconds(2))) != nil else { return }
@@ -78,9 +79,9 @@ final class PythonPublisher: EngineComponent {
                 }
                 if error.kind == .rejected { nacks += 1 }
                 // The server may just have become a replica, and the next attempt goes to the next URL.
-                if !sent.continuesTask, !isSent, error.kind == .unavailable, failedDeclarations < 2 {
-                    failedDeclarations += 1
+                if !sent.continuesTask, !isSent, error.kind == .unavailable, clock.now < deadline {
                     await delays.sleep(clock)
+                    try Task.checkCancellation()
                     continue
                 }
                 guard sent.continuesTask, !error.isRefusal, nacks < Self.attemptsAfterNack else { throw error }
