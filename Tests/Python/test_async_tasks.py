@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import functools
+import queue
 import signal
 import threading
 from unittest.mock import Mock
@@ -13,7 +14,14 @@ from celery import Task, signals
 from celery.app import trace
 from celery.exceptions import SoftTimeLimitExceeded
 from chard_worker import ChardError, lifespan
-from chard_worker._runtime import async_tasks, celery_worker, sql_state, started_work, task_kinds  # noqa: F401
+from chard_worker._runtime import (  # noqa: F401
+    async_tasks,
+    celery_worker,
+    orm_connections,
+    sql_state,
+    started_work,
+    task_kinds,
+)
 from chard_worker._runtime.coroutine_run import CoroutineRun
 from chard_worker.testing import Chard
 from support.tasks import Child, define, deliver
@@ -305,6 +313,22 @@ def test_a_task_class_can_run_the_coroutine_in_its_own_way(app, base):
         return values.pop()[0]
 
     assert not task_kinds.is_async(app.tasks[job.name]) and start_celery(app)(job) == 42
+
+
+def test_no_connection_is_granted_beyond_djangos_pool(monkeypatch):
+    monkeypatch.setattr(orm_connections, "_install", lambda: None)
+    monkeypatch.setattr(orm_connections, "_STUCK_SECONDS", 0)
+    warnings = queue.SimpleQueue()
+    monkeypatch.setattr(orm_connections.logger, "warning", lambda text, *values: warnings.put(text % values))
+    limit = orm_connections.ConnectionLimit(1, pool_size=2)
+    first, extra, last = (orm_connections.Permit(limit, None) for _ in range(3))
+    limit.acquire(first)
+    limit.acquire(extra)
+    threading.Thread(target=limit.acquire, args=[last], daemon=True).start()
+    assert "another one" in warnings.get(timeout=30) and "others wait" in warnings.get(timeout=30)
+    assert not last.is_held
+    limit.release(first)
+    assert last.is_held
 
 
 STATELESS = ["SELECT 1;", "select count(*) from a where b in (1) and c @> %s", 'INSERT INTO shop."a" (b) VALUES (%s)']

@@ -19,7 +19,7 @@ from types import FrameType
 from typing import Any
 
 from .._common import django_connections, own_threads
-from .._common.job import current_job
+from .._common.job import Job, current_job
 from .sql_state import leaves_no_state
 
 logger = logging.getLogger("chard_worker")
@@ -35,9 +35,31 @@ _STATELESS = {
     ("django.db.transaction", "__exit__"),
     (_BASE, "connect"),
 }
-#: Held from a call's first use of SQLite to its end.
-_file_lock = threading.Lock()
 _thread = threading.local()
+
+
+class _FileLock:
+    """Held from a call's first use of SQLite to its end."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._holder: Job | None = None
+
+    def acquire(self) -> None:
+        is_held = self._lock.acquire(blocking=False)
+        while not is_held:
+            # A stopped task's call may never end, and its child is replaced only after the other tasks.
+            holder = self._holder
+            with contextlib.nullcontext() if holder and holder.interruption else _without_time_limits():
+                is_held = self._lock.acquire(timeout=1)
+        self._holder = current_job.get()
+
+    def release(self) -> None:
+        self._holder = None
+        self._lock.release()
+
+
+_file_lock = _FileLock()
 
 
 class ConnectionLimit:
@@ -50,10 +72,11 @@ class ConnectionLimit:
         pools = [one.get("OPTIONS", {}).get("pool") for one in conf.settings.DATABASES.values()]
         # Beyond the size of Django's own pool, a task would fail after that pool's timeout.
         sizes = [4 if one is True else one.get("max_size") or one.get("min_size", 4) for one in pools if one]
-        return cls(min([count, *sizes]))
+        return cls(min([count, *sizes]), min(sizes, default=math.inf))
 
-    def __init__(self, count: int) -> None:
+    def __init__(self, count: int, pool_size: float) -> None:
         self._free = self._count = count
+        self._pool_size = pool_size
         self._lock = threading.Lock()
         self._waiting: deque[Permit] = deque()
         #: The permits whose connections may be closed, each since when, oldest first.
@@ -118,12 +141,16 @@ class ConnectionLimit:
                     del self._idle[permit]
                     self._idle[permit] = now
                 if is_stuck := now - self._last_release > _STUCK_SECONDS:
-                    self._free -= 1
-                    self._grant_next()
+                    self._last_release = now
+                    if grows := self._count - self._free < self._pool_size:
+                        self._free -= 1
+                        self._grant_next()
             if is_stuck:
-                text = "async tasks have kept this process's %d database connections for %d s, so another one is "
-                text += "opened; if the database allows more, raise chard_async_connections"
-                logger.warning(text, self._count, _STUCK_SECONDS)
+                text = "async tasks have kept this process's %d database connections for %d s, so %s; if the database "
+                text += "allows more, raise %s"
+                effect = "another one is opened" if grows else "others wait"
+                setting = "chard_async_connections" if grows else "max_size in Django's option pool"
+                logger.warning(text, self._count, _STUCK_SECONDS, effect, setting)
             for permit in idle:
                 permit.reclaim()
             time.sleep(_IDLE_SECONDS / 4)
@@ -204,7 +231,9 @@ class Permit:
 
     def _lock_file(self) -> None:
         """SQLite has no connections to run out of, but it fails a transaction that meets another one."""
-        self._has_file_lock = self._has_file_lock or _file_lock.acquire()
+        if not self._has_file_lock:
+            _file_lock.acquire()
+            self._has_file_lock = True
 
     def _is_replaceable(self) -> bool:
         return not (self._has_state or self._unexplained or self._cursors or self._is_in_transaction())
