@@ -110,6 +110,10 @@ async def run(*statements, holds=None):
         await asyncio.sleep(0.02)
     return value
 
+@app.task(name="occupy")
+async def occupy():
+    await sync_to_async(lambda: (connection.cursor(), note("occupied"), gate()))()
+
 class Atomic(Task):
     def __call__(self, *args):
         with transaction.atomic():
@@ -130,6 +134,12 @@ def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(
     assert [ended(one).state for one in results] == ["SUCCESS"] * 20
     states = [ended(proj.send("atomic", "INSERT INTO orders VALUES (2)", fails)).state for fails in (False, True)]
     assert states == ["SUCCESS", "FAILURE"] and proj.call("sql", "SELECT count(*) FROM orders") == 21
+    proj.send("occupy")
+    proj.noted("occupied")
+    waiting = proj.send("sql", "SELECT 1", time_limit=2)
+    stays(lambda: waiting.state == "PENDING", 2.5)
+    proj.open()
+    assert waiting.get(WAIT) == 1, "waiting for another task's call uses no time"
 
 
 def test_only_a_changed_session_keeps_its_connection_and_waiting_for_one_uses_no_time(proj, services):
@@ -178,6 +188,10 @@ async def export(name):
     subtask = asyncio.create_task(follow(name))
     await asyncio.to_thread(write, name)
 
+@app.task(name="in_slot", chard={"async": False})
+async def in_slot():
+    await asyncio.to_thread(write, "slot")
+
 @app.task(name="neighbour")
 async def neighbour(name):
     note("neighbour", os.getpid())
@@ -224,9 +238,24 @@ def test_a_soft_limit_alone_does_not_end_a_thread(proj):
     worker = proj.write(LEAVES_WORK).start("-c", "1")
     proj.open("open")
     assert isinstance(ended(proj.send("export", "soft_time_limit", soft_time_limit=2)).result, SoftTimeLimitExceeded)
+    # It waits for the same 10 s.
+    in_slot = proj.send("in_slot", soft_time_limit=2)
     worker.wait_for_log("it keeps its slot until its threads end")
     assert proj.call("neighbour", "open") == proj.noted("began")[0][1]
+    assert isinstance(ended(in_slot).result, SoftTimeLimitExceeded), "its outcome does not wait for its thread"
     proj.open("soft_time_limit")
+    proj.open("slot")
+
+
+def test_a_recycled_child_stays_for_a_thread_within_its_hard_limit(proj):
+    proj.write(LEAVES_WORK).start("-c", "1", "--max-tasks-per-child", "1")
+    proj.open("open")
+    ended(proj.send("export", "soft_time_limit", soft_time_limit=2, time_limit=600))
+    child = proj.noted("began")[0][1]
+    eventually(lambda: proj.call("neighbour", "open") != child, what="the next child")
+    stays(lambda: is_alive(child), 1)
+    proj.open("soft_time_limit")
+    eventually(lambda: not is_alive(child), what="the end of the recycled child")
 
 
 def test_a_subtask_is_cancelled_in_the_end_if_its_process_cannot_be_replaced(proj):

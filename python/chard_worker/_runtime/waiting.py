@@ -76,8 +76,6 @@ def _complete(
         job.run = run
     # Otherwise the process exits after a stop. In a pool of threads or greenlets it goes on, and the slot stays taken.
     holds_slot = job and not getattr(job.pool, "is_exclusive", True)
-    # Only Chard's worker has limits that the threads of a task with a soft limit must stay within.
-    is_under_chard = job and hasattr(job.pool, "is_exclusive")
     interruption: BaseException | None = None
     deadline = math.inf
     while True:
@@ -85,7 +83,7 @@ def _complete(
             # A signal can raise anywhere, so this includes the start and the jump to each next turn.
             context.run(run.start, body, waiter.finish)
             while not waiter.is_finished or run.has_left_work and (holds_slot or not run.is_stopped):
-                if run.is_stopped or waiter.is_finished and not is_under_chard:
+                if run.is_stopped or waiter.is_finished and not _excludes_others(job):
                     deadline = min(deadline, time.monotonic() + STOP_SECONDS)
                 if time.monotonic() > deadline:
                     if not (holds_slot and run.is_stopped):
@@ -105,6 +103,12 @@ def _complete(
                 job.interruption = job.interruption or 1
             run.cancel(stops=not is_soft)
     return run.result(interruption)
+
+
+def _excludes_others(job: Job | None) -> bool:
+    """After a soft limit, such a task's outcome and retry wait for its threads, which must stay within its limit."""
+    options = getattr(job.task, "chard", None) if job and hasattr(job.pool, "is_exclusive") else None
+    return any(name in (options or ()) for name in ("concurrency", "unique"))
 
 
 def _wait_on(

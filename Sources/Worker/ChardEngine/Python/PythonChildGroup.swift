@@ -109,7 +109,8 @@ struct PythonChildGroup {
     mutating func takeFinished() -> [Child] {
         var finished: [Child] = []
         for position in children.indices where children[position].isRetiring && !children[position].isClosed {
-            guard children[position].jobs.values.allSatisfy({ $0.state.withLock(\.isAbandoned) }) else { continue }
+            let jobs = children[position].jobs.values
+            guard jobs.allSatisfy({ $0.state.withLock { $0.isAbandoned && !$0.isSpared } }) else { continue }
             children[position].isClosed = true
             finished.append(children[position])
         }

@@ -45,6 +45,8 @@ final class PythonJob: Sendable {
         var signal: Int32?
         /// Whether the child need not be kept for it, because its outcome no longer counts.
         var isAbandoned = false
+        /// Whether the child is kept anyway, for threads that may go on until the task's hard limit.
+        var isSpared = false
         /// Whether its soft time limit has been raised.
         var hasExceededSoftLimit = false
         /// Whether its child has sent a call for it since this was last cleared.

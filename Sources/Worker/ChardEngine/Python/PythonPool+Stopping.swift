@@ -56,11 +56,12 @@ extension PythonPool {
 
     /// Lets the threads of an async task that has ended at its soft limit go on, until its hard limit if it has one.
     func leave(_ job: PythonJob, for time: Duration?) {
-        job.state.withLock { $0.isAbandoned = true }
+        job.state.withLock { ($0.isAbandoned, $0.isSpared) = (true, time != nil) }
         maintain()
         Task { [self] in
             try? await Task.sleep(for: time ?? Self.exitLimit)
             guard isRunning(job) else { return }
+            job.state.withLock { $0.isSpared = false }
             guard time == nil else { return abandon(job, signal: SIGKILL) }
             logger.warning(
                 "\(Self.stillRunning(job)); it keeps its slot until its threads end, so give it a time_limit"
