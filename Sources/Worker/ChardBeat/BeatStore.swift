@@ -16,7 +16,11 @@ package protocol BeatStore: Sendable {
     func confirm(_ entry: String, at time: Timestamp) async throws
 
     /// Counts the entry from `time` on, as if it had run then.
-    func reset(_ entry: String, to time: Timestamp, fingerprint: String, lease: LeaderLease) async throws
+    ///
+    /// - Parameter importMark: Nothing changes if there has been an import since this mark was read. Empty before the
+    ///   first import, and nil to reset in any case.
+    func reset(_ entry: String, to time: Timestamp, fingerprint: String, importMark: String?, lease: LeaderLease)
+        async throws
 
     /// Forgets from when a disabled entry counts.
     func forget(_ entry: String, lease: LeaderLease) async throws

@@ -29,9 +29,10 @@ struct BeatTerm: Sendable {
     init(_ beat: Beat, _ keeper: LeaseKeeper) async throws {
         self.beat = beat
         self.keeper = keeper
+        // An import writes the last run before the entry, so whoever has read the entry then finds its last run.
         importMark = try await beat.store.importMark()
-        let memory = try await beat.store.begin(keeper.lease)
         live = try await beat.store.liveEntries()
+        let memory = try await beat.store.begin(keeper.lease)
         let entries = beat.settings.entries(with: live) { beat.logger.error("beat: \($0)") }
         beat.condition.withLock { ($0.entries, $0.watched) = (entries.count, entries.filter { $0.overlap != .allow }) }
         for entry in entries {
@@ -212,6 +213,12 @@ struct BeatTerm: Sendable {
     }
 
     private func reset(_ entry: BeatEntry, to time: Timestamp) async throws {
-        try await beat.store.reset(entry.name, to: time, fingerprint: entry.fingerprint, lease: keeper.lease)
+        try await beat.store.reset(
+            entry.name,
+            to: time,
+            fingerprint: entry.fingerprint,
+            importMark: importMark ?? "",
+            lease: keeper.lease
+        )
     }
 }

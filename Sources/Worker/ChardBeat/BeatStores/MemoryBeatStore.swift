@@ -26,7 +26,7 @@ final class MemoryBeatStore: BeatStore {
         state.withLock { if $0.pending[entry] == time { $0.pending[entry] = nil } }
     }
 
-    func reset(_ entry: String, to time: Timestamp, fingerprint: String, lease: LeaderLease) {
+    func reset(_ entry: String, to time: Timestamp, fingerprint: String, importMark: String? = nil, lease: LeaderLease) {
         state.withLock { memory in
             if memory.begun[entry] == nil { memory.begun[entry] = .some(memory.last[entry]?.time) }
             memory.last[entry] = BeatMemory.Run(time: time, fingerprint: fingerprint)

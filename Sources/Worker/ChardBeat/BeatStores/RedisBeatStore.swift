@@ -73,6 +73,7 @@ struct RedisBeatStore: BeatStore {
     private static let resetScript = RedisScript(
         """
         if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
+        if ARGV[5] and ARGV[5] ~= (redis.call('GET', KEYS[6]) or '') then return 0 end
         local last = redis.call('HGET', KEYS[2], ARGV[2])
         redis.call('HSETNX', KEYS[4], ARGV[2], last and string.match(last, '^-?%d+') or '')
         redis.call('HSET', KEYS[2], ARGV[2], ARGV[3] .. ' ' .. ARGV[4])
@@ -144,8 +145,14 @@ struct RedisBeatStore: BeatStore {
         return true
     }
 
-    func reset(_ entry: String, to time: Timestamp, fingerprint: String, lease: LeaderLease) async throws {
-        _ = try await write(Self.resetScript, entry, Self.text(time), fingerprint, lease)
+    func reset(
+        _ entry: String,
+        to time: Timestamp,
+        fingerprint: String,
+        importMark: String? = nil,
+        lease: LeaderLease
+    ) async throws {
+        guard try await write(Self.resetScript, entry, Self.text(time), fingerprint, lease, importMark) == 1 else { return }
         own.reset(entry, to: time, fingerprint: fingerprint, lease: lease)
     }
 
@@ -282,12 +289,13 @@ struct RedisBeatStore: BeatStore {
         _ entry: String,
         _ time: String,
         _ fingerprint: String,
-        _ lease: LeaderLease
+        _ lease: LeaderLease,
+        _ importMark: String? = nil
     ) async throws -> Int {
         let reply = try await client.evaluate(
             script,
-            keys: [leaderKey, lastKey, pendingKey, begunKey, runsPrefix + entry],
-            arguments: ["\(lease.fence) \(lease.token)", entry, time, fingerprint]
+            keys: [leaderKey, lastKey, pendingKey, begunKey, runsPrefix + entry, importedKey],
+            arguments: ["\(lease.fence) \(lease.token)", entry, time, fingerprint] + (importMark.map { [$0] } ?? [])
         )
         guard let number = reply.integer, number >= 0 else { throw BeatError.fenced }
         return number

@@ -94,6 +94,8 @@ extension BeatControl {
         if let lastRun { try await store.importLastRun(lastRun, of: entry) }
         let text = celery.configuration.encryption.keys?.encrypt(live.text) ?? live.text
         try await store.live.set(text, of: name, change: Self.change())
+        // Meanwhile, a beat may have reset the entry to the schedule that this one replaces.
+        if let lastRun { try await store.importLastRun(lastRun, of: entry) }
         return entry
     }
 
