@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
+from collections.abc import Iterator
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -78,3 +80,15 @@ class Job:
 
 
 current_job: ContextVar[Job | None] = ContextVar("chard_job", default=None)
+
+
+@contextlib.contextmanager
+def without_time_limits() -> Iterator[None]:
+    """The current task waits because of other tasks, as it would for a slot."""
+    if job := current_job.get():
+        job.pool.send(job, {"name": "connection_awaited"})
+    try:
+        yield
+    finally:
+        if job:
+            job.pool.send(job, {"name": "connection_granted"})

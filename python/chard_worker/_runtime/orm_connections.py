@@ -13,14 +13,15 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import CancelledError, Executor
 from types import FrameType
 from typing import Any
 
 from .._common import django_connections, own_threads
-from .._common.job import Job, current_job
+from .._common.job import without_time_limits
 from .sql_state import leaves_no_state
+from .sqlite_lock import SQLiteUser
 
 logger = logging.getLogger("chard_worker")
 #: A task that makes one query after another keeps its connection.
@@ -36,30 +37,6 @@ _STATELESS = {
     (_BASE, "connect"),
 }
 _thread = threading.local()
-
-
-class _FileLock:
-    """Held from a call's first use of SQLite to its end."""
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._holder: Job | None = None
-
-    def acquire(self) -> None:
-        is_held = self._lock.acquire(blocking=False)
-        while not is_held:
-            # A stopped task's call may never end, and its child is replaced only after the other tasks.
-            holder = self._holder
-            with contextlib.nullcontext() if holder and holder.interruption else _without_time_limits():
-                is_held = self._lock.acquire(timeout=1)
-        self._holder = current_job.get()
-
-    def release(self) -> None:
-        self._holder = None
-        self._lock.release()
-
-
-_file_lock = _FileLock()
 
 
 class ConnectionLimit:
@@ -95,7 +72,7 @@ class ConnectionLimit:
             if not self._is_reclaiming:
                 own_threads.start(self._reclaim)
                 self._is_reclaiming, self._last_release = True, time.monotonic()
-        with _without_time_limits():
+        with without_time_limits():
             permit.turn.wait()
         if not permit.is_held:
             raise CancelledError("the task was cancelled while it waited for a database connection")
@@ -168,7 +145,7 @@ class Permit:
         self._has_state = False
         #: The app's own cursors that have run no statement that is known to be harmless.
         self._unexplained = 0
-        self._has_file_lock = False
+        self.sqlite = SQLiteUser()
 
     def run(self, call: Callable[[], Any]) -> Any:
         _thread.permit = self
@@ -180,9 +157,7 @@ class Permit:
         try:
             return call()
         finally:
-            if self._has_file_lock:
-                self._has_file_lock = False
-                _file_lock.release()
+            self.sqlite.release()
             if self.is_held and all(one.connection is None for one in self._connections):
                 self._release()
             elif self.is_held and not (self._has_state or self._unexplained or self._is_in_transaction()):
@@ -199,6 +174,7 @@ class Permit:
 
     def stop_waiting(self) -> None:
         self._limit.withdraw(self)
+        self.sqlite.stop_waiting()
 
     def reclaim(self) -> None:
         with contextlib.suppress(RuntimeError):  # The task has ended.
@@ -208,7 +184,7 @@ class Permit:
         if connection.vendor == "sqlite":
             # A cursor that stayed open between calls would keep other tasks from writing.
             connection.features.can_use_chunked_reads = False
-            return self._lock_file()
+            return self.sqlite.acquire(connection)
         if not self.is_held:
             self._limit.acquire(self)
         self._connections.add(connection)
@@ -217,7 +193,7 @@ class Permit:
 
     def opens(self, connection: Any, cursor: Any) -> None:
         if connection.vendor == "sqlite":
-            return self._lock_file()
+            return self.sqlite.acquire(connection)
         self._cursors.add(cursor)
         if not _is_called_by(_STATELESS):
             self._unexplained += 1
@@ -228,12 +204,6 @@ class Permit:
         self._unexplained -= not cursor._chard_statements
         cursor._chard_statements += 1
         self._has_state = self._has_state or not leaves_no_state(sql)
-
-    def _lock_file(self) -> None:
-        """SQLite has no connections to run out of, but it fails a transaction that meets another one."""
-        if not self._has_file_lock:
-            _file_lock.acquire()
-            self._has_file_lock = True
 
     def _is_replaceable(self) -> bool:
         return not (self._has_state or self._unexplained or self._cursors or self._is_in_transaction())
@@ -251,18 +221,6 @@ class Permit:
 def _close(connection: Any) -> None:
     with contextlib.suppress(Exception):
         connection.close()
-
-
-@contextlib.contextmanager
-def _without_time_limits() -> Iterator[None]:
-    """The task waits because of other tasks, as it would for a slot."""
-    if job := current_job.get():
-        job.pool.send(job, {"name": "connection_awaited"})
-    try:
-        yield
-    finally:
-        if job:
-            job.pool.send(job, {"name": "connection_granted"})
 
 
 def _is_called_by(functions: set[tuple[str, str]]) -> bool:
@@ -295,7 +253,11 @@ def _install() -> None:
 
     @functools.wraps(execute)
     def execute_watched(self: Any, sql: object, *args: Any, **options: Any) -> Any:
-        if "_chard_statements" in vars(self) and (permit := getattr(_thread, "permit", None)):
+        permit = getattr(_thread, "permit", None)
+        if permit and self.db.vendor == "sqlite":
+            with permit.sqlite.statement(self.db):
+                return execute(self, sql, *args, **options)
+        if permit and "_chard_statements" in vars(self):
             permit.executes(self, sql)
         return execute(self, sql, *args, **options)
 
