@@ -111,8 +111,12 @@ async def run(*statements, holds=None):
     return value
 
 @app.task(name="occupy")
-async def occupy():
-    await sync_to_async(lambda: (connection.cursor(), note("occupied"), gate()))()
+async def occupy(name, in_transaction):
+    def call():
+        connection.cursor().execute("SELECT 1")
+        note("occupied")
+        gate(name)
+    await sync_to_async(transaction.atomic(call) if in_transaction else call)()
 
 class Atomic(Task):
     def __call__(self, *args):
@@ -134,8 +138,12 @@ def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(
     assert [ended(one).state for one in results] == ["SUCCESS"] * 20
     states = [ended(proj.send("atomic", "INSERT INTO orders VALUES (2)", fails)).state for fails in (False, True)]
     assert states == ["SUCCESS", "FAILURE"] and proj.call("sql", "SELECT count(*) FROM orders") == 21
-    proj.send("occupy")
+    proj.send("occupy", "idle", False)
     proj.noted("occupied")
+    assert proj.call("sql", "SELECT 1") == 1, "a call that is busy with something else gives way"
+    proj.open("idle")
+    proj.send("occupy", "gate", True)
+    proj.noted("occupied", 2)
     waiting = proj.send("sql", "SELECT 1", time_limit=2)
     stays(lambda: waiting.state == "PENDING", 2.5)
     proj.open()
@@ -192,6 +200,10 @@ async def export(name):
 async def in_slot():
     await asyncio.to_thread(write, "slot")
 
+@app.task(name="in_loop")
+async def in_loop(name):
+    await asyncio.to_thread(write, name)
+
 @app.task(name="neighbour")
 async def neighbour(name):
     note("neighbour", os.getpid())
@@ -245,6 +257,20 @@ def test_a_soft_limit_alone_does_not_end_a_thread(proj):
     assert isinstance(ended(in_slot).result, SoftTimeLimitExceeded), "its outcome does not wait for its thread"
     proj.open("soft_time_limit")
     proj.open("slot")
+    assert proj.call("add", 1, 2) == 3
+
+
+def test_a_hard_limit_ends_a_thread_that_has_outlasted_a_soft_limit(proj):
+    proj.write(LEAVES_WORK).start("-c", "1")
+    in_slot = proj.send("in_slot", soft_time_limit=2, time_limit=24)
+    # A child of async tasks does not stay for such a thread if another task has reached its hard limit.
+    proj.send("in_loop", "spared", soft_time_limit=2, time_limit=600)
+    proj.send("in_loop", "stopped", time_limit=5)
+    children = {pid for _, pid in proj.noted("began", 3)}
+    ended(in_slot)
+    eventually(lambda: not any(map(is_alive, children)), timeout=60, what="the end of both children")
+    assert proj.call("add", 1, 2) == 3
+    assert "SoftTimeLimitExceeded" in repr(proj.client.backend.get_task_meta(in_slot.id, cache=False)["result"])
 
 
 def test_a_recycled_child_stays_for_a_thread_within_its_hard_limit(proj):

@@ -4,6 +4,7 @@ import contextlib
 import os
 import signal
 import threading
+import time
 from collections.abc import Iterator
 from types import FrameType
 from typing import Any
@@ -83,7 +84,12 @@ class ExclusivePool:
         if order.kind == RUN:
             if is_measured := order.flags & EVENTS:
                 self._meter.start(len(order.body))
-            end = self._executor.run(Job(order, self))
+            end = self._executor.run(job := Job(order, self))
+            if self.is_child and (run := job.run) and not run.is_stopped and run.has_left_work:
+                # An async task's threads have outlasted its soft limit. Its hard limit must still end them.
+                self._channel.send_end(order.job, end, is_running=True)
+                while run.has_left_work:
+                    time.sleep(0.02)
             self._channel.send_end(order.job, end, self._meter.stop(len(end.result)) if is_measured else b"")
             if end.kind == EXITED:
                 self.exit_code = int(end.text.rpartition(" ")[2])
