@@ -82,6 +82,12 @@ public struct BeatControl: Sendable {
     /// - Throws: Errors of Redis.
     public func entries() async throws -> [BeatEntry] { settings.entries(with: try await store.liveEntries()) }
 
+    /// Parses no other definition, because an import calls it for each of its entries.
+    func find(_ name: String) async throws -> BeatEntry? {
+        let live = try await store.liveEntry(name).map { [name: $0] } ?? [:]
+        return settings.entries(with: live).first { $0.name == name }
+    }
+
     func entry(_ name: String) async throws -> BeatEntry {
         let entries = try await entries()
         guard let entry = entries.first(where: { $0.name == name }) else {

@@ -22,8 +22,8 @@ package protocol BeatStore: Sendable {
     func reset(_ entry: String, to time: Timestamp, fingerprint: String, importMark: String?, lease: LeaderLease)
         async throws
 
-    /// Forgets from when a disabled entry counts.
-    func forget(_ entry: String, lease: LeaderLease) async throws
+    /// Forgets from when a disabled entry counts. `importMark` is as for `reset`.
+    func forget(_ entry: String, importMark: String?, lease: LeaderLease) async throws
 
     /// The entries that somebody has paused.
     func pauses() async throws -> [String: BeatPause]

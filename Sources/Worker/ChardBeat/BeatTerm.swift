@@ -37,7 +37,9 @@ struct BeatTerm: Sendable {
         beat.condition.withLock { ($0.entries, $0.watched) = (entries.count, entries.filter { $0.overlap != .allow }) }
         for entry in entries {
             guard entry.isEnabled else {
-                if memory.last[entry.name] != nil { try await beat.store.forget(entry.name, lease: keeper.lease) }
+                if memory.last[entry.name] != nil {
+                    try await beat.store.forget(entry.name, importMark: importMark ?? "", lease: keeper.lease)
+                }
                 continue
             }
             var last = beat.sender.now

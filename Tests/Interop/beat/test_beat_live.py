@@ -208,3 +208,13 @@ def test_a_running_beat_continues_from_the_imported_last_run(beats: Beats, beat:
     process.wait_for_log("Sending due task overdue")
     process.wait_for_log("Sending due task filed")
     assert datetime.fromisoformat(str(listed(beat)["tomorrow"]["next_run"])) == now + timedelta(days=1)
+
+
+def test_an_import_names_an_overdue_run_that_is_skipped(beats: Beats, beat: Say, tmp_path: Path) -> None:
+    beats.configure({"off": {"schedule": "1d", "enabled": False}})
+    (tmp_path / "beat.json").write_text(json.dumps([
+        {"model": "django_celery_beat.intervalschedule", "pk": 1, "fields": {"every": 1, "period": "days"}},
+        {"model": "django_celery_beat.periodictask", "fields": {
+            "name": "off", "task": "examples.echo", "interval": 1, "last_run_at": "2026-01-01T00:00:00Z"}}]))
+    said = beat("import", "django", str(tmp_path / "beat.json"), "--overwrite")
+    assert "it was disabled, so that run is skipped" in said

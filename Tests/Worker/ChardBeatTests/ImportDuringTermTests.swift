@@ -11,8 +11,10 @@ import Testing
 /// An import that lands between any two requests of a beat that is reading its entries, on a real Redis.
 @Suite(.disabled(if: ServersUnderTest.redis == nil, ServersUnderTest.noRedis), .timeLimit(.minutes(5)))
 struct ImportDuringTermTests {
-    /// The settings of the entry before the import: none, the same schedule, and another one.
-    @Test(arguments: ["", "e: {task: t, schedule: 30d}", "e: {task: t, schedule: 7d}"])
+    /// The settings of the entry before the import: none, the same schedule, another one, and disabled.
+    @Test(arguments: [
+        "", "e: {task: t, schedule: 30d}", "e: {task: t, schedule: 7d}", "e: {task: t, schedule: 30d, enabled: false}",
+    ])
     func theImportedLastRunIsKept(entries: String) async throws {
         for request in 1... {
             let celery = Celery(
@@ -31,6 +33,11 @@ struct ImportDuringTermTests {
                 name: "e",
                 definition: .success(["task": "t", "schedule": "30d"]),
                 lastRun: last
+            )
+            // Left from an earlier schedule, so that the beat has something to reset or forget.
+            try await control.store.importLastRun(
+                last.advanced(by: .seconds(-1)),
+                of: BeatEntry("e", definition: "{task: t, schedule: 1d}", in: control.settings.zone)
             )
             let store = InterruptedStore(control.store, before: request) {
                 try await control.apply(control.plan(schedule, overwrite: true))
@@ -89,7 +96,10 @@ private final class InterruptedStore: BeatStore {
         try await next().reset(entry, to: time, fingerprint: fingerprint, importMark: importMark, lease: lease)
     }
 
-    func forget(_ entry: String, lease: LeaderLease) async throws { try await next().forget(entry, lease: lease) }
+    func forget(_ entry: String, importMark: String?, lease: LeaderLease) async throws {
+        try await next().forget(entry, importMark: importMark, lease: lease)
+    }
+
     func pauses() async throws -> [String: BeatPause] { try await next().pauses() }
     func liveEntries() async throws -> [String: String] { try await next().liveEntries() }
     func importMark() async throws -> String? { try await next().importMark() }

@@ -40,6 +40,14 @@ package final class LiveEntries: Sendable {
         }
     }
 
+    /// Reads only this one, unless Redis has lost them all.
+    package func text(of name: String) async throws -> String? {
+        guard try await client.send(RedisCommand("GET", key: changeKey)).text != nil else {
+            return try await texts()[name]
+        }
+        return try await client.send(RedisCommand("HGET", key: entriesKey, name)).text
+    }
+
     private func restore(_ known: Known) async throws {
         let commands = known.texts.map { RedisCommand("HSETNX", key: entriesKey, $0.key, $0.value) }
         try await send(commands + [RedisCommand("SET", key: changeKey, known.change ?? "")])

@@ -33,7 +33,7 @@ final class MemoryBeatStore: BeatStore {
         }
     }
 
-    func forget(_ entry: String, lease: LeaderLease) {
+    func forget(_ entry: String, importMark: String? = nil, lease: LeaderLease) {
         state.withLock {
             $0.last[entry] = nil
             $0.pending[entry] = nil

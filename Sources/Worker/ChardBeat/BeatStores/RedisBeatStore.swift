@@ -84,6 +84,7 @@ struct RedisBeatStore: BeatStore {
     private static let forgetScript = RedisScript(
         """
         if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
+        if ARGV[5] and ARGV[5] ~= (redis.call('GET', KEYS[6]) or '') then return 0 end
         redis.call('HDEL', KEYS[2], ARGV[2])
         redis.call('HDEL', KEYS[3], ARGV[2])
         return 1
@@ -156,8 +157,8 @@ struct RedisBeatStore: BeatStore {
         own.reset(entry, to: time, fingerprint: fingerprint, lease: lease)
     }
 
-    func forget(_ entry: String, lease: LeaderLease) async throws {
-        _ = try await write(Self.forgetScript, entry, "", "", lease)
+    func forget(_ entry: String, importMark: String?, lease: LeaderLease) async throws {
+        guard try await write(Self.forgetScript, entry, "", "", lease, importMark) == 1 else { return }
         own.forget(entry, lease: lease)
     }
 
@@ -181,6 +182,8 @@ struct RedisBeatStore: BeatStore {
     }
 
     func liveEntries() async throws -> [String: String] { try await live.texts().mapValues(Ciphertext.revealed) }
+
+    func liveEntry(_ name: String) async throws -> String? { try await live.text(of: name).map(Ciphertext.revealed) }
 
     func importMark() async throws -> String? { try await client.send(RedisCommand("GET", key: importedKey)).text }
 

@@ -36,7 +36,8 @@ extension BeatControl {
             entry: imported,
             hasRun: schedule.hasRun
         )
-        if let existing = try await entries().first(where: { $0.name == name }) {
+        let existing = try await find(name)
+        if let existing {
             let (old, new) = (existing.definition(in: settings.zone), imported.definition(in: settings.zone))
             let different = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }.sorted().joined(separator: ", ")
             if overwrite, !different.isEmpty {
@@ -58,9 +59,15 @@ extension BeatControl {
         if plan.entry.isEnabled, let next = plan.entry.next(after: last, anchor: last), next <= sender.now,
             plan.entry.endTime.map({ $0 > sender.now }) != false
         {
-            plan.notes.append(
-                "it has been due since \(BeatListing.text(next, in: plan.entry.zone)) and will run at once"
-            )
+            let effect =
+                if try await isPaused(name) {
+                    ", but it is paused, so that run is skipped"
+                } else if existing?.isEnabled == false {
+                    ", but it was disabled, so that run is skipped"
+                } else {
+                    " and will run at once"
+                }
+            plan.notes.append("it has been due since \(BeatListing.text(next, in: plan.entry.zone))\(effect)")
         }
         return plan
     }

@@ -34,7 +34,7 @@ extension BeatControl {
             )
         }
         let given = try CeleryValue(yaml: node) { UnquotedArgument($0)?.value }.mapValue ?? [:]
-        let known = try await entries().first { $0.name == name }
+        let known = try await find(name)
         let map = (known?.definition(in: settings.zone) ?? [:]).merging(given) { $1 }
         return try await store(map.filter { !$0.value.isNull }, name)
     }
@@ -101,8 +101,7 @@ extension BeatControl {
 
     /// Precedes every change that may enable an entry, since no scheduler may have seen that it was disabled.
     private func skipRunsIfDisabled(_ name: String) async throws {
-        guard try await entries().contains(where: { $0.name == name && !$0.isEnabled }), try await !isPaused(name)
-        else { return }
+        guard try await find(name)?.isEnabled == false, try await !isPaused(name) else { return }
         try await skipMissedRuns(of: name)
     }
 
@@ -115,7 +114,7 @@ extension BeatControl {
             )
         }
         let isInFile = settings.entries.contains { $0.name == name }
-        var since = isInFile ? nil : try await store.liveEntries()[name].flatMap { LiveEntry(text: $0)?.since }
+        var since = isInFile ? nil : try await store.liveEntry(name).flatMap { LiveEntry(text: $0)?.since }
         let isNew = !isInFile && since == nil
         if isNew { since = sender.now }
         let live = LiveEntry(since: since, map)
