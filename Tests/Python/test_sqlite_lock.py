@@ -2,66 +2,73 @@
 
 import queue
 import sqlite3
-from concurrent.futures import CancelledError, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import Mock
 
 import pytest
 from chard_worker._common.job import current_job
+from chard_worker._protocol.channel import SOFT_LIMIT, STOP
 from chard_worker._runtime import sqlite_lock
 from chard_worker._runtime.sqlite_lock import SQLiteUser
+
+
+class Cursor:
+    pass
+
+
+def connect():
+    return Mock(connection=sqlite3.connect(":memory:", check_same_thread=False), Database=sqlite3)
 
 
 @pytest.fixture
 def contest(monkeypatch):
     """A task that holds the lock, and `wait`, which lets another one wait until that is logged."""
     warnings = queue.SimpleQueue()
-    monkeypatch.setattr(sqlite_lock, "_IDLE_SECONDS", -1)
     monkeypatch.setattr(sqlite_lock, "_STUCK_SECONDS", 0)
+    monkeypatch.setattr(sqlite_lock, "_ENDED_SECONDS", 0)
     monkeypatch.setattr(sqlite_lock.logger, "warning", lambda text, *values: warnings.put(text % values))
-    job, holder, waiter = Mock(interruption=0, has_ended=False), SQLiteUser(), SQLiteUser()
+    job = Mock(interruption=SOFT_LIMIT, has_ended=False)
+    holder, waiter, connection = SQLiteUser(), SQLiteUser(), connect()
     job.task.name = "report"
-    connection = Mock(connection=sqlite3.connect(":memory:", check_same_thread=False), Database=sqlite3)
     token = current_job.set(job)
     holder.acquire(connection)
     with ThreadPoolExecutor(1) as thread:
 
         def wait():
-            turn = thread.submit(waiter.acquire, Mock(connection=None))
-            assert "task report is using" in warnings.get(timeout=30) and not turn.done()
+            turn = thread.submit(waiter.acquire, connect())
+            assert "task report has had" in warnings.get(timeout=30) and not turn.done()
             return turn
 
-        yield job, connection, holder, waiter, wait
-        waiter.stop_waiting()
-    holder.release()
+        yield Mock(job=job, connection=connection, holder=holder, waiter=waiter, wait=wait, thread=thread)
+        holder.release()
     waiter.release()
     current_job.reset(token)
-    connection.connection.close()
 
 
-@pytest.mark.parametrize("end", ["release", "commit", "close", "interruption", "has_ended"])
-def test_a_transaction_keeps_others_waiting_while_its_task_runs(contest, end):
-    job, connection, holder, _, wait = contest
-    connection.connection.execute("BEGIN")
-    turn = wait()
+@pytest.mark.parametrize("end", ["release", "commit", "close", "stop", "end"])
+def test_a_transaction_keeps_others_waiting_also_after_a_soft_limit(contest, end):
+    contest.connection.connection.execute("BEGIN")
+    turn = contest.wait()
     if end == "release":
-        holder.release()
-    elif end in ("commit", "close"):
-        getattr(connection.connection, end)()
+        contest.holder.release()
+    elif end == "stop":
+        contest.job.interruption = STOP
+    elif end == "end":
+        contest.job.has_ended = True
     else:
-        setattr(job, end, True)
+        getattr(contest.connection.connection, end)()
     turn.result(timeout=30)
 
 
-def test_a_long_statement_keeps_others_waiting(contest):
-    _, connection, holder, _, wait = contest
-    with holder.statement(connection):
-        turn = wait()
+def test_an_open_cursor_keeps_others_waiting(contest):
+    contest.holder.acquire(contest.connection, cursor := Cursor())
+    turn = contest.wait()
+    del cursor
     turn.result(timeout=30)
 
 
-def test_a_cancelled_task_does_not_get_its_turn(contest):
-    _, connection, _, waiter, wait = contest
-    connection.connection.execute("BEGIN")
-    turn = wait()
-    waiter.stop_waiting()
-    assert isinstance(turn.exception(timeout=30), CancelledError)
+def test_a_call_that_has_lost_the_lock_does_not_wait_for_ever(contest):
+    contest.thread.submit(contest.waiter.acquire, other := connect()).result(timeout=30)
+    other.connection.execute("BEGIN")
+    contest.thread.submit(contest.holder.acquire, contest.connection).result(timeout=30)
+    assert SQLiteUser._holder is contest.waiter

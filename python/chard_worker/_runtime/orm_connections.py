@@ -145,7 +145,7 @@ class Permit:
         self._has_state = False
         #: The app's own cursors that have run no statement that is known to be harmless.
         self._unexplained = 0
-        self.sqlite = SQLiteUser()
+        self._sqlite = SQLiteUser()
 
     def run(self, call: Callable[[], Any]) -> Any:
         _thread.permit = self
@@ -157,7 +157,7 @@ class Permit:
         try:
             return call()
         finally:
-            self.sqlite.release()
+            self._sqlite.release()
             if self.is_held and all(one.connection is None for one in self._connections):
                 self._release()
             elif self.is_held and not (self._has_state or self._unexplained or self._is_in_transaction()):
@@ -174,7 +174,6 @@ class Permit:
 
     def stop_waiting(self) -> None:
         self._limit.withdraw(self)
-        self.sqlite.stop_waiting()
 
     def reclaim(self) -> None:
         with contextlib.suppress(RuntimeError):  # The task has ended.
@@ -184,7 +183,7 @@ class Permit:
         if connection.vendor == "sqlite":
             # A cursor that stayed open between calls would keep other tasks from writing.
             connection.features.can_use_chunked_reads = False
-            return self.sqlite.acquire(connection)
+            return self._sqlite.acquire(connection)
         if not self.is_held:
             self._limit.acquire(self)
         self._connections.add(connection)
@@ -193,7 +192,7 @@ class Permit:
 
     def opens(self, connection: Any, cursor: Any) -> None:
         if connection.vendor == "sqlite":
-            return self.sqlite.acquire(connection)
+            return self._sqlite.acquire(connection, cursor)
         self._cursors.add(cursor)
         if not _is_called_by(_STATELESS):
             self._unexplained += 1
@@ -253,11 +252,7 @@ def _install() -> None:
 
     @functools.wraps(execute)
     def execute_watched(self: Any, sql: object, *args: Any, **options: Any) -> Any:
-        permit = getattr(_thread, "permit", None)
-        if permit and self.db.vendor == "sqlite":
-            with permit.sqlite.statement(self.db):
-                return execute(self, sql, *args, **options)
-        if permit and "_chard_statements" in vars(self):
+        if "_chard_statements" in vars(self) and (permit := getattr(_thread, "permit", None)):
             permit.executes(self, sql)
         return execute(self, sql, *args, **options)
 
