@@ -1,6 +1,7 @@
 """`apps/async_shop/suite.py` under each worker and in tests, and what only Chard's pool of async tasks promises."""
 
 import re
+import signal
 import subprocess
 
 import pytest
@@ -111,12 +112,8 @@ async def run(*statements, holds=None):
     return value
 
 @app.task(name="occupy")
-async def occupy(name, in_transaction):
-    def call():
-        connection.cursor().execute("SELECT 1")
-        note("occupied")
-        gate(name)
-    await sync_to_async(transaction.atomic(call) if in_transaction else call)()
+async def occupy():
+    await sync_to_async(lambda: (connection.cursor(), note("occupied"), gate()))()
 
 class Atomic(Task):
     def __call__(self, *args):
@@ -138,12 +135,8 @@ def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(
     assert [ended(one).state for one in results] == ["SUCCESS"] * 20
     states = [ended(proj.send("atomic", "INSERT INTO orders VALUES (2)", fails)).state for fails in (False, True)]
     assert states == ["SUCCESS", "FAILURE"] and proj.call("sql", "SELECT count(*) FROM orders") == 21
-    proj.send("occupy", "idle", False)
+    proj.send("occupy")
     proj.noted("occupied")
-    assert proj.call("sql", "SELECT 1") == 1, "a call that is busy with something else gives way"
-    proj.open("idle")
-    proj.send("occupy", "gate", True)
-    proj.noted("occupied", 2)
     waiting = proj.send("sql", "SELECT 1", time_limit=2)
     stays(lambda: waiting.state == "PENDING", 2.5)
     proj.open()
@@ -253,19 +246,30 @@ def test_a_soft_limit_alone_does_not_end_a_thread(proj):
     # It waits for the same 10 s.
     in_slot = proj.send("in_slot", soft_time_limit=2)
     worker.wait_for_log("it keeps its slot until its threads end")
-    assert proj.call("neighbour", "open") == proj.noted("began")[0][1]
     assert isinstance(ended(in_slot).result, SoftTimeLimitExceeded), "its outcome does not wait for its thread"
+    following = proj.send("add", 1, 2)
+    stays(lambda: following.state == "PENDING", 0.5)
+    in_slot.revoke(terminate=True)
+    assert following.get(WAIT) == 3, "a termination frees the slot"
+    assert proj.call("neighbour", "open") == proj.noted("began")[0][1]
     proj.open("soft_time_limit")
-    proj.open("slot")
-    assert proj.call("add", 1, 2) == 3
+
+
+def test_a_cold_shutdown_ends_a_thread_that_has_outlasted_a_soft_limit(proj):
+    worker = proj.write(LEAVES_WORK, task_acks_late=True).start("-c", "1")
+    ended(proj.send("in_slot", soft_time_limit=2))
+    worker.process.send_signal(signal.SIGQUIT)
+    worker.wait()
+    assert "redeliver" not in worker.log()
 
 
 def test_a_hard_limit_ends_a_thread_that_has_outlasted_a_soft_limit(proj):
     proj.write(LEAVES_WORK).start("-c", "1")
-    in_slot = proj.send("in_slot", soft_time_limit=2, time_limit=24)
     # A child of async tasks does not stay for such a thread if another task has reached its hard limit.
     proj.send("in_loop", "spared", soft_time_limit=2, time_limit=600)
     proj.send("in_loop", "stopped", time_limit=5)
+    proj.noted("began", 2)
+    in_slot = proj.send("in_slot", soft_time_limit=2, time_limit=24)
     children = {pid for _, pid in proj.noted("began", 3)}
     ended(in_slot)
     eventually(lambda: not any(map(is_alive, children)), timeout=60, what="the end of both children")

@@ -10,7 +10,9 @@ extension Settlement {
 
     /// Stops a run and settles it now, whatever its body does.
     package func end(_ run: TaskRun, _ stop: TaskRun.Stop, as outcome: Outcome) {
-        end(run, stop, with: RunReport(outcome))
+        // A Python task that only waits for its threads has its outcome, and must not be redelivered.
+        let job = stop == .shutdown ? run.process as? PythonJob : nil
+        end(run, stop, with: (job?.role == .tasks ? job?.earlyReport : nil) ?? RunReport(outcome))
     }
 
     private func end(_ run: TaskRun, _ stop: TaskRun.Stop, with report: RunReport) {
@@ -42,7 +44,9 @@ extension Settlement {
             exceedHardLimit(run, hard)
         } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds {
             guard run.state.withLock({ $0.stop == nil }) else {
-                if !endAfterSoftLimit(run) { exceedLimit(ofStopped: run, isHard: false) }
+                // A task with a child to itself counts as running until its threads end, so it can be terminated.
+                let isOnLoop = (run.process as? PythonJob)?.role == .asyncTasks
+                if !(isOnLoop && endAfterSoftLimit(run)) { exceedLimit(ofStopped: run, isHard: false) }
                 return
             }
             logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
@@ -65,7 +69,7 @@ extension Settlement {
 
     private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
         guard run.state.withLock({ !$0.isSettled }) else { return exceedLimit(ofStopped: run, isHard: true) }
-        guard !endAfterSoftLimit(run) else { return }
+        guard !endAfterSoftLimit(run) else { return logger.warning("\(PythonPool.threadsAtLimit(of: run))") }
         let hint =
             run.known.rules.pool == .processes
             ? "" : "; the task was cancelled, but its thread stays busy until it returns"

@@ -128,7 +128,7 @@ extension PythonJob: RunProcess {
     func kill(_ run: TaskRun) {
         if run.state.withLock(\.stop) == .shutdown {
             pool.abandon(self, signal: SignalName.kill)
-        } else if run.state.withLock(\.stop) == .softTimeLimit, earlyReport != nil {
+        } else if run.state.withLock(\.stop) == .softTimeLimit, role == .asyncTasks, earlyReport != nil {
             pool.leave(self, for: run.hardTimeLimit.map { $0 - .nanoseconds(run.elapsed(at: .now)) })
         } else {
             // The run's event may be sent before the child has reported or died.

@@ -62,7 +62,10 @@ extension PythonPool {
             try? await Task.sleep(for: time ?? Self.exitLimit)
             guard isRunning(job) else { return }
             job.state.withLock { $0.isSpared = false }
-            guard time == nil else { return abandon(job, signal: SIGKILL) }
+            guard time == nil else {
+                if let run = job.run { logger.warning("\(Self.threadsAtLimit(of: run))") }
+                return abandon(job, signal: SIGKILL)
+            }
             logger.warning(
                 "\(Self.stillRunning(job)); it keeps its slot until its threads end, so give it a time_limit"
             )
@@ -147,6 +150,10 @@ extension PythonPool {
     }
 
     private func isRunning(_ job: PythonJob) -> Bool { state.withLock { $0[job.role].position(of: job) != nil } }
+
+    static func threadsAtLimit(of run: TaskRun) -> String {
+        "Task \(run.message.label) has ended, but its threads have reached its hard time limit"
+    }
 
     private static func stillRunning(_ job: PythonJob) -> String {
         "Task \(job.run?.message.label ?? "") is still running \(exitLimit.secondsText) s after it was stopped"

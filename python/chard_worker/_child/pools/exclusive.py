@@ -25,6 +25,7 @@ from ..._protocol.channel import (
     SIGNAL,
     SOFT_LIMIT,
     Channel,
+    End,
     Order,
 )
 from ..execution import Executor
@@ -86,10 +87,7 @@ class ExclusivePool:
                 self._meter.start(len(order.body))
             end = self._executor.run(job := Job(order, self))
             if self.is_child and (run := job.run) and not run.is_stopped and run.has_left_work:
-                # An async task's threads have outlasted its soft limit. Its hard limit must still end them.
-                self._channel.send_end(order.job, end, is_running=True)
-                while run.has_left_work:
-                    time.sleep(0.02)
+                end = self._wait_for_threads(job, end)
             self._channel.send_end(order.job, end, self._meter.stop(len(end.result)) if is_measured else b"")
             if end.kind == EXITED:
                 self.exit_code = int(end.text.rpartition(" ")[2])
@@ -97,6 +95,22 @@ class ExclusivePool:
             self.exit_code = self.exit_code or EX_RECYCLE
         # Anything else is late, and meant for a job that has ended.
         return True
+
+    def _wait_for_threads(self, job: Job, end: End) -> End:
+        """An async task's threads have outlasted its soft limit. Its hard limit ends them, but keeps its outcome."""
+        self._channel.send_end(job.order.job, end, is_running=True)
+        try:
+            while job.run.has_left_work:
+                with contextlib.suppress(SoftTimeLimitExceeded):
+                    try:
+                        self.enter(job)
+                        while job.run.has_left_work:
+                            time.sleep(0.02)
+                    finally:
+                        self.leave(job)
+        except SystemExit as stop:
+            return End(EXITED, text=f"exitcode {stop.code if isinstance(stop.code, int) else 1}")
+        return end
 
     def remember_handlers(self) -> None:
         """Only a handler that is installed after this call counts as a task's own."""
