@@ -7,7 +7,6 @@ from unittest.mock import Mock
 
 import pytest
 from chard_worker._common.job import current_job
-from chard_worker._protocol.channel import SOFT_LIMIT, STOP
 from chard_worker._runtime import sqlite_lock
 from chard_worker._runtime.sqlite_lock import SQLiteUser
 
@@ -27,7 +26,7 @@ def contest(monkeypatch):
     monkeypatch.setattr(sqlite_lock, "_STUCK_SECONDS", 0)
     monkeypatch.setattr(sqlite_lock, "_ENDED_SECONDS", 0)
     monkeypatch.setattr(sqlite_lock.logger, "warning", lambda text, *values: warnings.put(text % values))
-    job = Mock(interruption=SOFT_LIMIT, has_ended=False)
+    job = Mock(run=Mock(is_stopped=False), has_ended=False)
     holder, waiter, connection = SQLiteUser(), SQLiteUser(), connect()
     job.task.name = "report"
     token = current_job.set(job)
@@ -46,13 +45,13 @@ def contest(monkeypatch):
 
 
 @pytest.mark.parametrize("end", ["release", "commit", "close", "stop", "end"])
-def test_a_transaction_keeps_others_waiting_also_after_a_soft_limit(contest, end):
+def test_a_transaction_keeps_others_waiting(contest, end):
     contest.connection.connection.execute("BEGIN")
     turn = contest.wait()
     if end == "release":
         contest.holder.release()
     elif end == "stop":
-        contest.job.interruption = STOP
+        contest.job.run.is_stopped = True
     elif end == "end":
         contest.job.has_ended = True
     else:
@@ -71,4 +70,4 @@ def test_a_call_that_has_lost_the_lock_does_not_wait_for_ever(contest):
     contest.thread.submit(contest.waiter.acquire, other := connect()).result(timeout=30)
     other.connection.execute("BEGIN")
     contest.thread.submit(contest.holder.acquire, contest.connection).result(timeout=30)
-    assert SQLiteUser._holder is contest.waiter
+    assert SQLiteUser.holder is contest.waiter

@@ -1,7 +1,6 @@
 import CeleryProtocol
 import ChardTestSettings
 import Logging
-import OrderedCollections
 import Synchronization
 import Testing
 

@@ -8,7 +8,6 @@ import weakref
 from typing import Any
 
 from .._common.job import Job, current_job, without_time_limits
-from .._protocol.channel import STOP
 
 logger = logging.getLogger("chard_worker")
 _STUCK_SECONDS = 10.0
@@ -23,7 +22,7 @@ class SQLiteUser:
     """
 
     _changed = threading.Condition()
-    _holder: "SQLiteUser | None" = None
+    holder: "SQLiteUser | None" = None
 
     def __init__(self) -> None:
         self._job: Job | None = None
@@ -38,14 +37,14 @@ class SQLiteUser:
             self._connections.add(connection)
             if cursor is not None:
                 self._cursors.add(cursor)
-            if SQLiteUser._holder in (None, self):
+            if SQLiteUser.holder in (None, self):
                 return self._take()
         if self._has_given_up:
             return
         # A call that has lost the lock may have one of the app's own, which the new holder needs.
         deadline = math.inf if self._used is None else time.monotonic() + _STUCK_SECONDS
         with without_time_limits(), self._changed:
-            while (holder := SQLiteUser._holder) and holder._keeps_lock():
+            while (holder := SQLiteUser.holder) and holder.keeps_lock():
                 if time.monotonic() > deadline:
                     self._has_given_up = True
                     return
@@ -57,21 +56,21 @@ class SQLiteUser:
             return
         with self._changed:
             self._used, self._has_given_up, self._is_reported = None, False, False
-            if SQLiteUser._holder is self:
-                SQLiteUser._holder = None
+            if SQLiteUser.holder is self:
+                SQLiteUser.holder = None
                 self._changed.notify()
 
     def _take(self) -> None:
-        SQLiteUser._holder, self._job, self._used = self, current_job.get(), time.monotonic()
+        SQLiteUser.holder, self._job, self._used = self, current_job.get(), time.monotonic()
 
-    def _keeps_lock(self) -> bool:
+    def keeps_lock(self) -> bool:
         silence, job = time.monotonic() - (self._used or 0), self._job
         if silence < _STUCK_SECONDS:
             return True
         if not (self._cursors or any(map(_is_in_transaction, self._connections))):
             return False
         # A stopped task's child is replaced only after the tasks that wait here.
-        if job and (job.interruption == STOP or job.has_ended and silence > _ENDED_SECONDS):
+        if job and (job.run and job.run.is_stopped or job.has_ended and silence > _ENDED_SECONDS):
             return False
         if not self._is_reported:
             self._is_reported = True
