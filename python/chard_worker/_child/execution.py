@@ -99,10 +99,9 @@ class Executor:
             logger.exception("Task %s[%s] could not be completed: %r", task.name, request["id"], error)
             return End(channel.UNSTORED, text=safe_repr(error), traceback=traceback.format_exc())
         except (SystemExit, KeyboardInterrupt) as error:
-            code = getattr(error, "code", 1)
             if self._stop_worker and isinstance(error, (WorkerShutdown, WorkerTerminate)):
                 self._stop_worker(error)
-            return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
+            return exited(error)
         except BaseException as error:
             # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.
             recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
@@ -166,6 +165,11 @@ class Executor:
         if isinstance(error, (ContentDisallowed, InvalidTaskError)):
             signals.task_rejected.send(sender=None, message=message, exc=error)
         return End(channel.UNDECODABLE, channel.REJECT, safe_repr(error))
+
+
+def exited(error: BaseException) -> End:
+    code = getattr(error, "code", 1)
+    return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
 
 
 def _wait_for_steps(job: Job) -> None:

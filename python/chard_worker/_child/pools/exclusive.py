@@ -28,7 +28,7 @@ from ..._protocol.channel import (
     End,
     Order,
 )
-from ..execution import Executor
+from ..execution import Executor, exited
 from ..usage import ProcessMeter, ThreadMeter
 
 #: Celery's children raise an exception for these, unless the task has a handler of its own.
@@ -99,18 +99,19 @@ class ExclusivePool:
     def _wait_for_threads(self, job: Job, end: End) -> End:
         """An async task's threads have outlasted its soft limit. Its hard limit ends them, but keeps its outcome."""
         self._channel.send_end(job.order.job, end, is_running=True)
-        try:
-            while job.run.has_left_work:
-                with contextlib.suppress(SoftTimeLimitExceeded):
-                    try:
-                        self.enter(job)
-                        while job.run.has_left_work:
-                            time.sleep(0.02)
-                    finally:
-                        self.leave(job)
-        except SystemExit as stop:
-            return End(EXITED, text=f"exitcode {stop.code if isinstance(stop.code, int) else 1}")
-        return end
+        while True:
+            try:
+                try:
+                    self.enter(job)
+                    while job.run.has_left_work:
+                        time.sleep(0.02)
+                    return end
+                finally:
+                    self.leave(job)
+            except SoftTimeLimitExceeded:
+                continue
+            except SystemExit as stop:
+                return exited(stop)
 
     def remember_handlers(self) -> None:
         """Only a handler that is installed after this call counts as a task's own."""
