@@ -1,5 +1,6 @@
 """When an async task gets SQLite from another one."""
 
+import asyncio
 import queue
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
@@ -26,7 +27,7 @@ def contest(monkeypatch):
     monkeypatch.setattr(sqlite_lock, "_STUCK_SECONDS", 0)
     monkeypatch.setattr(sqlite_lock, "_ENDED_SECONDS", 0)
     monkeypatch.setattr(sqlite_lock.logger, "warning", lambda text, *values: warnings.put(text % values))
-    job = Mock(run=Mock(is_stopped=False), has_ended=False)
+    job = Mock(is_stopped=False, has_ended=False)
     holder, waiter, connection = SQLiteUser(), SQLiteUser(), connect()
     job.task.name = "report"
     token = current_job.set(job)
@@ -51,12 +52,33 @@ def test_a_transaction_keeps_others_waiting(contest, end):
     if end == "release":
         contest.holder.release()
     elif end == "stop":
-        contest.job.run.is_stopped = True
+        contest.job.is_stopped = True
     elif end == "end":
         contest.job.has_ended = True
     else:
         getattr(contest.connection.connection, end)()
     turn.result(timeout=30)
+
+
+@pytest.mark.parametrize("has_cursor", [False, True])
+def test_a_stopped_tasks_transaction_is_rolled_back_unless_it_may_be_in_a_statement(contest, has_cursor):
+    contest.connection.connection.execute("BEGIN")
+    cursor = Cursor() if has_cursor else None
+    contest.holder.acquire(contest.connection, cursor)
+    turn = contest.wait()
+    contest.job.is_stopped = True
+    turn.result(timeout=30)
+    assert contest.connection.connection.in_transaction == has_cursor
+
+
+def test_a_stopped_tasks_call_is_cancelled_once_and_may_then_clean_up(contest):
+    contest.job.is_stopped = True
+    with pytest.raises(asyncio.CancelledError):
+        contest.holder.acquire(contest.connection)
+    contest.holder.acquire(contest.connection)
+    contest.holder.release()
+    for _ in range(2):
+        contest.holder.acquire(contest.connection)
 
 
 def test_an_open_cursor_keeps_others_waiting(contest):

@@ -1,5 +1,7 @@
 """Lets the async tasks of a process use SQLite one at a time, because it fails a transaction that meets another one."""
 
+import asyncio
+import contextlib
 import logging
 import math
 import threading
@@ -31,9 +33,17 @@ class SQLiteUser:
         #: When the current call last used SQLite. None if it has not.
         self._used: float | None = None
         self._has_given_up = self._is_reported = False
+        #: False if the current call began after its task's stop, or has been cancelled, and so is cleaning up.
+        self._is_cancellable = False
 
     def acquire(self, connection: Any, cursor: Any = None) -> None:
+        is_stopped = bool((job := current_job.get()) and job.is_stopped)
         with self._changed:
+            if self._used is None:
+                self._is_cancellable = not is_stopped
+            elif is_stopped and self._is_cancellable:
+                self._is_cancellable = False
+                raise asyncio.CancelledError("the task was stopped")
             self._connections.add(connection)
             if cursor is not None:
                 self._cursors.add(cursor)
@@ -70,13 +80,26 @@ class SQLiteUser:
         if not (self._cursors or any(map(_is_in_transaction, self._connections))):
             return False
         # A stopped task's child is replaced only after the tasks that wait here.
-        if job and (job.run and job.run.is_stopped or job.has_ended and silence > _ENDED_SECONDS):
+        if job and job.is_stopped:
+            self._roll_back()
+            return False
+        if job and job.has_ended and silence > _ENDED_SECONDS:
             return False
         if not self._is_reported:
             self._is_reported = True
             text = "async tasks wait for SQLite, where %s has had a transaction or a cursor open for %d s"
             logger.warning(text, f"task {job.task.name}" if job else "another task", silence)
         return True
+
+    def _roll_back(self) -> None:
+        """From another thread. Without a cursor, the call runs no statement, and it cannot get one meanwhile."""
+        if self._cursors:
+            return
+        for connection in filter(_is_in_transaction, self._connections):
+            connection.needs_rollback = True
+            # Its own thread may be closing it.
+            with contextlib.suppress(connection.Database.Error, AttributeError):
+                connection.connection.rollback()
 
 
 def _is_in_transaction(connection: Any) -> bool:
