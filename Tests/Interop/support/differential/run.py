@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import signal
 import uuid
 from pathlib import Path
@@ -76,6 +77,10 @@ class Run:
         return ".".join((self.folder / "celery-version").read_text().split(".")[:2])
 
     def signal(self, number):
+        # Celery's cold shutdown uses the broker and the pool inside the signal handler. It fails if the signal
+        # interrupts their code, for example with "generator already executing" from billiard's check of time limits.
+        if self.kind == "celery" and self.pool in ("prefork", "threads"):
+            self.wait_until_idle()
         self.worker.signal(number)
 
     def control(self, command, reply=True, timeout=WAIT, **arguments):
@@ -146,6 +151,16 @@ class Run:
 
     def wait_for_state(self, name, *states):
         self.until(lambda: self.stored(name)["status"] in states, f"{name} to be {' or '.join(states)}")
+
+    def wait_until_idle(self):
+        """Until the main thread has slept from one look to the next."""
+        status, looks = Path(f"/proc/{self.worker.pid}/status"), []
+
+        def has_slept():
+            looks.append(re.findall(r"^(?:State|voluntary_ctxt_switches):\s+(\w+)", status.read_text(), re.M))
+            return looks[-1][0] == "S" and looks[-2:-1] == looks[-1:]
+
+        self.until(has_slept, "the main thread to be idle")
 
     def is_consuming(self):
         """On Redis, Celery's worker shows only as a client that waits in BRPOP."""
