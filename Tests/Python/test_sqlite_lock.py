@@ -71,14 +71,38 @@ def test_a_stopped_tasks_transaction_is_rolled_back_unless_it_may_be_in_a_statem
     assert contest.connection.connection.in_transaction == has_cursor
 
 
-def test_a_stopped_tasks_call_is_cancelled_once_and_may_then_clean_up(contest):
+def test_a_stopped_tasks_transaction_is_cancelled_once_and_may_then_clean_up(contest):
+    contest.connection.connection.execute("BEGIN")
     contest.job.is_stopped = True
     with pytest.raises(asyncio.CancelledError):
         contest.holder.acquire(contest.connection)
     contest.holder.acquire(contest.connection)
-    contest.holder.release()
-    for _ in range(2):
+
+
+@pytest.mark.parametrize("has_queried", [False, True])
+def test_a_stopped_tasks_call_outside_a_transaction_has_time_to_clean_up(contest, monkeypatch, has_queried):
+    clock = Mock(return_value=100)
+    monkeypatch.setattr(sqlite_lock, "time", Mock(monotonic=clock))
+    if not has_queried:
+        contest.holder.release()
+    contest.job.is_stopped = True
+    contest.holder.acquire(contest.connection)
+    contest.connection.connection.execute("BEGIN")
+    clock.return_value = 109
+    contest.holder.acquire(contest.connection)
+    clock.return_value = 110
+    with pytest.raises(asyncio.CancelledError):
         contest.holder.acquire(contest.connection)
+
+
+def test_a_call_that_began_after_the_stop_is_neither_cancelled_nor_rolled_back(contest, monkeypatch):
+    monkeypatch.setattr(sqlite_lock, "_CLEANUP_SECONDS", 0)
+    contest.job.is_stopped = True
+    contest.holder.begin(is_cleanup=True)
+    contest.connection.connection.execute("BEGIN")
+    contest.holder.acquire(contest.connection)
+    contest.thread.submit(contest.waiter.acquire, connect()).result(timeout=30)
+    assert contest.connection.connection.in_transaction
 
 
 def test_an_open_cursor_keeps_others_waiting(contest):

@@ -19,6 +19,7 @@ from celery.exceptions import SoftTimeLimitExceeded
 
 from .._common import django_connections, own_threads
 from .orm_connections import ConnectionLimit, Permit
+from .sqlite_lock import task_is_stopped
 
 
 class ORMThread(Protocol):
@@ -63,7 +64,9 @@ class TaskThread:
             self._executor = ThreadPoolExecutor(1, "chard-orm", django_connections.set_tenants, (self._tenants,))
             self._permit = Permit(self._limit, self._executor) if self._limit else None
         call = functools.partial(call, *args)
-        last = self._last = self._executor.submit(functools.partial(self._permit.run, call) if self._permit else call)
+        if self._permit:
+            call = functools.partial(self._permit.run, call, is_cleanup=task_is_stopped())
+        last = self._last = self._executor.submit(call)
         if self._has_ended:
             self._close()
         return last

@@ -15,6 +15,8 @@ logger = logging.getLogger("chard_worker")
 _STUCK_SECONDS = 10.0
 #: For the transaction of a task that has ended without being stopped, such as after its own timeout.
 _ENDED_SECONDS = 60.0
+#: As long as the worker gives a stopped task's threads before it replaces their child.
+_CLEANUP_SECONDS = 10.0
 
 
 class SQLiteUser:
@@ -33,17 +35,16 @@ class SQLiteUser:
         #: When the current call last used SQLite. None if it has not.
         self._used: float | None = None
         self._has_given_up = self._is_reported = False
-        #: False if the current call began after its task's stop, or has been cancelled, and so is cleaning up.
-        self._is_cancellable = False
+        #: When to cancel the current call. None until it uses SQLite after its task's stop. Infinite for a cleanup.
+        self._cancel_at: float | None = None
+
+    def begin(self, is_cleanup: bool) -> None:
+        self._cancel_at = math.inf if is_cleanup else None
 
     def acquire(self, connection: Any, cursor: Any = None) -> None:
-        is_stopped = bool((job := current_job.get()) and job.is_stopped)
         with self._changed:
-            if self._used is None:
-                self._is_cancellable = not is_stopped
-            elif is_stopped and self._is_cancellable:
-                self._is_cancellable = False
-                raise asyncio.CancelledError("the task was stopped")
+            if task_is_stopped():
+                self._cancel_if_due()
             self._connections.add(connection)
             if cursor is not None:
                 self._cursors.add(cursor)
@@ -70,6 +71,15 @@ class SQLiteUser:
                 SQLiteUser.holder = None
                 self._changed.notify()
 
+    def _cancel_if_due(self) -> None:
+        if self._cancel_at is None:
+            # Outside a transaction, the query may belong to a `finally`, an `on_commit` hook or work that tasks share.
+            grace = 0 if any(map(_is_in_transaction, self._connections)) else _CLEANUP_SECONDS
+            self._cancel_at = time.monotonic() + grace
+        if time.monotonic() >= self._cancel_at:
+            self._cancel_at = math.inf
+            raise asyncio.CancelledError("the task was stopped")
+
     def _take(self) -> None:
         SQLiteUser.holder, self._job, self._used = self, current_job.get(), time.monotonic()
 
@@ -81,7 +91,9 @@ class SQLiteUser:
             return False
         # A stopped task's child is replaced only after the tasks that wait here.
         if job and job.is_stopped:
-            self._roll_back()
+            # A transaction that began after the stop belongs to the cleanup.
+            if self._cancel_at is None:
+                self._roll_back()
             return False
         if job and job.has_ended and silence > _ENDED_SECONDS:
             return False
@@ -100,6 +112,10 @@ class SQLiteUser:
             # Its own thread may be closing it.
             with contextlib.suppress(connection.Database.Error, AttributeError):
                 connection.connection.rollback()
+
+
+def task_is_stopped() -> bool:
+    return bool((job := current_job.get()) and job.is_stopped)
 
 
 def _is_in_transaction(connection: Any) -> bool:
