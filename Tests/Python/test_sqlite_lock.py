@@ -96,7 +96,7 @@ def test_a_stopped_tasks_call_outside_a_transaction_has_time_to_clean_up(contest
 
 
 def test_a_call_that_began_after_the_stop_is_neither_cancelled_nor_rolled_back(contest, monkeypatch):
-    monkeypatch.setattr(sqlite_lock, "_CLEANUP_SECONDS", 0)
+    monkeypatch.setattr(sqlite_lock, "STOP_SECONDS", 0)
     contest.job.is_stopped = True
     contest.holder.begin(is_cleanup=True)
     contest.connection.connection.execute("BEGIN")

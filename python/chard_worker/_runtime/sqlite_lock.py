@@ -10,13 +10,12 @@ import weakref
 from typing import Any
 
 from .._common.job import Job, current_job, without_time_limits
+from .started_work import STOP_SECONDS
 
 logger = logging.getLogger("chard_worker")
 _STUCK_SECONDS = 10.0
 #: For the transaction of a task that has ended without being stopped, such as after its own timeout.
 _ENDED_SECONDS = 60.0
-#: As long as the worker gives a stopped task's threads before it replaces their child.
-_CLEANUP_SECONDS = 10.0
 
 
 class SQLiteUser:
@@ -74,7 +73,7 @@ class SQLiteUser:
     def _cancel_if_due(self) -> None:
         if self._cancel_at is None:
             # Outside a transaction, the query may belong to a `finally`, an `on_commit` hook or work that tasks share.
-            grace = 0 if any(map(_is_in_transaction, self._connections)) else _CLEANUP_SECONDS
+            grace = 0 if any(map(_is_in_transaction, self._connections)) else STOP_SECONDS
             self._cancel_at = time.monotonic() + grace
         if time.monotonic() >= self._cancel_at:
             self._cancel_at = math.inf
