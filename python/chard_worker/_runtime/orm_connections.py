@@ -147,9 +147,9 @@ class Permit:
         self._unexplained = 0
         self._sqlite = SQLiteUser()
 
-    def run(self, call: Callable[[], Any], is_cleanup: bool = False) -> Any:
+    def run(self, call: Callable[[], Any], is_cleanup: bool = False, abandoned: threading.Event | None = None) -> Any:
         _thread.permit = self
-        self._sqlite.begin(is_cleanup)
+        self._sqlite.begin(is_cleanup, abandoned)
         if self._limit.end_idling(self) and self._is_replaceable():
             # The server may have restarted, or closed the idle connection.
             for connection in self._connections:

@@ -11,6 +11,7 @@ import functools
 import queue
 import sys
 import threading
+import weakref
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from typing import Any, Protocol
@@ -64,9 +65,11 @@ class TaskThread:
             self._executor = ThreadPoolExecutor(1, "chard-orm", django_connections.set_tenants, (self._tenants,))
             self._permit = Permit(self._limit, self._executor) if self._limit else None
         call = functools.partial(call, *args)
+        abandoned = threading.Event()
         if self._permit:
-            call = functools.partial(self._permit.run, call, is_cleanup=task_is_stopped())
+            call = functools.partial(self._permit.run, call, task_is_stopped(), abandoned)
         last = self._last = self._executor.submit(call)
+        _set_on_cancel(last, abandoned)
         if self._has_ended:
             self._close()
         return last
@@ -101,6 +104,18 @@ class TaskThread:
         closed = contextvars.Context().run(executor.submit, permit.close if permit else django_connections.close_all)
         executor.shutdown(wait=False)
         return closed
+
+
+def _set_on_cancel(future: "Future[Any]", event: threading.Event) -> None:
+    """asyncio calls `cancel` on a running call too, unless it is shielded. The future does not record that."""
+    # A cycle would keep the call's result until the next garbage collection.
+    reference = weakref.ref(future)
+
+    def cancel() -> bool:
+        event.set()
+        return (alive := reference()) is not None and Future.cancel(alive)
+
+    vars(future)["cancel"] = cancel
 
 
 class CallerThread:

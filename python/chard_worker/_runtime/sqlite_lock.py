@@ -16,6 +16,10 @@ logger = logging.getLogger("chard_worker")
 _STUCK_SECONDS = 10.0
 #: For the transaction of a task that has ended without being stopped, such as after its own timeout.
 _ENDED_SECONDS = 60.0
+#: Leaves the cleanup time before the child is replaced.
+_GRACE_SECONDS = STOP_SECONDS / 2
+#: The child is not replaced while other tasks wait for the cleanup.
+_CLEANUP_SECONDS = STOP_SECONDS * 2
 
 
 class SQLiteUser:
@@ -34,11 +38,14 @@ class SQLiteUser:
         #: When the current call last used SQLite. None if it has not.
         self._used: float | None = None
         self._has_given_up = self._is_reported = False
-        #: When to cancel the current call. None until it uses SQLite after its task's stop. Infinite for a cleanup.
+        #: When to cancel the current call. None until it uses SQLite after its task's stop.
         self._cancel_at: float | None = None
+        self._is_cleanup = False
+        #: Set when the coroutine that awaits the current call is cancelled.
+        self._abandoned: threading.Event | None = None
 
-    def begin(self, is_cleanup: bool) -> None:
-        self._cancel_at = math.inf if is_cleanup else None
+    def begin(self, is_cleanup: bool, abandoned: threading.Event | None = None) -> None:
+        self._cancel_at, self._is_cleanup, self._abandoned = None, is_cleanup, abandoned
 
     def acquire(self, connection: Any, cursor: Any = None) -> None:
         with self._changed:
@@ -58,7 +65,15 @@ class SQLiteUser:
                 if time.monotonic() > deadline:
                     self._has_given_up = True
                     return
+                since = time.monotonic()
                 self._changed.wait(1)
+                if self._cancel_at is not None:
+                    # The wait does not use up its time.
+                    self._cancel_at += time.monotonic() - since
+                elif self._used is None and self._abandoned and self._abandoned.is_set() and task_is_stopped():
+                    # It has written nothing yet. The next waiter gets its turn.
+                    self._changed.notify()
+                    self._cancel()
             self._take()
 
     def release(self) -> None:
@@ -73,11 +88,14 @@ class SQLiteUser:
     def _cancel_if_due(self) -> None:
         if self._cancel_at is None:
             # Outside a transaction, the query may belong to a `finally`, an `on_commit` hook or work that tasks share.
-            grace = 0 if any(map(_is_in_transaction, self._connections)) else STOP_SECONDS
-            self._cancel_at = time.monotonic() + grace
+            grace = 0 if any(map(_is_in_transaction, self._connections)) else _GRACE_SECONDS
+            self._cancel_at = time.monotonic() + (_CLEANUP_SECONDS if self._is_cleanup else grace)
         if time.monotonic() >= self._cancel_at:
-            self._cancel_at = math.inf
-            raise asyncio.CancelledError("the task was stopped")
+            self._cancel()
+
+    def _cancel(self) -> None:
+        self._cancel_at = time.monotonic() + _CLEANUP_SECONDS
+        raise asyncio.CancelledError("the task was stopped")
 
     def _take(self) -> None:
         SQLiteUser.holder, self._job, self._used = self, current_job.get(), time.monotonic()
@@ -90,9 +108,10 @@ class SQLiteUser:
             return False
         # A stopped task's child is replaced only after the tasks that wait here.
         if job and job.is_stopped:
-            # A transaction that began after the stop belongs to the cleanup.
-            if self._cancel_at is None:
-                self._roll_back()
+            # Writers would fail if they met a cleanup's transaction, so they wait for it.
+            if self._cancel_at is not None and time.monotonic() < self._cancel_at:
+                return True
+            self._roll_back()
             return False
         if job and job.has_ended and silence > _ENDED_SECONDS:
             return False
