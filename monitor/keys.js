@@ -3,7 +3,7 @@
 const prefix = document.body.dataset.prefix ?? "";
 const pages = {
   o: ["Overview", "/"], q: ["Queues", "/queues"], w: ["Workers", "/workers"], t: ["Tasks", "/tasks"], e: ["Failures", "/failures"],
-  f: ["Workflows", "/workflows"], p: ["Processes", "/processes"], d: ["Dead letters", "/dead-letters"], s: ["Schedules", "/schedules"],
+  f: ["Chains and groups", "/workflows"], p: ["Processes", "/processes"], d: ["Dead letters", "/dead-letters"], s: ["Schedules", "/schedules"],
   v: ["Services", "/services"], u: ["Autoscaler", "/autoscaler"], b: ["Broker", "/broker"], a: ["Alerts", "/alerts"],
 };
 const isInMenu = (path) => [...document.querySelectorAll(".menu a")].some((link) => link.pathname.endsWith(path));

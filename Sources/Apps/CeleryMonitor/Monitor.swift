@@ -22,6 +22,7 @@ package struct Monitor: Sendable {
     let holds: HoldWatch
     /// The `once` steps in doubt.
     let doubts = DoubtWatch()
+    let bulk = BulkJobs()
     /// Everything that shows user data passes it through this.
     let redaction: Redaction
     /// The values of recent tasks' redacted arguments.

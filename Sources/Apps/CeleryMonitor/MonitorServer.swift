@@ -85,7 +85,7 @@ package struct MonitorServer: Service {
             changes: changes
         )
         let (metrics, eventStream) = (EventMetrics(), EventStream())
-        let work = WorkWatch(fleet: fleet, clock: celery.clock)
+        let work = WorkWatch(fleet: fleet, catalog: catalog, clock: celery.clock)
         let deadLetters = DeadLetters(
             celery: celery,
             broker: broker,
@@ -131,22 +131,12 @@ package struct MonitorServer: Service {
 
     /// What works in the background. A new one is a line here; it runs until it is cancelled.
     private func parts(of monitor: Monitor) -> [MonitorPart] {
-        let feed = EventFeed(
-            celery: monitor.celery,
-            history: monitor.history,
-            fleet: monitor.fleet,
-            taps: monitor.taps,
-            secrets: monitor.secrets,
-            redaction: monitor.redaction,
-            catalog: monitor.catalog,
-            changes: monitor.changes,
-            settings: monitor.settings,
-            logger: logger
-        )
+        let feed = EventFeed(monitor)
         let lookup = MonitorPart(name: "proxies") { await monitor.proxies.run() }
         return [
             MonitorPart(name: "events") { await feed.run() },
             MonitorPart(name: "unfinished tasks") { try await TaskReconciler(monitor: monitor).run() },
+            MonitorPart(name: "running tasks") { try await TaskCensus(monitor).run() },
             MonitorPart(name: "task catalog") { try await monitor.catalog.run(monitor) },
             MonitorPart(name: "groups") { try await monitor.watchGroups() },
             MonitorPart(name: "failing tasks") { try await monitor.work.run(monitor) },

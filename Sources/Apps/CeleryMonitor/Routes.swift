@@ -45,7 +45,7 @@ enum Routes {
         RequeueDeadLetters.self,
         DropDeadLetters.self,
         EditDeadLetter.self,
-        CancelDeadJob.self,
+        CancelDeadJob.self, CancelBulkJob.self,
         TaskRetry.self,
         TaskRevoke.self,
         TaskAbort.self,

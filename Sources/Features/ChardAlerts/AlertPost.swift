@@ -20,7 +20,6 @@ package final class AlertPost: Sendable {
         package var delivered: Double?
         package var deliveredCount = 0
         package var problem: String?
-        var problemTime: Double?
         /// Notices that nobody got.
         package var lost = 0
     }
@@ -156,7 +155,6 @@ package final class AlertPost: Sendable {
         boxes.withLock { boxes in
             if let notice, boxes[index].notices.first?.id == notice.id { boxes[index].notices.removeFirst() }
             boxes[index].status.problem = problem
-            boxes[index].status.problemTime = problem == nil ? nil : now
             if wasTaken {
                 boxes[index].status.delivered = now
                 boxes[index].status.deliveredCount += 1

@@ -25,9 +25,16 @@ package protocol AlertRule: Sendable {
 }
 
 extension AlertRule {
+    package static var unit: AlertUnit { .flag }
     package static var isEvent: Bool { false }
 
     package static func canTell(_ subject: String, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool { true }
+
+    /// A batch that is draining starts no alert, unless the operator has set a threshold.
+    static func level(_ value: Double, _ settings: AlertRuleSettings, isDraining: Bool) -> AlertReading.Level {
+        let level = AlertReading.above(settings.threshold, value)
+        return level == .bad && isDraining && settings.threshold == defaults.threshold ? .near : level
+    }
 
     /// Whether an alert may be over: this monitor has seen it begin, or knows enough.
     package static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
@@ -86,15 +93,8 @@ package struct AlertReading: Sendable, Hashable {
 package struct AlertRuleSettings: Sendable, Hashable {
     package var isEnabled = true
     /// In the rule's unit.
-    package var threshold: Double
+    package var threshold = 0.0
     /// Seconds that it must be so before it fires.
     package var hold: Double
     package var severity: Finding.Severity
-
-    init(isEnabled: Bool = true, threshold: Double = 0, hold: Double, severity: Finding.Severity) {
-        self.isEnabled = isEnabled
-        self.threshold = threshold
-        self.hold = hold
-        self.severity = severity
-    }
 }

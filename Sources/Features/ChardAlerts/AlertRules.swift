@@ -9,6 +9,7 @@ package enum AlertRules {
         ProcessFailedRule.self, ProcessCompletedRule.self, ParkedTasksRule.self, StuckDelaysRule.self,
         CertificateRule.self,
         TaskFailingRule.self, WorkerFailingRule.self, TaskStuckRule.self, QueueStalledRule.self, TaskMemoryRule.self,
+        TaskSlowRule.self, TaskMissingRule.self,
     ]
 
     /// Those that tell what has happened.

@@ -62,7 +62,7 @@ package struct Finding: Sendable, Hashable {
     /// The rules that any sick server can trigger.
     package static let symptoms: Set = [
         NoProgressRule.name, OldestMessageRule.name, ErrorRateRule.name, DeadLettersRule.name, ScheduleRule.name,
-        TaskFailingRule.name, TaskStuckRule.name, QueueStalledRule.name,
+        TaskFailingRule.name, TaskStuckRule.name, QueueStalledRule.name, TaskSlowRule.name, TaskMissingRule.name,
     ]
     /// Takes the place of a rule's name in findings that the monitor hears no worker.
     package static let noWorkers = "no-workers"

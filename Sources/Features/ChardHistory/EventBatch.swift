@@ -12,32 +12,24 @@ struct EventBatch {
     private let route: History.Route
     private let now: Double
     private var series: SeriesBatch
-    var outcomes = OutcomeBatch()
+    private var outcomes = OutcomeBatch()
     private var argumentIndex = ArgumentIndex()
+    private var texts: [(number: Int64, old: TaskRow?, new: TaskRow.Texts)] = []
     private var accepted = History.Accepted()
     /// By how many tasks each state has grown.
     private var states: [String: Int] = [:]
     /// Nil without encryption.
-    var keys: KeyRing?
+    private let keys: KeyRing?
     var redactedKeys = ["args", "kwargs", "result", "exception", "traceback"]
     /// A task of many attempts keeps the newest moments only.
     static let maxMoments = 200
     /// A task keeps one moment of each of these types.
     private static let singleMoments = [TaskMoment.progress, TaskMoment.realName]
 
-    init(
-        _ db: Database,
-        maxText: Int,
-        redact: @escaping History.Redact,
-        route: @escaping History.Route,
-        now: Double
-    ) {
-        self.db = db
-        self.maxText = maxText
-        self.redact = redact
-        self.route = route
-        self.now = now
-        series = SeriesBatch(now: now)
+    init(_ db: Database, for history: History, now: Double, appVersion: @escaping History.AppVersion = { _ in nil }) {
+        (self.db, self.now, series) = (db, now, SeriesBatch(now: now))
+        (maxText, redact, route, keys) = (history.settings.maxText, history.redact, history.route, history.keys)
+        outcomes.version = appVersion
     }
 
     mutating func add(_ events: [TaskEventReading]) throws -> History.Accepted {
@@ -48,6 +40,10 @@ struct EventBatch {
             byTask[event.id, default: []].append(event)
         }
         for id in order { try add(byTask[id] ?? [], to: id) }
+        // In ascending order, because FTS5 starts a new segment at each step back.
+        for (number, old, new) in texts.sorted(by: { $0.number < $1.number }) {
+            try TaskTexts.replace(old, by: new, number, keys: keys, db)
+        }
         try argumentIndex.write(to: db)
         try series.write(to: db)
         try outcomes.write(to: db)
@@ -88,8 +84,17 @@ struct EventBatch {
         for moment in moments { try write(moment, number) }
     }
 
+    mutating func confirm(_ held: TaskRecord) throws {
+        let before = try Self.row(held.id, db)
+        var row = before ?? TaskRow(number: nil, record: TaskRecord(id: held.id, timestamp: 0))
+        row.record.merge(held: held, maxText: maxText)
+        complete(&row.record)
+        if row.record != before?.record { try write(&row, before: before) }
+    }
+
     static func row(_ id: String, _ db: Database) throws -> TaskRow? {
-        try Row.fetchOne(db.cachedStatement(sql: "\(TaskRow.read) WHERE t.id = ?"), arguments: [id]).map(TaskRow.init)
+        // Mapping the cursor spares the copy of each row.
+        try Row.fetchCursor(db.cachedStatement(sql: TaskRow.readByID), arguments: [id]).map(TaskRow.init).next()
     }
 
     // MARK: Fields
@@ -155,6 +160,9 @@ struct EventBatch {
         let runtime = Self.runtime(of: event, started: started)
         series.count(event, name: task.name, worker: worker, runtime: runtime, waiting: waiting, usage: measured.usage)
         let time = series.time(of: event)
+        if let runtime, let name = task.name, let worker {
+            series.count(runtime: runtime, at: time, name: name, version: outcomes.appVersion(of: worker))
+        }
         if let seconds = measured.queueTime {
             let start = event.isSent ? task.started ?? time : time
             series.count(queueTime: seconds, at: start, name: task.name, worker: worker ?? task.worker)
@@ -184,7 +192,7 @@ struct EventBatch {
         }
         states[row.record.state, default: 0] += 1
         guard let number = row.number else { return }
-        try TaskTexts.replace(before, by: row.texts, number, keys: keys, db)
+        if before?.texts != row.texts { texts.append((number, before, row.texts)) }
         argumentIndex.note(row, before: before, keys: keys)
         if before?.foreignWorkflow == nil, let workflow = row.foreignWorkflow {
             try addToWorkflow(workflow, row.record.timestamp)

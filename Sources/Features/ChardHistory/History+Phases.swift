@@ -78,7 +78,8 @@ extension History {
                 if phase.isFinal { activity.spans[phase] = max(1, now - oldest) }
             }
             for entry in open.entries {
-                if entry.state == "STARTED" { add(-1, .running, entry.queue, entry.worker) }
+                let usual = TaskPhase(state: entry.state)
+                if usual != .queued { add(-1, usual, entry.queue, entry.worker) }
                 if [.scheduled, .retrying].contains(entry.phase) { add(1, entry.phase, entry.queue, entry.worker) }
             }
             return activity

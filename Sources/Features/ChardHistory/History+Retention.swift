@@ -61,17 +61,17 @@ extension History {
         let read = try db.cachedStatement(sql: "\(TaskRow.read) WHERE t.number = ?")
         var states: [String: Int] = [:]
         var ids: [String] = []
-        for number in numbers {
-            guard let row = try Row.fetchOne(read, arguments: [number]).map(TaskRow.init) else { continue }
+        for number in numbers.sorted() {
+            guard let row = try Row.fetchCursor(read, arguments: [number]).map(TaskRow.init).next() else { continue }
             states[row.record.state, default: 0] -= 1
             try TaskTexts.unindex(row, number, db)
             try ArgumentIndex.delete(number, db)
-            for table in ["tasks", "texts"] {
-                try db.cachedStatement(sql: "DELETE FROM \(table) WHERE number = ?").execute(arguments: [number])
-            }
-            try db.cachedStatement(sql: "DELETE FROM moments WHERE task = ?").execute(arguments: [number])
             ids.append(row.record.id)
             if let workflow = row.foreignWorkflow { try leaveWorkflow(workflow, db) }
+        }
+        // Last, because deleting several rows makes every full-text index flush its pending changes.
+        for rows in ["tasks WHERE number", "texts WHERE number", "moments WHERE task"] {
+            try db.execute(sql: "DELETE FROM \(rows) IN (SELECT value FROM json_each(?))", arguments: ["\(numbers)"])
         }
         try deleteLines(of: ids, db)
         try Facts.addTasks(states, db)

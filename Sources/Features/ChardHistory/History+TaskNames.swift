@@ -107,7 +107,7 @@ extension History {
     }
 
     /// Steps from one name to the next in the index, because listing them would read all their rows.
-    private static func names(since from: Double, _ db: Database) throws -> [String] {
+    static func names(since from: Double, _ db: Database) throws -> [String] {
         try String.fetchAll(
             db,
             sql: """

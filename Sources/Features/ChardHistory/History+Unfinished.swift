@@ -61,27 +61,12 @@ extension History {
         appVersion: @escaping AppVersion = { _ in nil }
     ) async throws -> Accepted? {
         guard let event = task.finalEvent(from: stored, now: now) else { return nil }
-        let (settings, redact, route, keys) = (settings, redact, route, keys)
-        return try await write("correcting a task") { db -> Accepted? in
+        return try await write("correcting a task") { [self] db -> Accepted? in
             guard try EventBatch.row(task.id, db)?.record == task, let reading = TaskEventReading(event, now: now)
             else { return nil }
-            var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)
-            batch.keys = keys
-            batch.outcomes.version = appVersion
+            var batch = EventBatch(db, for: self, now: now, appVersion: appVersion)
             return try batch.add([reading])
         } ?? nil
-    }
-
-    /// Marks tasks that their workers no longer run, unless an event has come since they were read.
-    package func loseSight(of tasks: [TaskRecord]) async throws {
-        _ = try await write("marking tasks") { db in
-            for task in tasks {
-                try db.execute(
-                    sql: "UPDATE tasks SET orphaned = 1 WHERE id = ? AND state = 'STARTED' AND timestamp = ?",
-                    arguments: [task.id, task.timestamp]
-                )
-            }
-        }
     }
 }
 

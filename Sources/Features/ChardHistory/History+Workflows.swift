@@ -1,7 +1,13 @@
 import ChardMonitorModel
 import GRDB
+import Synchronization
 
 extension History {
+    package func noticeWorkflows() async throws {
+        let found = try await database.read { try Bool.fetchOne($0, sql: "SELECT 1 FROM workflows LIMIT 1") }
+        hasWorkflows.store(found == true, ordering: .relaxed)
+    }
+
     /// The members of the chord whose body is this task.
     package func members(ofChord body: String, limit: Int) async throws -> [TaskRecord] {
         try await database.read { db in
@@ -61,7 +67,7 @@ extension History {
 
     /// - Parameter id: As in `workflows.root`.
     private static func workflow(_ id: String, _ db: Database) throws -> WorkflowRow? {
-        let columns = "SELECT id, name, state, parent, group_id, chord, chord_task, number FROM tasks"
+        let columns = "SELECT id, name, state, orphaned, parent, group_id, chord, chord_task, number FROM tasks"
         let members = "(\(columns) WHERE root = ?1 UNION ALL \(columns) WHERE workflow = ?1 LIMIT 30000)"
         let starts = "name IN (\(TaskRecord.processTasks.map { "'\($0)'" }.joined(separator: ", ")))"
         func rows(_ sql: String) throws -> [Row] { try Row.fetchAll(db.cachedStatement(sql: sql), arguments: [id]) }
@@ -70,8 +76,10 @@ extension History {
                 """
                 SELECT count(parent) = count(DISTINCT parent) AS is_chain, count(group_id) AS members,
                   count(DISTINCT group_id) AS groups, count(chord) AS in_chord, max(chord_task) AS body,
-                  min(number) AS oldest, total(parent = ?1) > 0 AS is_followed, total(\(starts)) > 0 AS has_starts
-                FROM \(members)
+                  min(number) AS oldest, total(parent = ?1) > 0 AS is_followed, total(\(starts)) > 0 AS has_starts,
+                  total(orphaned AND state = 'STARTED' AND chord NOTNULL
+                    AND NOT EXISTS (SELECT 1 FROM tasks WHERE id = m.chord)) > 0 AS is_blocked
+                FROM \(members) m
                 """
             ).first
         else { return nil }
@@ -81,12 +89,14 @@ extension History {
         }
         guard let first = (head ?? oldest)?.record else { return nil }
         var row = WorkflowRow(id: id, root: first, tasks: 0, states: [:])
-        for found in try rows("SELECT state, count(*) FROM \(members) GROUP BY 1") { row.states[found[0]] = found[1] }
-        if let head { row.states[head.record.state, default: 0] += 1 }
+        for found in try rows("SELECT iif(orphaned, 'UNKNOWN', state), count(*) FROM \(members) GROUP BY 1") {
+            row.states[found[0]] = found[1]
+        }
+        if let head { row.states[head.record.countedState, default: 0] += 1 }
         row.tasks = row.states.values.reduce(0, +)
         let (grouped, inChord): (Int, Int) = (shape["members"], shape["in_chord"])
         (row.isChain, row.hasGroup, row.isChord) = (shape["is_chain"], grouped > 0, inChord > 0)
-        (row.bodyName, row.isFollowed) = (shape["body"], shape["is_followed"])
+        (row.bodyName, row.isFollowed, row.isBlocked) = (shape["body"], shape["is_followed"], shape["is_blocked"])
         if shape["groups"] as Int == 1 { row.width = row.isChord ? inChord : grouped }
         if shape["has_starts"] as Bool {
             row.startedProcesses = try rows("SELECT id FROM \(members) WHERE \(starts) LIMIT 100").map { $0[0] }

@@ -33,13 +33,10 @@ extension History {
         let lines = LineBatch(events, now: now, redact: redact)
         let masks = MaskBatch(events, now: now)
         guard !readings.isEmpty || !scaling.isEmpty || !lines.isEmpty || !masks.isEmpty else { return Accepted() }
-        let (settings, redact, route, keys) = (settings, redact, route, keys)
-        return try await write("adding \(Format.number(events.count, "event"))") { db in
+        return try await write("adding \(Format.number(events.count, "event"))") { [self] db in
             try scaling.write(to: db)
             try lines.write(to: db, keys: keys)
-            var batch = EventBatch(db, maxText: settings.maxText, redact: redact, route: route, now: now)
-            batch.keys = keys
-            batch.outcomes.version = appVersion
+            var batch = EventBatch(db, for: self, now: now, appVersion: appVersion)
             if !redactsArguments { batch.redactedKeys.removeAll(where: TaskSecrets.argumentKeys.contains) }
             let accepted = try batch.add(readings)
             try masks.write(to: db)
@@ -76,65 +73,6 @@ extension History {
             guard let place else { return }
             try Facts.set(Double(place.milliseconds), "\(log.rawValue) until", db)
             try Facts.set(Double(place.number), "\(log.rawValue) number", db)
-        }
-    }
-
-    /// Marks the tasks that a worker had and can't have any more: those it told of last before that time. What waits for its
-    /// time is not lost with it: it waits in the broker, or comes back there.
-    ///
-    /// - Returns: How many.
-    @discardableResult
-    package func loseSight(
-        of worker: String,
-        before time: Double,
-        startedOnly: Bool = false,
-        now: Double = WallClock.seconds
-    ) async throws -> Int {
-        try await write("marking the tasks of \(worker)") { db in
-            try db.execute(
-                sql: """
-                    UPDATE tasks SET orphaned = 1 WHERE number IN (
-                      SELECT number FROM tasks
-                      WHERE worker = ? AND state IN ('RECEIVED', 'STARTED') AND orphaned = 0
-                        AND timestamp < ? AND (state = 'STARTED' OR ?)
-                        AND NOT (state = 'RECEIVED' AND coalesce(julianday(eta) > julianday(?, 'unixepoch'), 0))
-                    )
-                    """,
-                arguments: [worker, time, !startedOnly, now]
-            )
-            return db.changesCount
-        } ?? 0
-    }
-
-    /// Takes those marks back: the worker was silent, but is still the same.
-    package func regainSight(of worker: String) async throws {
-        _ = try await write("marking the tasks of \(worker)") { db in
-            try db.execute(
-                sql: """
-                    UPDATE tasks SET orphaned = 0
-                    WHERE worker = ? AND orphaned = 1 AND state IN ('RECEIVED', 'STARTED')
-                    """,
-                arguments: [worker]
-            )
-        }
-    }
-
-    /// Workers that have tasks which neither ended nor were lost sight of.
-    package func busyWorkers() async throws -> [String] {
-        try await database.read { db in
-            try String.fetchAll(
-                db,
-                sql: """
-                    WITH RECURSIVE found(node) AS (
-                      SELECT min(worker) FROM tasks WHERE state IN ('RECEIVED', 'STARTED') AND orphaned = 0
-                      UNION ALL
-                      SELECT (SELECT min(worker) FROM tasks
-                              WHERE worker > node AND state IN ('RECEIVED', 'STARTED') AND orphaned = 0)
-                      FROM found WHERE node IS NOT NULL
-                    )
-                    SELECT node FROM found WHERE node IS NOT NULL AND node <> '' LIMIT 10000
-                    """
-            )
         }
     }
 }

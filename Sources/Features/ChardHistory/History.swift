@@ -29,6 +29,7 @@ package final class History: Sendable {
     let rankings = Dictionary(uniqueKeysWithValues: TimeRange.allCases.map { ($0, Remembered<[TaskNameTotals]>()) })
     /// Whether an autoscaler has ever reported. The navigation reads it on every request.
     package let hasAutoscaler = Atomic(false)
+    package let hasWorkflows = Atomic(false)
     /// Of the file, from the root; `:memory:` for none.
     package let path: String
     let database: any DatabaseWriter
@@ -142,11 +143,14 @@ package struct WorkflowRow: Sendable {
     /// Its first task where no other has all of them in common.
     package var root: TaskRecord
     package var tasks: Int
+    /// Orphaned tasks count as UNKNOWN.
     package var states: [String: Int]
     /// No two of its tasks were sent by the same one.
     var isChain = true
     var hasGroup = false
     var isChord = false
+    /// A chord's body has not been sent, and one of its members has stopped without an outcome.
+    package var isBlocked = false
     /// The name of a chord's body.
     package var bodyName: String?
     /// The number of members, if it has only one group.

@@ -48,6 +48,12 @@ struct LogHistogram: Sendable, Hashable {
         entries = merged + rest
     }
 
+    func subtracting(_ other: LogHistogram) -> LogHistogram {
+        var rest = self
+        rest.add(LogHistogram(entries: other.entries.map { Entry(bucket: $0.bucket, count: -$0.count) }))
+        return LogHistogram(entries: rest.entries.filter { $0.count > 0 })
+    }
+
     /// All durations together; seconds.
     var sum: Double { entries.reduce(0) { $0 + Double($1.count) * Self.middle($1.bucket) } }
 
@@ -82,6 +88,8 @@ struct LogHistogram: Sendable, Hashable {
     }
 
     init() {}
+
+    private init(entries: [Entry]) { self.entries = entries }
 
     /// What can't be read is left out.
     init(_ bytes: Data) {

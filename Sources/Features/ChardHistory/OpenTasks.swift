@@ -2,7 +2,7 @@ import ChardMonitorModel
 import GRDB
 
 /// The unfinished tasks whose phase is not the usual one for their Celery state: scheduled, paused, waiting for a
-/// slot, waiting for a retry, or lost.
+/// slot, waiting for a retry, or orphaned.
 ///
 /// Phases change without an event, so they are not stored. Only the newest tasks of each state are examined.
 package struct OpenTasks {
@@ -15,13 +15,14 @@ package struct OpenTasks {
     }
 
     package static let most = 10_000
+    package static let states = ["PENDING", "RECEIVED", "STARTED", "RETRY"]
 
     package private(set) var entries: [Entry] = []
     /// Whether there are older tasks that were not examined, and count as queued or running.
     package private(set) var isPartial = false
 
     init(_ rules: PhaseRules, _ db: Database, most: Int = Self.most) throws {
-        for state in ["PENDING", "RECEIVED", "STARTED"] {
+        for state in Self.states {
             let count = try Facts.number(Facts.tasks(in: state), db) ?? 0
             guard count > 0 else { continue }
             if count > Double(most) { isPartial = true }
@@ -39,7 +40,7 @@ package struct OpenTasks {
     }
 
     static func sql(_ state: String, _ rules: PhaseRules) -> String {
-        let waits = state != "STARTED"
+        let waits = TaskPhase(state: state) == .queued
         let reads = waits && rules.readsArguments
         return """
             SELECT t.*, \(reads ? "x.args, x.kwargs" : "NULL, NULL") FROM (

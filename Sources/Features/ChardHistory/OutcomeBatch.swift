@@ -55,12 +55,17 @@ struct OutcomeBatch {
     private var versions: [String: String] = [:]
     var version: History.AppVersion = { _ in nil }
 
+    /// Empty if it is unknown.
+    mutating func appVersion(of worker: String) -> String {
+        if versions[worker] == nil { versions[worker] = TaskEventReading.cut(version(worker) ?? "", to: 100) }
+        return versions[worker] ?? ""
+    }
+
     /// - Parameter time: The event's time, if it is plausible.
     mutating func count(_ event: TaskEventReading, name: String?, at time: Double, isEncrypted: Bool) {
         guard let counts = AttemptCounts(event.subject) else { return }
         let worker = event.hostname ?? ""
-        if versions[worker] == nil { versions[worker] = TaskEventReading.cut(version(worker) ?? "", to: 100) }
-        let runner = Runner(worker: worker, version: versions[worker] ?? "")
+        let runner = Runner(worker: worker, version: appVersion(of: worker))
         let exception = counts.succeeded > 0 ? nil : Self.exceptionType(event.text("exception"), isEncrypted)
         for step in Self.steps {
             let place = Place(period: Period(step: step.seconds, time: step.beginning(of: time)), name: name ?? "")

@@ -6,6 +6,8 @@ package struct SeriesBatch {
     package enum Kind: Int {
         case all = 0
         case name, worker
+        /// Only the run times, by the hour. The key is a name, a line break and an app version.
+        case version
     }
 
     struct Key: Hashable {
@@ -63,6 +65,12 @@ package struct SeriesBatch {
     /// Counted at the start of the run, although a later event may have revealed it.
     mutating func count(queueTime: Double, at time: Double, name: String?, worker: String?) {
         change(at: time, name: name, worker: worker) { $0.measures.queueTime.add(queueTime) }
+    }
+
+    mutating func count(runtime: Double, at time: Double, name: String, version: String) {
+        guard !version.isEmpty else { return }
+        let place = Key(step: 3600, kind: .version, key: "\(name)\n\(version)", time: Int(time / 3600) * 3600)
+        counts[place, default: Counts()].measures.runtime.add(runtime)
     }
 
     private mutating func change(at time: Double, name: String?, worker: String?, _ body: (inout Counts) -> Void) {

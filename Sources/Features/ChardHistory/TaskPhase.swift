@@ -6,8 +6,8 @@ import ChardMonitorModel
 /// A task's state as the pages name it. The history and the API keep Celery's states.
 package enum TaskPhase: String, CaseIterable, Sendable {
     case scheduled, queued, paused, waiting, running, retrying, failed, succeeded, revoked
-    /// Its worker is gone.
-    case lost
+    /// It has no reported outcome, and neither a worker nor the broker is known to have it.
+    case unknown
     /// REJECTED, or a custom state.
     case other
 
@@ -25,7 +25,7 @@ package enum TaskPhase: String, CaseIterable, Sendable {
         case .failed: ["FAILURE"]
         case .succeeded: ["SUCCESS"]
         case .revoked: ["REVOKED"]
-        case .scheduled, .paused, .waiting, .lost, .other: []
+        case .scheduled, .paused, .waiting, .unknown, .other: []
         }
     }
 
@@ -56,13 +56,13 @@ package struct PhaseRules: Sendable {
 
     package func phase(of task: TaskRecord) -> TaskPhase {
         let usual = TaskPhase(state: task.state)
-        guard usual == .queued else { return usual == .running && task.isOrphaned ? .lost : usual }
+        guard usual == .queued else { return task.isOrphaned && !task.isEnded ? .unknown : usual }
         if let eta = task.eta.flatMap(Timestamp.init(iso:)), eta.secondsSince1970 > now {
             return task.retries > 0 ? .retrying : .scheduled
         }
         if pause(of: task) != nil { return .paused }
         if task.state == "RECEIVED", lines.contains(Line(task: task.name ?? "", queue: task.queue)) { return .waiting }
-        return task.isOrphaned ? .lost : .queued
+        return task.isOrphaned ? .unknown : .queued
     }
 
     /// The pause that keeps the task from starting.

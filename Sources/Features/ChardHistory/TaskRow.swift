@@ -39,6 +39,7 @@ struct TaskRow {
         """
 
     static let read = "SELECT \(columns) FROM tasks t LEFT JOIN texts x ON x.number = t.number"
+    static let readByID = "\(read) WHERE t.id = ?"
 
     init(number: Int64?, record: TaskRecord) {
         self.number = number

@@ -6,13 +6,18 @@ import Synchronization
 /// Remembers the values of recent tasks' redacted arguments, in memory only, to remove them from those tasks' output.
 package final class TaskSecrets: Sendable {
     static let argumentKeys = ["args", "kwargs"]
-    private static let textKeys = argumentKeys + ["result", "exception", "traceback"] + TaskProgress.labelKeys
+    /// Custom events can nest their progress in the last two.
+    private static let outputKeys =
+        ["result", "exception", "traceback"] + TaskProgress.labelKeys + ["progress", "meta"]
 
     /// When `young` is full, it replaces `old`.
     private struct Generations {
         var young: [String: SecretValues] = [:]
         var old: [String: SecretValues] = [:]
         var youngBytes = 0
+
+        /// Hashes of the IDs of tasks that have no secret arguments.
+        var plain: (young: Set<Int>, old: Set<Int>) = ([], [])
 
         subscript(id: String) -> SecretValues? { young[id] ?? old[id] }
     }
@@ -22,35 +27,60 @@ package final class TaskSecrets: Sendable {
 
     package init(maxBytes: Int = 32 << 20) { self.maxBytes = maxBytes }
 
-    package subscript(id: String) -> SecretValues? { known.withLock { $0[id] } }
+    /// Nil if the task's arguments are unknown.
+    package subscript(id: String) -> SecretValues? {
+        let hash = id.hashValue
+        return known.withLock {
+            $0[id] ?? ($0.plain.young.contains(hash) || $0.plain.old.contains(hash) ? SecretValues() : nil)
+        }
+    }
+
+    /// The tasks with output in these events whose arguments are unknown.
+    package func unknown(in events: [CeleryMap]) -> Set<String> {
+        let withOutput = events.lazy.filter { event in Self.outputKeys.contains { event[$0] != nil } }
+        return Set(withOutput.compactMap { $0["uuid"]?.stringValue }.filter { self[$0] == nil })
+    }
+
+    /// Removes all data from the event's output, if its task's arguments are unknown.
+    package func withholding(_ event: CeleryMap) -> CeleryMap {
+        guard let id = event["uuid"]?.stringValue, self[id] == nil else { return event }
+        var event = event
+        for key in Self.outputKeys {
+            if let text = event[key]?.stringValue { event[key] = .string(Redaction.withheld(text, key)) }
+            if let map = event[key]?.mapValue { event[key] = .map(map.filter { $0.value.doubleValue != nil }) }
+        }
+        return event
+    }
 
     /// Redacts the arguments in the events, and removes their values from all texts of the same task.
     package func removed(from events: [CeleryMap], by redaction: Redaction, maxText: Int) -> [CeleryMap] {
         var events = events
         // Arguments first, because a batch can have a task's events in any order.
         for index in events.indices {
+            var found = events[index]["type"] == "task-received" ? SecretValues() : nil
             for key in Self.argumentKeys {
                 guard case .string(let text) = events[index][key] else { continue }
+                found = found ?? SecretValues()
                 let parameters = key == "args" ? redaction.parameters(in: events[index]) : []
                 guard let (shown, secrets) = redaction.split(Self.bounded(text, key, maxText: maxText), parameters)
                 else { continue }
                 events[index][key] = .string(shown)
-                if let id = events[index]["uuid"]?.stringValue { remember(secrets, of: id) }
+                found?.add(secrets)
             }
+            if let found, let id = events[index]["uuid"]?.stringValue { remember(found, of: id) }
         }
         guard known.withLock({ !$0.young.isEmpty }) else { return events }
         for index in events.indices {
-            guard let id = events[index]["uuid"]?.stringValue, let secrets = self[id] else { continue }
-            for key in Self.textKeys {
+            guard let id = events[index]["uuid"]?.stringValue, let secrets = self[id], !secrets.isEmpty else {
+                continue
+            }
+            for key in Self.argumentKeys + Self.outputKeys {
+                if case .map = events[index][key] {
+                    events[index][key] = events[index][key].map(redaction.hiding(secrets).value)
+                }
                 guard case .string(let text) = events[index][key] else { continue }
                 // By name first: a value such as "password" would remove the names.
                 events[index][key] = .string(redaction.hiding(secrets).text(Self.bounded(text, key, maxText: maxText)))
-            }
-            // Custom events can nest their progress.
-            for key in ["progress", "meta"] {
-                if let map = events[index][key]?.mapValue {
-                    events[index][key] = redaction.hiding(secrets).value(.map(map))
-                }
             }
         }
         return events
@@ -64,12 +94,21 @@ package final class TaskSecrets: Sendable {
             : TaskEventReading.cut(text, to: maxText &* 4)
     }
 
-    private func remember(_ secrets: SecretValues, of id: String) {
-        guard !secrets.isEmpty, id.utf8.count <= 255 else { return }
+    /// - Parameter secrets: Empty for a task that has none.
+    package func remember(_ secrets: SecretValues, of id: String) {
+        guard id.utf8.count <= 255 else { return }
+        let hash = id.hashValue
         known.withLock { known in
+            if secrets.isEmpty {
+                if known.plain.young.count >= 200_000 { known.plain = ([], known.plain.young) }
+                if known[id] == nil { known.plain.young.insert(hash) }
+                return
+            }
+            known.plain.young.remove(hash)
+            known.plain.old.remove(hash)
             var all = secrets
             if let earlier = known[id] { all.add(earlier) }
-            if known.youngBytes >= maxBytes / 2 { known = Generations(old: known.young) }
+            if known.youngBytes >= maxBytes / 2 { known = Generations(old: known.young, plain: known.plain) }
             let replaced = known.young.updateValue(all, forKey: id)
             known.youngBytes += all.size - (replaced?.size ?? -(id.utf8.count + 128))
         }

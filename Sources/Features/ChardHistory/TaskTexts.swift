@@ -4,7 +4,6 @@ import GRDB
 /// The large texts of a task, and the index of their words.
 enum TaskTexts {
     static func replace(_ old: TaskRow?, by texts: TaskRow.Texts, _ number: Int64, keys: KeyRing?, _ db: Database) throws {
-        guard old?.texts != texts else { return }
         if let old { try unindex(old, number, db) }
         let new = keys.map { texts.encrypted(with: $0) } ?? texts
         let words = new.searchable

@@ -3,7 +3,8 @@ enum TenantArgument {
     private static let keys = ["'tenant_id': ", "\"tenant_id\": ", "tenant_id="]
 
     static func value(in repr: String?) -> String? {
-        guard let repr, repr.utf8.count < 1 << 20, let range = keys.lazy.compactMap({ repr.firstRange(of: $0) }).first
+        guard let repr, repr.utf8.count < 1 << 20,
+            let range = keys.lazy.compactMap({ repr.utf8.firstRange(of: $0.utf8) }).first
         else { return nil }
         let rest = repr[range.upperBound...]
         let value: Substring

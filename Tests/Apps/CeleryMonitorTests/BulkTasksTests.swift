@@ -9,29 +9,49 @@ import Testing
 @testable import ChardMonitorModel
 
 struct BulkTasksTests {
-    /// More failures than one request can retry. The next request takes the rest.
-    @Test func allThatMatchAreSentAgainInTurn() async throws {
-        let history = try Fixture.history()
-        let now = Format.now
-        let events = (0..<BulkTasks.most + 5).flatMap { number in
-            [
-                Fixture.event("received", "id-\(number)", at: now - 60, ["name": "n", "args": "()"]),
-                Fixture.event("failed", "id-\(number)", at: now - 59, ["exception": "Timeout()"]),
-            ]
-        }
-        try await history.add(events, now: now)
-        let form = ActionForm([("scope", "all"), ("confirm", "retry"), ("query", "exception=Timeout&since=1h")])
-        func found(leavesRepeated: Bool = false) async throws -> BulkTasks {
-            var tasks = try BulkTasks(form, confirmedBy: "retry")
-            try await tasks.find(in: history, PhaseRules(now: now)) { $1 && leavesRepeated ? "repeated" : nil }
+    private let ann = Identity(name: "ann", role: .operator_, method: .basic)
+    private let many = (0..<BulkTasks.most + 5).map { "id-\($0)" }
+
+    @Test func aSearchReachesEveryMatch() async throws {
+        let (site, now) = (try await OfflineMonitor(), Format.now)
+        try await site.hear(
+            many.map { Fixture.event("failed", $0, at: now - 59, ["name": "n", "exception": "Timeout()"]) }
+        )
+        try await site.hear([Fixture.event("sent", "queued", at: now), Fixture.event("started", "running", at: now)])
+        func found(_ query: String) async throws -> BulkTasks {
+            var tasks = try BulkTasks(
+                ActionForm([("scope", "all"), ("confirm", "x"), ("query", query)]),
+                confirmedBy: "x"
+            )
+            try await tasks.find(in: site.monitor) { $1 ? "repeated" : nil }
             return tasks
         }
-        let first = try await found(leavesRepeated: true)
-        #expect(first.ids.count == BulkTasks.most && first.skipped.count == 0)
-        try await history.add(first.ids.map { ($0, Repetition(newID: "new", who: "ann", time: now)) })
-        let rest = try await found(leavesRepeated: true)
-        #expect(Set(rest.ids).count == 5 && Set(rest.ids).isDisjoint(with: first.ids))
-        #expect(rest.skipped.count == BulkTasks.most)
-        #expect(try await found().ids.count == BulkTasks.most)
+        #expect(try await found("exception=Timeout&since=1h").ids.sorted() == many.sorted())
+        #expect(try await found("state=queued").ids == ["queued"])
+        try await site.monitor.history.add(
+            many.dropFirst(5).map { ($0, Repetition(newID: "new", who: "ann", time: now)) }
+        )
+        let rest = try await found("state=failed")
+        #expect(Set(rest.ids) == Set(many.prefix(5)) && rest.skipped.count == BulkTasks.most)
+    }
+
+    @Test(.timeLimit(.minutes(1))) func aLargeActionShowsItsProgressAndCanBeCancelled() async throws {
+        let site = try await OfflineMonitor()
+        let (jobs, halfway, resumed) = (
+            site.monitor.bulk, AsyncStream.makeStream(of: Bool.self), AsyncStream.makeStream(of: Bool.self)
+        )
+        let reply = try await jobs.run("tasks-retry", "Retry", many, by: ann, site.monitor) { advance in
+            halfway.continuation.yield(advance(500))
+            _ = await resumed.stream.first { $0 }
+            halfway.continuation.yield(advance(501))
+            return "Stopped."
+        }
+        var steps = halfway.stream.makeAsyncIterator()
+        #expect(await steps.next() == true && reply.contains("Retry 1,005 tasks"))
+        #expect(try await site.show(TasksPage.self).text.contains("500 done"))
+        await #expect(throws: PageError.self) { try await jobs.run("a", "A", many, by: ann, site.monitor) { _ in "" } }
+        jobs.cancel()
+        resumed.continuation.yield(true)
+        #expect(await steps.next() == false)
     }
 }

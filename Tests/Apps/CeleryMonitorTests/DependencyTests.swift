@@ -99,7 +99,8 @@ struct DependencyTests {
         (task.worker, task.timestamp) = ("w@a", Self.now - 200)
         for _ in 1...37 { counts.add(try #require(Attempt(task))) }
         let findings =
-            FailureRules(counts: counts, workers: [], now: Self.now).findings + FindingRules.findings(situation)
+            FailureRules(counts: counts, workers: [], usual: [:], now: Self.now).findings
+            + FindingRules.findings(situation)
         let verdict = Self.verdict([Self.redis(Self.denied, Self.denied)], findings)
         #expect(verdict.effects.isEmpty && verdict.findings.count == 2)
         #expect(verdict.findings.contains { $0.advice.hasPrefix("37 runs failed in the last 5 min") })

@@ -188,15 +188,13 @@ import Testing
             ] + Fixture.run("done", "n", at: Fixture.now),
             now: Fixture.now
         )
-        #expect(try await history.busyWorkers() == ["celery@one", "celery@two"])
         #expect(try await history.loseSight(of: "celery@one", before: Fixture.now - 1) == 0)
         #expect(try await history.loseSight(of: "celery@one", before: Fixture.now + 1) == 2)
         #expect(try await history.task("runs")?.isOrphaned == true)
         #expect(try await history.task("other")?.isOrphaned == false)
-        #expect(try await history.busyWorkers() == ["celery@two"])
         try await history.add([Fixture.event("succeeded", "runs", at: Fixture.now + 9)], now: Fixture.now + 9)
         #expect(try await history.task("runs")?.isOrphaned == false)
-        try await history.regainSight(of: "celery@one")
+        try await history.confirm([TaskRecord(id: "waits", state: "RECEIVED", timestamp: Fixture.now + 9)])
         #expect(try await history.task("waits")?.isOrphaned == false)
     }
 }

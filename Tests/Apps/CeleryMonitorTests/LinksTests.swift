@@ -30,7 +30,7 @@ import Testing
         var task = TaskRecord(id: name, state: "SUCCESS", timestamp: 1)
         task.name = name
         let line = TaskLine(task, now: 1)
-        let query = try #require(line.namesakesPath?.split(separator: "?", maxSplits: 1).last)
+        let query = Format.query([("name", name)]).dropFirst()
         #expect(FormFields.decode(String(query)).map(\.value) == [name])
         #expect(FormFields.plain(line.path.dropFirst("/tasks/".count).utf8, plusIsSpace: false) == name)
     }

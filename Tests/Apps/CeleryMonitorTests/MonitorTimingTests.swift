@@ -74,6 +74,7 @@ struct MonitorTimingTests {
         "worker-lost": 10, "worker-cpu": 300, "worker-memory": 300, "cache-hits": 900, "broker-node": 10,
         "broker-silent": 60, "service-health": 30, "certificate-expiry": 60, "autoscaler-limit": 60,
         "task-failing": 60, "worker-failing": 60, "task-stuck": 60, "queue-stalled": 60, "task-memory": 60,
+        "task-slow": 60, "task-missing": 60,
     ]
 
     @Test func everyRuleFiresOnceAfterItsDocumentedTime() {
@@ -143,14 +144,7 @@ struct MonitorTimingTests {
     @Test func aDeadWorkerIsForgottenAtTheFirstCheckAfterItsTime() async throws {
         let monitor = try monitor { $0.history.forgetWorkersAfter = .seconds(60) }
         heartbeat(monitor)
-        let watch = FleetWatch(
-            history: monitor.history,
-            fleet: monitor.fleet,
-            changes: monitor.changes,
-            settings: monitor.settings,
-            logger: logger,
-            clock: clock
-        )
+        let watch = FleetWatch(monitor: monitor)
         let loop = clock.spawn { await watch.run() }
         defer { loop.cancel() }
         #expect(try await clock.around(.seconds(62), loops: 1) { monitor.fleet.workers.count } == [1, 0])

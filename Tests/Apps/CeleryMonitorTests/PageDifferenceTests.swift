@@ -4,18 +4,6 @@ import Testing
 @testable import CeleryMonitor
 
 @Suite struct PageDifferenceTests {
-    /// Deterministic (Steele et al., SplitMix64).
-    private struct Numbers: RandomNumberGenerator {
-        var state: UInt64
-
-        mutating func next() -> UInt64 {
-            state &+= 0x9E37_79B9_7F4A_7C15
-            var mixed = (state ^ (state >> 30)) &* 0xBF58_476D_1CE4_E5B9
-            mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
-            return mixed ^ (mixed >> 31)
-        }
-    }
-
     /// As monitor/live.js does it.
     private static func applied(_ difference: PageDifference, to old: String) -> String {
         var pieces = old.replacing("<", with: "\u{0}<").split(separator: "\u{0}", omittingEmptySubsequences: false)
@@ -44,7 +32,7 @@ import Testing
     }
 
     @Test func anyTwoPages() {
-        var random = Numbers(state: 7)
+        var random = SeededNumbers(state: 7)
         let words = ["<tr>", "<td>", "</td>", "a", "1 < 2", "<b id=1>", "<b id=2>", "é", "\r\n", "&lt;"]
         func page() -> String {
             (0..<Int.random(in: 0...40, using: &random)).map { _ in words[Int.random(in: words.indices, using: &random)]

@@ -111,4 +111,21 @@ import Testing
         let summary = WorkflowSummary(row, states: row.states, [:])
         #expect(row.processIDs == [key] && summary.kind == "process" && summary.state.stateText == "unknown")
     }
+
+    @Test(arguments: [false, true]) func aChordWithAVanishedMemberIsBlockedUnlessItsBodyHasRun(
+        hasRun: Bool
+    ) async throws {
+        let (site, now) = (try await OfflineMonitor(), Format.now)
+        let member: CeleryMap = ["name": "part", "group_id": "g", "chord_id": "body", "chord_task": "sum"]
+        try await site.hear([
+            Fixture.event("succeeded", "a", at: now, member), Fixture.event("started", "b", at: now, member),
+        ])
+        #expect(try await site.show(WorkflowsPage.self).text.contains("running"))
+        try await site.monitor.history.loseSight(of: "celery@one", before: now + 1)
+        if hasRun {
+            try await site.hear([Fixture.event("succeeded", "body", at: now, ["name": "sum", "root_id": "a"])])
+        }
+        #expect(try await site.show(WorkflowsPage.self).text.contains(hasRun ? "unknown" : "blocked"))
+        #expect(try await site.show(WorkflowPage.self, ["root": "g"]).text.contains("cannot finish") == !hasRun)
+    }
 }

@@ -1,10 +1,10 @@
 import CeleryProtocol
-import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardMonitorModel
 
 @Suite struct TaskCatalogTests {
     private final class Workers: Sendable {

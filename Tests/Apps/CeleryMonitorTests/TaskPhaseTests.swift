@@ -43,7 +43,7 @@ import Testing
         var events = [
             received("scheduled", "mail.send", ["eta": later]), received("queued"), received("paused", "mail.send"),
             received("waiting", "report"), received("retrying-later", "n", ["eta": later, "retries": 1]),
-            received("lost", by: "gone"), Fixture.event("started", "lost", by: "gone"),
+            received("unknown", by: "gone"), Fixture.event("started", "unknown", by: "gone"),
         ]
         let ends = [
             "running": "started", "retrying": "retried", "failed": "failed", "succeeded": "succeeded",
@@ -97,7 +97,7 @@ import Testing
 
     @Test(arguments: [
         ("FAILED", ["failed"]), ("failure", ["failed"]), ("nonsense", []), ("failed,REVOKED", ["failed", "revoked"]),
-        ("STARTED", ["lost", "running"]),
+        ("STARTED", ["running", "unknown"]), ("lost", ["unknown"]), ("unknown", ["unknown"]),
     ])
     func stateInTheAddress(state: String, ids: [String]) async throws {
         let (search, rules) = (TaskSearch(query: "state=\(state)"), PhaseRules(now: Self.now))

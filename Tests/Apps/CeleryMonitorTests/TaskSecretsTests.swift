@@ -43,7 +43,32 @@ import Testing
         let plain: CeleryMap = ["uuid": "plain", "kwargs": "{'n': 'abcd'}"]
         let after = secrets.removed(from: events + [plain], by: usual, maxText: 1000)
         #expect(after.first?["kwargs"] == "{'token': '***'}" && after.last == plain)
-        #expect(secrets["0"] == nil && secrets["99"] != nil && secrets["plain"] == nil)
+        #expect(secrets["0"] == nil && secrets["99"] != nil && secrets["plain"]?.isEmpty == true)
+    }
+
+    @Test func onlyCodeIsKeptOfATaskWithUnknownArguments() {
+        let traceback = """
+            Traceback (most recent call last):
+              File "gate.py", line 3, in enrol
+                check(password)
+            gate.Refused: with SEKpass1
+              and SEKpass1 again
+            SEKpass1: a note
+
+            During handling of the above exception, another exception occurred:
+
+            Traceback (most recent call last):
+              File "gate.py", line 5, in enrol
+            celery.exceptions.Retry: Retry in 1s
+            """
+        let event: CeleryMap = [
+            "uuid": "a", "exception": "Refused('SEKpass1')", "traceback": .string(traceback), "result": "'SEKpass1'",
+            "message": "SEKpass1", "meta": ["done": 1, "status": "SEKpass1"],
+        ]
+        let shown = TaskSecrets().withholding(event)
+        #expect(!"\(shown)".contains("SEK") && shown["exception"] == "Refused('***')" && shown["meta"] == ["done": 1])
+        let kept = shown["traceback"]?.stringValue ?? ""
+        #expect(kept.contains("check(password)\ngate.Refused: ***") && Traceback.context(in: kept) == "Refused")
     }
 
     @Test func aStoredResultIsWithheldIfTheValuesAreForgotten() {

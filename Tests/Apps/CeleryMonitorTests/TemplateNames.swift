@@ -13,23 +13,41 @@ struct TemplateNames {
     init(_ sources: [String: String]) { self.sources = sources }
 
     /// - Parameter scopes: The types in which names are looked up, outermost first.
-    mutating func check(_ template: String, _ scopes: [Any.Type], parents: [String] = []) {
-        guard !parents.contains(template) else { return }
+    /// - Returns: The blocks that the template and its partials let a caller fill.
+    @discardableResult
+    mutating func check(_ template: String, _ scopes: [Any.Type], parents: [String] = []) -> Set<String> {
+        guard !parents.contains(template) else { return [] }
         let place = (parents + [template]).map { "\($0).html" }.joined(separator: " > ")
         guard let source = sources[template] else {
             problems.insert("\(place) does not exist")
-            return
+            return []
         }
         visited.insert(template)
         var stack = [scopes]
+        var blocks: Set<String> = []
+        var inherited: (name: String, blocks: Set<String>)?
         for part in source.components(separatedBy: "{{").dropFirst() {
             let tag = part.components(separatedBy: "}}")[0]
-            let name = tag.drop { "#^/>{&".contains($0) }.trimmingCharacters(in: .whitespaces)
+            let name = tag.drop { "#^/><${&".contains($0) }.trimmingCharacters(in: .whitespaces)
             let scopes = stack[stack.count - 1]
             switch tag.first {
             case "!": continue
-            case "/": stack.removeLast()
-            case ">": check(name, scopes, parents: parents + [template])
+            case "/":
+                stack.removeLast()
+                if name == inherited?.name { inherited = nil }
+            case ">": blocks.formUnion(check(name, scopes, parents: parents + [template]))
+            case "<":
+                inherited = (name, check(name, scopes, parents: parents + [template]))
+                stack.append(scopes)
+            case "$":
+                if let inherited {
+                    if !inherited.blocks.contains(name) {
+                        problems.insert("\(place): \(inherited.name).html has no block \(name)")
+                    }
+                } else {
+                    blocks.insert(name)
+                }
+                stack.append(scopes)
             default:
                 let type = Self.type(of: name, in: scopes)
                 if type == nil { problems.insert("\(place): the model has no stored property \(name)") }
@@ -42,6 +60,7 @@ struct TemplateNames {
                 }
             }
         }
+        return blocks
     }
 
     private static func type(of name: String, in scopes: [Any.Type]) -> Any.Type? {

@@ -47,9 +47,11 @@ struct TemplateNamesTests {
         ("{{titel}}", 1), ("{{#rows}}{{cel}}{{/rows}}", 1), ("{{#rows}}{{computed}}{{/rows}}", 1),
         ("{{^rows}}{{cell}}{{/rows}}", 1), ("{{>part}}", 1), ("{{>missing}}", 1), ("{{first.title}}", 1),
         ("{{#empty(row)}}{{/empty(row)}}", 1), ("{{first}}", 1),
+        ("{{<card}}{{$body}}{{#rows}}{{cell}}{{/rows}}{{/body}}{{/card}}{{title}}", 0),
+        ("{{<card}}{{$body}}{{cell}}{{/body}}{{/card}}", 1), ("{{<card}}{{$bdy}}{{/bdy}}{{/card}}", 1),
     ])
     func mistakesAreFound(template: String, count: Int) {
-        var names = TemplateNames(["page": template, "part": "{{{cell}}}"])
+        var names = TemplateNames(["page": template, "part": "{{{cell}}}", "card": "{{$body}}{{/body}}"])
         names.check("page", [Model.self])
         #expect(names.problems.count == count)
     }

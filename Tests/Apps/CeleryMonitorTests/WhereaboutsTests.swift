@@ -99,7 +99,11 @@ import Testing
             change: { $0.queue = queue(ready: 2, consumers: 0) },
             verdict: "It is probably in queue orders, which has no consumer."
         ),
-        Case(name: "it is nowhere", change: { $0.queue = queue() }, verdict: "It is not on any worker, and queue orders is empty."),
+        Case(
+            name: "it is nowhere",
+            change: { $0.queue = queue() },
+            verdict: "Its outcome is unknown. It is not on any worker, and queue orders is empty."
+        ),
         Case(
             name: "a worker is silent",
             change: { $0.queue = queue(held: 3) },

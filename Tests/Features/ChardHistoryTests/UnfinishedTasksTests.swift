@@ -59,7 +59,7 @@ struct UnfinishedTasksTests {
         let first = try await history.sweep("STARTED", after: nil, limit: 2)
         let second = try await history.sweep("STARTED", after: first.next, limit: 2)
         #expect((first.tasks + second.tasks).map(\.id) == ["c", "b", "a"] && second.next == nil)
-        try await history.loseSight(of: second.tasks)
+        try await history.loseSight(of: "celery@one", before: now + 1, except: ["b", "c"])
         let work = try await history.runningWork(now: now + 10)["celery@one"]
         #expect(work?.tasks == 2 && work?.seconds == 20)
     }

@@ -100,7 +100,7 @@ def test_tasks_without_a_final_event_do_not_stay_unfinished(house: House) -> Non
     listed(scheduled, "scheduled")
     house.app.control.revoke(scheduled)
     listed(scheduled, "revoked")
-    listed(ignored, "lost")
+    listed(ignored, "unknown")
     listed(running, "running")
     house.app.control.revoke(running, terminate=True)
 

@@ -17,7 +17,7 @@ def describe(task: Any, options: dict[str, Any], is_async: bool) -> dict[str, An
         "variadic": any(one.kind == one.VAR_POSITIONAL for one in parameters),
         "other_arguments": any(one.kind > one.POSITIONAL_OR_KEYWORD for one in parameters),
         "defaults": {one.name: one.default for one in parameters if _is_scalar(one.default)},
-        "signature": _signature(parameters),
+        "signature": {**_signature(parameters), "throws": _expected_errors(task)},
         "async": is_async,
         "events": bool(task.send_events),
         "own_request": has_own_request(task),
@@ -33,6 +33,15 @@ def _signature(parameters: list[Parameter]) -> dict[str, Any]:
         "optional": [one.name for one in named if one.default is not one.empty],
         "types": {one.name: kind for one in named if (kind := type_of(one))},
     }
+
+
+def _expected_errors(task: Any) -> list[str]:
+    """The names of the classes in `throws` and of their subclasses, because events report only an exception's own."""
+    throws = task.throws if isinstance(task.throws, (tuple, list)) else (task.throws,)
+    classes = [one for one in throws if isinstance(one, type)]
+    for one in classes:
+        classes.extend(sub for sub in type.__subclasses__(one) if sub not in classes)
+    return sorted({one.__name__ for one in classes})
 
 
 def _is_scalar(value: Any) -> bool:

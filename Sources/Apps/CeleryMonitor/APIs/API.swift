@@ -5,6 +5,7 @@ import HTTPTypes
 /// One endpoint is one type in APIs/ and a line in `Routes.apis`; the router, the Gatekeeper and `/api/openapi.json`
 /// are made of that list. `APIHandler` checks read-only mode and writes the audit log for all that are not GET.
 protocol API: Sendable {
+    /// GET by default. An endpoint that changes anything must name another.
     static var method: HTTPRequest.Method { get }
     /// Hummingbird's form: `/api/task/info/:id`.
     static var path: String { get }
@@ -20,6 +21,7 @@ protocol API: Sendable {
 }
 
 extension API {
+    static var method: HTTPRequest.Method { .get }
     static var role: Role { method == .get ? .viewer : .operator_ }
     static var isPublic: Bool { false }
 

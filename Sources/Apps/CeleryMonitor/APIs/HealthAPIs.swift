@@ -12,7 +12,6 @@ protocol HealthCheckAPI: API {
 }
 
 extension HealthCheckAPI {
-    static var method: HTTPRequest.Method { .get }
     static var path: String { check.rawValue }
     static var isPublic: Bool { true }
     static var description: APIDescription {

@@ -1,10 +1,8 @@
 import CeleryProtocol
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /healthcheck`: whether this process answers.
 enum HealthcheckAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/healthcheck"
     static let isPublic = true
     static let description = APIDescription(

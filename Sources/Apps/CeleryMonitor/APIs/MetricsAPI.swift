@@ -7,7 +7,6 @@ import OrderedCollections
 
 /// `GET /metrics`: Prometheus' text format.
 enum MetricsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/metrics"
     static let isPublic = true
     static let description = APIDescription(

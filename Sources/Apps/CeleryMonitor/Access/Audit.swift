@@ -8,7 +8,7 @@ struct Audit: Sendable {
 
     /// - Parameter action: The action's name, or `login`, `login-refused`, `refused`.
     func note(
-        _ context: WebContext,
+        _ context: WebContext?,
         who: String? = nil,
         action: String,
         subject: String = "",
@@ -18,8 +18,8 @@ struct Audit: Sendable {
     ) async {
         var entry = AuditEntry(
             time: WallClock.seconds,
-            who: Self.line(who ?? context.identity?.name ?? "nobody", 200),
-            address: context.address,
+            who: Self.line(who ?? context?.identity?.name ?? "nobody", 200),
+            address: context?.address ?? "",
             action: action,
             subject: Self.line(subject, 500),
             details: Self.line(details, 1000),

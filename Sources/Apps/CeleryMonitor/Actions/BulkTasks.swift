@@ -3,11 +3,10 @@ import ChardDeadLetters
 import ChardHistory
 import ChardMonitorModel
 
-/// Which tasks a bulk action is about: those marked, or all that a search finds, up to a bound and with a typed word.
+/// Which tasks a bulk action is about: those marked, or all that a search finds, with a typed word.
 struct BulkTasks: Sendable {
+    /// Tasks that can be marked, and that one request handles itself. More become a `BulkJob`.
     static let most = 1000
-    /// Pages of that length that are read to find them.
-    private static let mostPages = 10
 
     /// Of a search they are found by `find`.
     private(set) var ids: [String]
@@ -33,43 +32,28 @@ struct BulkTasks: Sendable {
     }
 
     /// Which they are, for the audit log.
-    var details: String { ids.joined(separator: " ") }
+    var details: String { ids.prefix(Self.most).joined(separator: " ") }
 
     var subject: String { query.map { "all with \(Format.query($0.pairs()))" } ?? Format.number(ids.count, "task") }
 
-    /// Finds those that match a search, never more than the bound.
+    func part(from index: Int) -> [String] { Array(ids[index...].prefix(Self.most)) }
+
+    /// Finds all that match a search, as the Tasks page does.
     ///
     /// - Parameter objection: Why a task is left out. It gets the task and whether that was retried before.
-    mutating func find(
-        in history: History,
-        _ rules: PhaseRules,
-        redaction: Redaction = .nothing,
-        signatures: [String: [String]] = [:],
-        objection: (TaskRecord, Bool) -> String? = { _, _ in nil }
-    ) async throws {
+    mutating func find(in monitor: Monitor, objection: (TaskRecord, Bool) -> String?) async throws {
         guard let query else { return }
-        let filter = try query.filter(now: Format.now, redaction: redaction, signatures: signatures)
-        var next: String?
-        for _ in 0..<Self.mostPages {
-            let page = try await history.tasks(filter, in: query.phase, rules, after: next, limit: Self.most).page
-            let repeated = try await history.repetitions(of: page.tasks.map(\.id))
-            for task in page.tasks where ids.count < Self.most {
+        var (filter, rules, next) = (try monitor.filter(of: query, now: Format.now), monitor.phaseRules(), String?.none)
+        // The page examines only the newest tasks for their phases.
+        if let phase = query.phase { filter.states = phase.isFinal ? phase.states : Set(OpenTasks.states) }
+        repeat {
+            let page = try await monitor.history.tasks(filter, after: next, limit: Self.most)
+            let repeated = try await monitor.history.repetitions(of: page.tasks.map(\.id))
+            for task in page.tasks where query.phase == nil || rules.phase(of: task) == query.phase {
                 if let reason = objection(task, repeated[task.id] != nil) { skipped.add(reason) } else { ids.append(task.id) }
             }
             next = page.next
-            if next == nil || ids.count == Self.most { break }
-        }
-    }
-
-    /// Searches as the Tasks page does.
-    mutating func find(in monitor: Monitor, objection: (TaskRecord, Bool) -> String? = { _, _ in nil }) async throws {
-        try await find(
-            in: monitor.history,
-            monitor.phaseRules(),
-            redaction: monitor.redaction,
-            signatures: monitor.signatures,
-            objection: objection
-        )
+        } while next != nil
     }
 }
 
@@ -101,9 +85,17 @@ struct TasksRetry: Action {
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        var (retries, skipped) = (TaskRetries(monitor, ids: tasks.ids), tasks.skipped)
-        var (sent, steps) = (0, 0)
-        for id in tasks.ids {
+        try await monitor.bulk.run(Self.name, "Retry", tasks.ids, by: identity, monitor) { advance in
+            try await retry(monitor, as: identity, advance)
+        }
+    }
+
+    private func retry(_ monitor: Monitor, as identity: Identity, _ advance: BulkJobs.Advance) async throws -> String {
+        var (retries, skipped, sent, steps) = (TaskRetries(monitor), tasks.skipped, 0, 0)
+        for (index, id) in tasks.ids.enumerated() {
+            guard advance(index) else { break }
+            // The workers are asked about a part at a time.
+            if index % BulkTasks.most == 0 { retries = TaskRetries(monitor, ids: tasks.part(from: index)) }
             do {
                 if case .step = try await retries.retry(id, as: identity, orElse: choice) { steps += 1 }
                 sent += 1
@@ -129,11 +121,19 @@ struct TasksRevoke: Action {
     var details: String { tasks.details }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        try await tasks.find(in: monitor)
+        try await tasks.find(in: monitor) { task, _ in task.isEnded ? "It has finished." : nil }
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        if !tasks.ids.isEmpty { try await monitor.celery.control.revoke(tasks.ids) }
-        return "Revoked \(Format.number(tasks.ids.count, "task"))."
+        try await monitor.bulk.run(Self.name, "Revoke", tasks.ids, by: identity, monitor) { advance in
+            var count = 0
+            while count < tasks.ids.count, advance(count) {
+                let ids = tasks.part(from: count)
+                try await monitor.celery.control.revoke(ids)
+                count += ids.count
+            }
+            let limit = count > 50_000 ? " By default, workers remember only 50,000. Pause or purge the queue." : ""
+            return "Revoked \(Format.number(count, "task")).\(tasks.skipped.text)\(limit)"
+        }
     }
 }

@@ -35,7 +35,7 @@ enum RetryPlan: Sendable {
         let cause =
             task.state == "STARTED"
             ? "It uses acks_late, so the broker delivers it again unless it has finished."
-            : "It had not started, so the broker delivers it again."
+            : "No start was reported. Unless it has run, the broker delivers it again."
         var time = "as soon as its worker's lost connection is detected"
         if let timeout {
             let due = (task.received ?? task.timestamp) + timeout
@@ -118,7 +118,7 @@ struct TaskRetries: Sendable {
         let isLost = !own.isOver && task.state == "STARTED" && task.isOrphaned
         if own == .requeued { return .refused(RetryPlan.requeued) }
         guard own.isOver || isLost else {
-            return .refused(task.isOrphaned ? redelivery(of: task) : RetryPlan.unfinished)
+            return .refused(task.isOrphaned && task.state == "RECEIVED" ? redelivery(of: task) : RetryPlan.unfinished)
         }
         switch await steps.standing(of: task) {
         case .retryable(let process, let step): return .step(process: process, step: step)

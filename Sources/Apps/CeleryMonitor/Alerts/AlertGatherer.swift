@@ -86,10 +86,14 @@ final class AlertGatherer: Sendable {
         guard let total = try? await monitor.history.total(from: from, to: now) else { return nil }
         var counts = AlertInputs.TaskCounts(succeeded: total.succeeded, failed: total.failed)
         // Which it is matters only when something is wrong.
-        guard Double(total.failed) * 100 > rule.threshold * Double(total.succeeded + total.failed),
-            let worst = try? await monitor.history.totals(from: from, to: now, step: 10).first, worst.bucket.failed > 0
+        guard Double(total.failed) * 100 > rule.threshold * 0.9 * Double(total.succeeded + total.failed),
+            let totals = try? await monitor.history.totals(from: from - 10, to: now, step: 10)
         else { return counts }
-        (counts.worst, counts.worstFailed) = (worst.name, worst.bucket.failed)
+        let expected = await monitor.expectedFailures(among: totals, from: from - 10)
+        let excused = min(total.failed, expected.values.reduce(0, +))
+        (counts.succeeded, counts.failed) = (total.succeeded + excused, total.failed - excused)
+        let failures = totals.map { (count: $0.bucket.failed - expected[$0.name, default: 0], name: $0.name) }
+        if let worst = failures.max(by: <), worst.count > 0 { (counts.worstFailed, counts.worst) = (worst.0, worst.1) }
         return counts
     }
 
@@ -157,6 +161,18 @@ final class AlertGatherer: Sendable {
 }
 
 extension Monitor {
+    /// By task name, how many of these failures were exceptions in the task's `throws`.
+    func expectedFailures(among totals: [(name: String, bucket: SeriesBucket)], from: Double) async -> [String: Int] {
+        let names = Set(catalog.namesWithExpectedErrors)
+        var counts: [String: Int] = [:]
+        for (name, bucket) in totals where bucket.failed > 0 && names.contains(name) {
+            guard let causes = try? await history.failures(ofName: name, from: from) else { continue }
+            let others = causes.filter { !catalog.isExpected($0.exception, of: name) }.reduce(0) { $0 + $1.count }
+            counts[name] = max(0, bucket.failed - others)
+        }
+        return counts
+    }
+
     /// Evaluates the alert rules until it is cancelled.
     func watchAlerts() async {
         let gatherer = AlertGatherer()

@@ -249,19 +249,19 @@ final class BrokerWatch: Sendable {
     /// The events would not do: by them, tasks that were purged or whose later events got lost wait for ever. Nor is
     /// anything taken out of a queue to look at it: that would mark it as redelivered.
     private func findOldest(_ picture: inout BrokerPicture) async {
-        // AMQP does not tell what is taken.
-        guard !picture.isPartial else { return }
         let now = picture.time
-        let unknown = picture.queues.indices.filter { index in
+        let waiting = picture.queues.indices.filter { index in
             let queue = picture.queues[index]
-            // On Redis, the inspector's bound covers only a message that stays at the front.
-            let isOpen = queue.oldest == nil || redis != nil && queue.knowsRates && picture.problem == nil
-            return isOpen && queue.ready > 0 && !QueueNaming.isInternal(queue.name) && !queue.isDeadLetters
+            return queue.ready > 0 && !QueueNaming.isInternal(queue.name) && !queue.isDeadLetters
         }.sorted { picture.queues[$0].ready > picture.queues[$1].ready }
         let (from, gap) = (now - QueueAges.window, max(60, 3 * settings.brokerInterval.totalSeconds))
-        for index in unknown.prefix(100) {
-            let (name, ready) = (picture.queues[index].name, picture.queues[index].ready)
-            guard let samples = try? await history.depths(from: from, to: now, step: 10, queue: name), !samples.isEmpty
+        for index in waiting.prefix(100) {
+            let (queue, ready) = (picture.queues[index], picture.queues[index].ready)
+            let samples = try? await history.depths(from: from, to: now, step: 10, queue: queue.name)
+            guard let samples, !samples.isEmpty else { continue }
+            picture.queues[index].backlog = Backlog(samples, ready: ready, now: now)
+            // AMQP does not tell what is taken. On Redis, `oldest` covers only a message that stays at the front.
+            guard !picture.isPartial, queue.oldest == nil || redis != nil && queue.knowsRates && picture.problem == nil
             else { continue }
             // None of these was there at the newest sample: they have just come.
             let age = QueueAges.atLeast(samples, ready: ready, now: now, gap: gap) ?? 0

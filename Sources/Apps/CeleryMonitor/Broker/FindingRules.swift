@@ -237,37 +237,34 @@ enum FindingRules {
         // A worker that still sent heartbeats when it replied has stopped since then.
         let heard = situation.workers.filter { $0.isAlive || $0.lastHeard + 2 * $0.frequency + 2 > situation.surveyed }
         let unheard = answering.subtracting(heard.map(\.name)).sorted()
-        return silent.map { worker in
-            Finding(
-                severity: .warning,
-                text: "\(worker.name) sends heartbeats but does not reply to inspect commands.",
-                advice: "It is overloaded, or its remote control is disabled (worker_enable_remote_control).",
-                link: "/workers/\(Format.path(worker.name))"
+        return finding(
+            silent.map(\.name),
+            ("sends heartbeats but does", "send heartbeats but do"),
+            "not reply to inspect commands.",
+            fix: "It is overloaded, or its remote control is disabled (worker_enable_remote_control)."
+        )
+            + finding(
+                unheard,
+                ("replies", "reply"),
+                "to inspect commands, but no heartbeats arrive from \(unheard.count == 1 ? "it" : "them").",
+                fix: "It was started without heartbeats, or its events do not reach the monitor."
             )
-        }
-            + unheard.map { name in
-                Finding(
-                    severity: .warning,
-                    text: "\(name) replies to inspect commands, but no heartbeats arrive from it.",
-                    advice: "It was started without heartbeats, or its events do not reach the monitor.",
-                    link: "/workers/\(Format.path(name))"
-                )
-            }
+    }
+
+    /// One finding for all these workers.
+    private static func finding(_ names: [String], _ verb: (String, String), _ text: String, fix: String) -> [Finding] {
+        let (verb, link) = names.count == 1 ? (verb.0, "/workers/\(Format.path(names[0]))") : (verb.1, "/workers")
+        let text = "\(list(names)) \(verb) \(text)"
+        return names.isEmpty ? [] : [Finding(severity: .warning, text: text, advice: fix, link: link)]
     }
 
     static func events(_ situation: Situation) -> [Finding] {
-        let mute = situation.workers.filter { $0.isAlive && $0.unreportedTasks >= 3 }
-        guard !mute.isEmpty else { return [] }
-        return [
-            Finding(
-                severity: .warning,
-                text: "\(list(mute.map(\.name))) run\(mute.count == 1 ? "s" : "") tasks without sending task events.",
-                advice:
-                    "Their tasks are not shown here. Start workers with -E, "
-                        + "or enable task events on each worker's page.",
-                link: mute.count == 1 ? "/workers/\(Format.path(mute[0].name))" : "/workers"
-            )
-        ]
+        finding(
+            situation.workers.filter { $0.isAlive && $0.unreportedTasks >= 3 }.map(\.name),
+            ("runs", "run"),
+            "tasks without sending task events.",
+            fix: "Their tasks are not shown here. Start workers with -E, or enable task events on each worker's page."
+        )
     }
 
     static func clocks(_ situation: Situation) -> [Finding] {

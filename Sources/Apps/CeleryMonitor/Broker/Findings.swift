@@ -70,12 +70,23 @@ func findings(_ monitor: Monitor) async -> [Finding] {
     let others =
         monitor.history.findings(monitor.settings, isRedis: monitor.broker.redis != nil)
         + (await monitor.broker.findings.findings(monitor))
-    let all = (causes + others + FindingRules.doubts(monitor.doubts.current)).sorted { $0.severity > $1.severity }
+    let all = (monitor.lag + causes + others + FindingRules.doubts(monitor.doubts.current))
+        .sorted { $0.severity > $1.severity }
     let commands = monitor.commands
     return all.map { finding in
         var finding = finding
         finding.advice = commands.completing(finding.advice)
         return finding
+    }
+}
+
+extension Monitor {
+    var lag: [Finding] {
+        guard let since = fleet.behindSince, now - since >= 10, history.problem == nil else { return [] }
+        let advice =
+            "Events arrive faster than it can store them, so its pages are out of date and it judges no worker. "
+            + "Give it more CPU or a faster disk."
+        return [Finding(severity: .warning, text: "The monitor has fallen behind.", advice: advice, since: since)]
     }
 }
 

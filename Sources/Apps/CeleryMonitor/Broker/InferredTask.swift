@@ -53,16 +53,16 @@ extension TaskRecord {
     }
 
     /// From `request.info()` of Celery's worker (`celery/worker/request.py`).
-    fileprivate init(held: Inspector.Held, by worker: String, id: String, _ redaction: Redaction, now: Double) {
+    init(held: Inspector.Held, by worker: String, id: String, _ redaction: Redaction, now: Double) {
         self.init(id: id, timestamp: now)
         state = held.state == "active" ? "STARTED" : "RECEIVED"
         self.worker = worker
         let info = redaction.value(held.info)
-        name = info["name"]?.stringValue
+        name = info["name"]?.stringValue.map { TaskEventReading.cut($0, to: 255) }
         args = info["args"].flatMap { $0.arrayValue.map { PythonRepr.arguments($0) } ?? $0.stringValue }
         kwargs = info["kwargs"].flatMap { $0.mapValue.map { PythonRepr.keywords($0) } ?? $0.stringValue }
-        started = info["time_start"]?.doubleValue
-        queue = info["delivery_info"]?["routing_key"]?.stringValue
+        started = held.state == "active" ? min(now, TaskEventReading.time(info["time_start"], now: now)) : nil
+        queue = info["delivery_info"]?["routing_key"]?.stringValue.map { TaskEventReading.cut($0, to: 255) }
     }
 
     init(stored meta: ResultMeta, id: String, _ redaction: Redaction, now: Double) {

@@ -36,9 +36,14 @@ enum WhereaboutsRules {
         if isEarly(traces) || traces.isPutOff {
             return "It is waiting in the broker for its ETA\(etaText(traces))\(lonely(traces))."
         }
+        if traces.record?.isOrphaned == true, traces.pause == nil, traces.parked == 0, traces.silent.isEmpty {
+            return "Its outcome is unknown. No worker lists it. \(unseen), or still wait in \(queueText(traces))."
+        }
         if traces.record?.state == "RETRY" { return "It failed and is waiting to be retried." }
         return waiting(traces)
     }
+
+    private static let unseen = "It may have finished unobserved, have been purged, have ended with its worker"
 
     private static func waiting(_ traces: TaskTraces) -> String {
         let silent = traces.silent.isEmpty ? nil : silence(traces) + " and may be running it"
@@ -59,19 +64,18 @@ enum WhereaboutsRules {
             return "It is probably in \(queueText(traces)), which the broker does not list."
         }
         if queue.isPaused { return "It is probably in queue \(queue.name), which is paused." }
-        if let pause = traces.pause { return "It is held by the pause of \(pause.subject). See the Flow page." }
+        if let pause = traces.pause { return "It is held by the pause of \(pause.subject). See Pauses and limits." }
         if queue.ready == 0, traces.parked > 0 {
             return "It is probably parked by a pause or a limit. Queue \(queue.name) has "
-                + "\(Format.number(traces.parked, "parked task")). See the Flow page."
+                + "\(Format.number(traces.parked, "parked task")). See the Pauses and limits page."
         }
         if queue.ready == 0, !queue.knowsUnacknowledged {
             return "Queue \(queue.name) is empty, so a Celery worker that did not reply may hold it. If that worker "
                 + "has died, the task returns after visibility_timeout."
         }
         if queue.ready == 0, queue.unacknowledged == 0 {
-            return
-                "It is not on any worker, and queue \(queue.name) is empty. It was lost with a worker that "
-                + "acknowledges early, was purged, or went to another queue."
+            return "Its outcome is unknown. It is not on any worker, and queue \(queue.name) is empty. \(unseen), "
+                + "or have gone to another queue."
         }
         if queue.hasNoConsumer { return "It is probably in queue \(queue.name), which has no consumer." }
         if queue.ready == 0 {

@@ -21,48 +21,25 @@ final class EventFeed: Sendable {
     private static let enableInterval = Duration.seconds(5)
     private static let refusedInterval = Duration.seconds(300)
 
-    private let celery: Celery
-    private let history: History
-    private let fleet: Fleet
-    private let taps: [any EventTap]
-    private let secrets: TaskSecrets
-    private let redaction: Redaction
-    private let catalog: TaskCatalog
-    private let changes: ChangeHub
-    private let settings: MonitorSettings
+    private let monitor: Monitor
+    private var celery: Celery { monitor.celery }
+    private var history: History { monitor.history }
+    private var fleet: Fleet { monitor.fleet }
+    private var changes: ChangeHub { monitor.changes }
+    private var settings: MonitorSettings { monitor.settings }
     /// How long events wait in the broker while they are not read; seconds.
     private var patience: Double { settings.eventPatience.totalSeconds }
-    private let logger: Logger
+    private var logger: Logger { monitor.logger }
     private let standby = Mutex(StandbyEvents())
     /// When it was last noted that events came too late.
     private let lateness = Mutex(0.0)
     private let lastTaken = Mutex(0.0)
     /// When events began to come; nil: they do not.
     private let listening = Mutex<Double?>(nil)
+    /// Whether a batch is being handled, so that further events may be waiting.
+    private let isBusy = Atomic(false)
 
-    init(
-        celery: Celery,
-        history: History,
-        fleet: Fleet,
-        taps: [any EventTap] = [],
-        secrets: TaskSecrets,
-        redaction: Redaction,
-        catalog: TaskCatalog,
-        changes: ChangeHub,
-        settings: MonitorSettings,
-        logger: Logger
-    ) {
-        self.celery = celery
-        self.history = history
-        self.fleet = fleet
-        self.taps = taps
-        self.secrets = secrets
-        self.redaction = redaction
-        self.catalog = catalog
-        self.changes = changes
-        self.settings = settings
-        self.logger = logger
-    }
+    init(_ monitor: Monitor) { self.monitor = monitor }
 
     /// Ends when the task is cancelled.
     func run() async {
@@ -73,21 +50,15 @@ final class EventFeed: Sendable {
         } catch {
             logger.error("cannot load workers: \(error)")
         }
-        let watch = FleetWatch(
-            history: history,
-            fleet: fleet,
-            changes: changes,
-            settings: settings,
-            logger: logger,
-            clock: celery.clock
-        )
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
                 await self.celery.listen(patience: self.settings.eventPatience, maxEvents: 20_000) {
-                    await self.take($0)
+                    self.isBusy.store(true, ordering: .relaxed)
+                    try? await self.celery.clock.sleep(for: .seconds(await self.take($0)))
+                    self.isBusy.store(false, ordering: .relaxed)
                 }
             }
-            group.addTask { await watch.run() }
+            group.addTask { await FleetWatch(monitor: self.monitor).run() }
             group.addTask { await self.standBy() }
             group.addTask { await self.noticeStandstill() }
             group.addTask { await HistoryKeeper(history: self.history, celery: self.celery).run() }
@@ -97,22 +68,26 @@ final class EventFeed: Sendable {
 
     // MARK: Events
 
-    private func take(_ batch: EventInbox.Batch) async {
+    /// - Returns: The seconds to wait before the next batch.
+    func take(_ batch: EventInbox.Batch) async -> Double {
+        let hasPaused = batch.notes.contains { if case .paused = $0 { true } else { false } }
+        fleet.advance(hasRead: false, isBacklogged: hasPaused)
         for note in batch.notes { await take(note) }
         if batch.dropped > 0 {
             history.drop(batch.dropped)
+            await missed(until: celery.clock.seconds)
             logger.error(
                 "dropped \(Format.number(batch.dropped, "event")): events arrive faster than they can be written"
             )
         }
         if batch.unreadable > 0 { history.drop(batch.unreadable) }
-        guard !batch.events.isEmpty else { return }
+        guard !batch.events.isEmpty else { return 0 }
         let now = celery.clock.seconds
-        await noteLateness(batch, now)
+        if hasPaused { await noteLateness(batch, now) }
         fleet.hear(batch.events, now: now)
-        if redaction.isEnabled { await catalog.awaitSignatures(for: batch.events, fleet, celery.clock) }
-        let events = secrets.removed(from: batch.events, by: redaction, maxText: settings.history.maxText)
-        for tap in taps { tap.observe(events) }
+        fleet.advance(hasRead: true)
+        let events = monitor.redaction.isEnabled ? await redacted(batch.events) : batch.events
+        for tap in monitor.taps { tap.observe(events) }
         if history.isWriter {
             await write(events, now)
         } else {
@@ -130,20 +105,21 @@ final class EventFeed: Sendable {
         }
         let pause = rate < Self.fast ? Self.pause : min(Self.longPause, Self.muchAtOnce / rate)
         // The time that writing took is part of it: who is behind must not rest.
-        try? await celery.clock.sleep(for: .seconds(max(0, now + pause - celery.clock.seconds)))
+        return max(0, now + pause - celery.clock.seconds)
+    }
+
+    private func redacted(_ events: [CeleryMap]) async -> [CeleryMap] {
+        await monitor.catalog.awaitSignatures(for: events, fleet, celery.clock)
+        let secrets = monitor.secrets
+        let events = secrets.removed(from: events, by: monitor.redaction, maxText: settings.history.maxText)
+        let unknown = secrets.unknown(in: events)
+        guard !unknown.isEmpty else { return events }
+        for id in (try? await history.tasksWithoutSecrets(among: unknown)) ?? [] { secrets.remember(.init(), of: id) }
+        return events.map(secrets.withholding)
     }
 
     /// Tries until it is done: on a full disk until there is room again.
     private func write(_ events: [CeleryMap], _ now: Double) async {
-        // Meanwhile no heartbeat is heard either, and nobody must die of that.
-        let isSlow = Task { [fleet] in
-            try await celery.clock.sleep(for: .seconds(1))
-            fleet.deafen()
-        }
-        defer {
-            isSlow.cancel()
-            if listening.withLock({ $0 != nil }) { fleet.listen() }
-        }
         while !Task.isCancelled {
             do {
                 let accepted = try await history.add(events, now: now, redactsArguments: false) { [fleet] in
@@ -170,8 +146,8 @@ final class EventFeed: Sendable {
                 defer { began = time }
                 return began
             }
-            fleet.listen()
-            guard began == nil, let since, time - since > 3 else { return }
+            defer { fleet.listen() }
+            guard began == nil, let since, time - since > 3 else { return await missed(until: time) }
             await add(ListeningGap(from: since, to: time, reason: "the monitor was not running or not connected"))
         case .unheard(let reason): fleet.deafen(reason)
         case .lost(let time, let reason):
@@ -188,8 +164,7 @@ final class EventFeed: Sendable {
     /// What waited in the broker for nearly as long as events may wait there was not all that waited.
     private func noteLateness(_ batch: EventInbox.Batch, _ now: Double) async {
         let patience = patience
-        let hasPaused = batch.notes.contains { if case .paused = $0 { true } else { false } }
-        guard hasPaused, let newest = batch.events.lazy.compactMap({ $0["timestamp"]?.doubleValue }).max(),
+        guard let newest = batch.events.lazy.compactMap({ $0["timestamp"]?.doubleValue }).max(),
             now - newest > patience - min(5, patience / 2), now - lateness.withLock({ $0 }) > patience
         else { return }
         lateness.withLock { $0 = now }
@@ -204,6 +179,7 @@ final class EventFeed: Sendable {
         var last = (clock: ContinuousClock.now, time: celery.clock.seconds)
         while !Task.isCancelled {
             try? await celery.clock.sleep(for: .seconds(1))
+            fleet.advance(hasRead: !isBusy.load(ordering: .relaxed))
             let stood = (ContinuousClock.now - last.clock).totalSeconds
             if stood > patience + 2 {
                 let reason = "the monitor stood still, and events that waited in the broker for longer than "
@@ -220,6 +196,13 @@ final class EventFeed: Sendable {
         guard history.isWriter else { return }
         logger.warning("the history has a gap of \(Int(gap.to - gap.from)) s: \(gap.reason)")
         do { try await history.add(gap) } catch { logger.error("\(error)") }
+        await missed(until: gap.to)
+    }
+
+    /// Unfinished tasks may have ended unseen, so the workers must confirm them.
+    private func missed(until time: Double) async {
+        do { try await history.loseSight(inGapUntil: time) } catch { logger.error("\(error)") }
+        fleet.noteGap()
     }
 
     // MARK: Several monitors
@@ -228,6 +211,7 @@ final class EventFeed: Sendable {
     private func standBy() async {
         while !Task.isCancelled {
             do {
+                try await history.noticeWorkflows()
                 if try history.takeOver() {
                     logger.notice("this monitor now writes the history")
                     let events = standby.withLock { $0.takeAll() }

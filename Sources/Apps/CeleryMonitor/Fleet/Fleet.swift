@@ -27,11 +27,24 @@ final class Fleet: Sendable {
         var deafSince: Double?
         /// Why, in words of the broker; nil while nobody has tried, or all is well.
         var deafness: String?
+        /// The events that arrived until then have been read.
+        var horizon: Double?
+        /// From when until when the monitor has been reading its events late.
+        var behind: (since: Double, last: Double)?
+        var gapEnd = 0.0
         var changes: [(worker: String, change: Change)] = []
         var annotations: [Annotation] = []
         var rollouts = Rollouts()
         var touched: Set<String> = []
         var forgotten: [String] = []
+
+        /// The time until which a worker's silence is its own.
+        func heard(_ now: Double) -> Double { min(deafSince ?? now, behind?.since ?? now, horizon ?? now) }
+
+        /// Gives the workers that were alive when the monitor stopped hearing them time for a new heartbeat.
+        mutating func resume(after since: Double, now: Double) {
+            for (name, member) in members where member.isAlive(at: since) { members[name]?.expectedSince = now }
+        }
     }
 
     private static let workerEvents = ["worker-heartbeat", "worker-online", "worker-offline"]
@@ -47,20 +60,23 @@ final class Fleet: Sendable {
     var workers: [WorkerStatus] {
         let now = clock()
         return state.withLock { state in
-            state.members.values.map { $0.status(at: state.deafSince ?? now) }
+            state.members.values.map { $0.status(at: state.heard(now)) }
         }.sorted { $0.name < $1.name }
     }
 
     func worker(_ name: String) -> WorkerStatus? {
         let now = clock()
-        return state.withLock { state in state.members[name]?.status(at: state.deafSince ?? now) }
+        return state.withLock { state in state.members[name]?.status(at: state.heard(now)) }
     }
+
+    /// When each recent version of an app was deployed.
+    var deploys: [String: Double] { state.withLock { $0.rollouts.deploys } }
 
     /// Forgets one that is not alive.
     func forget(_ name: String) {
         let now = clock()
         state.withLock { state in
-            guard let member = state.members[name], !member.isAlive(at: state.deafSince ?? now) else { return }
+            guard let member = state.members[name], !member.isAlive(at: state.heard(now)) else { return }
             state.members[name] = nil
             state.forgotten.append(name)
         }
@@ -97,6 +113,12 @@ final class Fleet: Sendable {
                 let known = state.members[name]
                 var member = known ?? FleetMember(name: name)
                 let change = member.hear(type, event, now: now, isWorkerEvent: isWorkerEvent)
+                if isWorkerEvent, state.behind == nil {
+                    // The event has arrived since the last reading, so only a time outside that span is drift.
+                    let time = TaskEventReading.time(event["timestamp"], now: now)
+                    let drift = max(time - now, min(0, time - (state.horizon ?? now)))
+                    member.drift = known?.lastHeard == now ? max(drift, member.drift) : drift
+                }
                 if let text = member.news(since: known, type) {
                     state.annotations.append(Annotation(time: now, kind: .worker, subject: name, text: text))
                 }
@@ -134,7 +156,31 @@ final class Fleet: Sendable {
     }
 
     /// Whether events come.
-    var isListening: Bool { state.withLock { $0.deafSince == nil } }
+    var isListening: Bool { state.withLock { $0.deafSince == nil && $0.behind == nil } }
+
+    /// Since when events have been arriving faster than the monitor reads them.
+    var behindSince: Double? { state.withLock { $0.behind?.since } }
+
+    /// When the monitor last noticed that it may have missed events.
+    var gapEnd: Double { state.withLock { $0.gapEnd } }
+
+    func noteGap() { state.withLock { $0.gapEnd = clock() } }
+
+    /// Call it about every second.
+    ///
+    /// - Parameters:
+    ///   - hasRead: Whether the events that have arrived are read.
+    ///   - isBacklogged: Whether further ones wait in the broker.
+    func advance(hasRead: Bool, isBacklogged: Bool = false) {
+        let now = clock()
+        state.withLock { state in
+            if isBacklogged || now - (state.horizon ?? now) > 3 { state.behind = (state.heard(now), now) }
+            if hasRead { state.horizon = now }
+            guard let behind = state.behind, now - behind.last >= 2 else { return }
+            state.behind = nil
+            state.resume(after: behind.since, now: now)
+        }
+    }
 
     /// Why none come, as far as the broker says it.
     var deafness: String? { state.withLock { $0.deafness } }
@@ -153,9 +199,7 @@ final class Fleet: Sendable {
         state.withLock { state in
             guard let since = state.deafSince else { return }
             (state.deafSince, state.deafness) = (nil, nil)
-            for name in state.members.keys where state.members[name]?.isAlive(at: since) == true {
-                state.members[name]?.expectedSince = now
-            }
+            state.resume(after: since, now: now)
         }
     }
 
@@ -165,7 +209,8 @@ final class Fleet: Sendable {
     func changes() -> [(worker: String, change: Change)] {
         let now = clock()
         return state.withLock { state in
-            for name in state.members.keys where state.members[name]?.dies(at: state.deafSince ?? now) == true {
+            let heard = state.heard(now)
+            for name in state.members.keys where state.members[name]?.dies(at: heard) == true {
                 state.changes.append((name, .gone))
                 // That is when it happened, whatever was found out later.
                 let heard = state.members[name]?.lastHeard ?? now
@@ -200,7 +245,7 @@ final class Fleet: Sendable {
         let now = clock()
         return state.withLock { state in
             for (name, member) in state.members
-            where now - member.lastHeard > age && !member.isAlive(at: state.deafSince ?? now) {
+            where now - member.lastHeard > age && !member.isAlive(at: state.heard(now)) {
                 state.members[name] = nil
                 state.forgotten.append(name)
             }

@@ -12,6 +12,8 @@ struct FleetMember: Sendable {
     private var firstHeard = 0.0
     /// When this monitor could hear it again, after a time when it could hear nobody.
     var expectedSince = 0.0
+    /// Since when it has been heard without interruption.
+    private var heardSince = 0.0
     var drift = 0.0
     /// Seconds; Celery takes 60 where none is told.
     var frequency = 60.0
@@ -61,25 +63,15 @@ struct FleetMember: Sendable {
     func isAlive(at now: Double) -> Bool { !isOffline && now < max(lastHeard, expectedSince) + 2 * frequency }
 
     func status(at now: Double) -> WorkerStatus {
-        WorkerStatus(
-            name: name,
-            isAlive: isAlive(at: now),
-            isOffline: isOffline,
-            lastHeard: lastHeard,
-            drift: drift,
-            frequency: frequency,
-            pid: pid,
-            software: software,
-            active: active,
-            processed: processed,
-            load: load,
-            counts: counts,
-            firstHeard: firstHeard,
-            areEventsOn: areEventsOn,
-            unreportedTasks: areEventsOn == false && now - lastUnreported < Self.unreportedLifetime ? unreportedTasks : 0,
-            app: app,
-            appVersion: appVersion
-        )
+        var status = WorkerStatus(name: name)
+        (status.isAlive, status.isOffline, status.isShared) = (isAlive(at: now), isOffline, now < sharedUntil)
+        (status.lastHeard, status.firstHeard, status.heardSince) = (lastHeard, firstHeard, heardSince)
+        (status.drift, status.frequency, status.pid, status.software) = (drift, frequency, pid, software)
+        (status.active, status.processed, status.load, status.counts) = (active, processed, load, counts)
+        (status.app, status.appVersion, status.areEventsOn) = (app, appVersion, areEventsOn)
+        let isUnreported = areEventsOn == false && now - lastUnreported < Self.unreportedLifetime
+        status.unreportedTasks = isUnreported ? unreportedTasks : 0
+        return status
     }
 
     /// Somebody has switched its events on or off.
@@ -107,13 +99,13 @@ struct FleetMember: Sendable {
         // Its task events may have been lost while the monitor was not listening.
         if lastHeard < expectedSince { hasToldOfTasks = true }
         lastHeard = now
-        if isWorkerEvent { drift = time - now }
         if frequency <= 0 { frequency = 60 }
         guard type != "worker-offline" else {
             defer { (isOffline, wasAlive, active) = (true, false, 0) }
             return isOffline ? nil : .gone
         }
         let wasGone = !wasAlive
+        if wasGone || isRestarted { heardSince = now }
         (isOffline, wasAlive) = (false, true)
         if isWorkerEvent {
             takeHeartbeat(event)

@@ -127,7 +127,8 @@ final class Inspector: Sendable {
     func registered(on workers: [String]) async throws -> CeleryMap {
         guard refusal == nil else { return [:] }
         do {
-            return try await celery.inspect(workers, timeout: Self.patience)("registered", arguments: ["describe": true])
+            let arguments: CeleryMap = ["describe": true, "taskinfoitems": ["throws"]]
+            return try await celery.inspect(workers, timeout: Self.patience)("registered", arguments: arguments)
         } catch {
             note(error)
             throw error

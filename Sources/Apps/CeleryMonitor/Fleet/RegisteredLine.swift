@@ -2,11 +2,16 @@
 struct RegisteredLine {
     let name: String
     private(set) var options: [Substring: Substring] = [:]
+    /// `Declined` of `throws=(<class 'shop.Declined'>,)`.
+    let classes: [String]
 
     init?(_ text: String) {
         let parts = text.split(separator: " [", maxSplits: 1)
         guard let name = parts.first else { return nil }
         self.name = String(name)
+        classes = text.split(separator: "<class '").dropFirst().compactMap {
+            $0.prefix { $0 != "'" }.split(separator: ".").last.map(String.init)
+        }
         for item in (parts.count > 1 ? parts[1].dropLast() : "").split(separator: " ") {
             let pair = item.split(separator: "=", maxSplits: 1)
             if pair.count == 2 { options[pair[0]] = pair[1] }

@@ -5,6 +5,7 @@ struct Rollouts: Sendable {
     private struct App {
         /// The version of the last rollout.
         var newest: String
+        var deployed = 0.0
         /// Until when each version counts as running without another heartbeat.
         var running: [String: Double] = [:]
         /// Until then, further versions were already there when the monitor first heard the app.
@@ -15,11 +16,14 @@ struct Rollouts: Sendable {
 
     private var apps: [String: App] = [:]
 
+    /// When each app's newest version was deployed, by version.
+    var deploys: [String: Double] { Dictionary(apps.values.map { ($0.newest, $0.deployed) }, uniquingKeysWith: max) }
+
     /// - Parameter versions: Those that the history has recorded, the oldest first.
     mutating func restore(_ versions: [Annotation]) {
         for one in versions {
             var app = apps[one.subject] ?? App(newest: one.text)
-            if one.kind == .version { app.newest = one.text }
+            if one.kind == .version { (app.newest, app.deployed) = (one.text, one.time) }
             app.running[one.text] = app.running[one.text] ?? 0
             apps[one.subject] = app
         }
@@ -50,7 +54,7 @@ struct Rollouts: Sendable {
         if now < app.firstHearing, !isStarting {
             return Annotation(time: now, kind: .firstVersion, subject: name, text: version)
         }
-        app.newest = version
+        (app.newest, app.deployed) = (version, now)
         return Annotation(time: now, kind: .version, subject: name, text: version)
     }
 }

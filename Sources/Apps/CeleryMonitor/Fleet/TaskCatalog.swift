@@ -24,6 +24,8 @@ final class TaskCatalog: Sendable {
         var replies: [String: Reply] = [:]
         /// The newest description of each name. It outlives the workers, because their tasks stay in the history.
         var newest: [String: TaskDescription] = [:]
+        /// The exception types in each task's `throws`.
+        var expected: [String: Set<String>] = [:]
     }
 
     private static let maxNames = 10_000
@@ -55,6 +57,12 @@ final class TaskCatalog: Sendable {
     func description(of name: String, on worker: String? = nil) -> TaskDescription? {
         state.withLock { state in worker.flatMap { state.replies[$0]?.tasks?[name] ?? nil } ?? state.newest[name] }
     }
+
+    func isExpected(_ exception: String?, of name: String) -> Bool {
+        state.withLock { $0.expected[name]?.contains(exception ?? "") ?? false }
+    }
+
+    var namesWithExpectedErrors: [String] { state.withLock { Array($0.expected.keys) } }
 
     /// The online workers that have registered it.
     func workers(of name: String) -> [String] {
@@ -117,8 +125,12 @@ final class TaskCatalog: Sendable {
 
     /// Records a reply to `registered`.
     func take(_ reply: CeleryValue, from worker: String) {
-        guard let tasks = Self.tasks(in: reply) else { return }
+        var expected: [String: [String]] = [:]
+        guard let tasks = Self.tasks(in: reply, &expected) else { return }
         state.withLock { state in
+            for (name, types) in expected where state.expected.count < Self.maxNames {
+                state.expected[name] = types.isEmpty ? nil : Set(types.prefix(5000))
+            }
             // Workers with the same tasks share one copy.
             let same = state.replies.values.lazy.compactMap(\.tasks).first { $0 == tasks }
             state.replies[worker, default: Reply(code: "", asked: 0)].tasks = same ?? tasks
@@ -128,17 +140,19 @@ final class TaskCatalog: Sendable {
         }
     }
 
-    private static func tasks(in reply: CeleryValue) -> Tasks? {
+    private static func tasks(in reply: CeleryValue, _ expected: inout [String: [String]]) -> Tasks? {
         var tasks: Tasks = [:]
         if let described = reply["tasks"]?.mapValue {
             for (name, task) in described.prefix(maxNames) where name.utf8.count <= 255 {
                 tasks.updateValue(task.mapValue.map { TaskDescription(name: name, reply: $0) }, forKey: name)
+                expected[name] = task["throws"]?.arrayValue?.compactMap(\.stringValue)
             }
         } else {
             guard let lines = reply.arrayValue else { return nil }
             for line in lines.prefix(maxNames).compactMap(\.stringValue).compactMap(RegisteredLine.init)
             where line.name.utf8.count <= 255 {
                 tasks.updateValue(nil, forKey: line.name)
+                expected[line.name] = line.classes
             }
         }
         return tasks

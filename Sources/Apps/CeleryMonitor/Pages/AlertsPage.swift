@@ -74,17 +74,12 @@ struct AlertsPage: Page {
         var firing: [Row]
         /// How many more there are than are listed.
         var moreFiring: String?
-        var hasFiring: Bool
         var pending: [Row]
         var morePending: String?
-        var hasPending: Bool
         var past: [Row]
-        var hasPast: Bool
         var rules: [Rule]
         var silences: [Silence]
-        var hasSilences: Bool
         var notifiers: [Notifier]
-        var hasNotifiers: Bool
         var isElsewhere: Bool
         var isOff: Bool
         var canOperate: Bool
@@ -117,17 +112,12 @@ struct AlertsPage: Page {
             verdict: Self.verdict(firing, open.count),
             firing: firing.prefix(Self.most).map { row($0, silences) },
             moreFiring: Self.more(firing.count),
-            hasFiring: !firing.isEmpty,
-            pending: pending.prefix(Self.most).map(self.pending),
+            pending: pending.prefix(Self.most).map { Self.plainRow($0.firing) },
             morePending: Self.more(pending.count),
-            hasPending: !pending.isEmpty,
             past: past,
-            hasPast: !past.isEmpty,
             rules: AlertRules.all.map { rule($0, alerts, silences) },
             silences: silences.map(silence),
-            hasSilences: !silences.isEmpty,
             notifiers: notifiers,
-            hasNotifiers: !notifiers.isEmpty,
             isElsewhere: alerts.settings.isEnabled && !monitor.history.isWriter,
             isOff: !alerts.settings.isEnabled,
             canOperate: canOperate
@@ -161,6 +151,13 @@ struct AlertsPage: Page {
     }
 
     private func row(_ alert: FiringAlert, _ silences: [AlertSilence]) -> Row {
+        var row = Self.plainRow(alert)
+        row.isSilent = silences.contains { $0.covers(alert.key, at: Format.now) }
+        row.canOperate = canOperate
+        return row
+    }
+
+    private static func plainRow(_ alert: FiringAlert) -> Row {
         Row(
             key: "\(alert.rule) \(alert.subject)",
             rule: alert.rule,
@@ -169,21 +166,7 @@ struct AlertsPage: Page {
             text: alert.text,
             advice: alert.advice,
             since: Format.time(alert.since),
-            isAcknowledged: alert.isAcknowledged,
-            isSilent: silences.contains { $0.covers(alert.key, at: Format.now) },
-            canOperate: canOperate
-        )
-    }
-
-    private func pending(_ alert: Alert) -> Row {
-        Row(
-            key: "\(alert.rule) \(alert.subject)",
-            rule: alert.rule,
-            subject: alert.subject,
-            severity: "\(alert.severity)",
-            text: alert.text,
-            advice: alert.advice,
-            since: Format.time(alert.since)
+            isAcknowledged: alert.isAcknowledged
         )
     }
 

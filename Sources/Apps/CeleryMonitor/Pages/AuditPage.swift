@@ -52,8 +52,6 @@ struct AuditPage: Page {
 
     var topics: Set<Topic> { [.audit] }
 
-    func title(_ model: Model) -> String { "Audit" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let found = try await monitor.history.audit(filter, limit: Self.rows + 1)
         let names = try await monitor.history.auditNames()

@@ -45,8 +45,6 @@ struct AutoscalerPage: Page {
 
     var topics: Set<Topic> { [.autoscaler] }
 
-    func title(_ model: Model) -> String { "Autoscaler" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
         let scalers = try await monitor.history.autoscalers()

@@ -21,7 +21,6 @@ struct BrokerPage: Page {
         var queuesText: String
         var uptime: String
         var partitions: String?
-        var alarms: [String]
     }
 
     /// A queue with copies of which some are missing.
@@ -42,7 +41,6 @@ struct BrokerPage: Page {
         var nodes: [Node] = []
         var incomplete: [Copies] = []
         var moreIncomplete: String?
-        var alarms: [String] = []
         var findings: [FindingRow]
         var facts: FactGroup
         var nodesProblem: String?
@@ -59,8 +57,6 @@ struct BrokerPage: Page {
     init(_ request: PageRequest) throws(PageError) {}
 
     var topics: Set<Topic> { [.queues] }
-
-    func title(_ model: Model) -> String { "Broker" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let picture = monitor.broker.picture
@@ -101,7 +97,6 @@ struct BrokerPage: Page {
             incomplete: incomplete.prefix(Self.mostQueues).map(Self.copies),
             moreIncomplete: incomplete.count > Self.mostQueues
                 ? "and \(Format.count(incomplete.count - Self.mostQueues)) more" : nil,
-            alarms: picture.alarms,
             findings: rules.map(FindingRow.init),
             facts: FactGroup(
                 "Details",
@@ -142,8 +137,7 @@ struct BrokerPage: Page {
             isBusy: node.runQueue.flatMap { run in node.processors.map { run > 2 * $0 } } ?? false,
             queuesText: "leads \(Format.count(queues.led)), hosts \(Format.count(queues.held))",
             uptime: node.uptime.map { Format.duration(Double($0) / 1000) } ?? "–",
-            partitions: node.partitions.flatMap { $0.isEmpty ? nil : $0.joined(separator: ", ") },
-            alarms: node.alarmTexts
+            partitions: node.partitions.flatMap { $0.isEmpty ? nil : $0.joined(separator: ", ") }
         )
     }
 

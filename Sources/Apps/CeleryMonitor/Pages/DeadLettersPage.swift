@@ -20,7 +20,7 @@ struct DeadLettersPage: Page {
         var isEmpty: Bool
         var problem: String?
         var advice: String?
-        var jobs: [DeadJobRow]
+        var jobs: [JobRow]
         var canOperate: Bool
     }
 
@@ -35,8 +35,6 @@ struct DeadLettersPage: Page {
     init(_ request: PageRequest) throws(PageError) { canOperate = !request.isReadOnly }
 
     var topics: Set<Topic> { [.queues] }
-
-    func title(_ model: Model) -> String { "Dead letters" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let picture = monitor.broker.picture
@@ -59,7 +57,7 @@ struct DeadLettersPage: Page {
             isEmpty: cards.isEmpty,
             problem: picture.problem,
             advice: picture.advice,
-            jobs: monitor.deadLetters.jobs().prefix(5).map { DeadJobRow($0, canOperate: canOperate) },
+            jobs: monitor.deadLetters.jobs().prefix(5).map { JobRow($0, canOperate: canOperate) },
             canOperate: canOperate
         )
     }

@@ -17,7 +17,7 @@ struct DeadQueuePage: Page {
         /// One group was asked for, which may be gone.
         var isGroup: Bool
         var isGone: Bool
-        var jobs: [DeadJobRow]
+        var jobs: [JobRow]
         var isEmpty: Bool
         var canOperate: Bool
         /// Whether all that is shown can be requeued or dropped at once.
@@ -74,7 +74,7 @@ struct DeadQueuePage: Page {
             moreText: letters.count > Self.most ? "and \(Format.count(letters.count - Self.most)) more" : nil,
             isGroup: group != nil,
             isGone: group != nil && chosen == nil,
-            jobs: jobs.prefix(5).map { DeadJobRow($0, canOperate: canOperate) },
+            jobs: jobs.prefix(5).map { JobRow($0, canOperate: canOperate) },
             isEmpty: snapshot.letters.isEmpty,
             canOperate: canOperate,
             hasTools: canOperate && !letters.isEmpty,

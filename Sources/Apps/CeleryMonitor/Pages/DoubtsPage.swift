@@ -38,8 +38,6 @@ struct DoubtsPage: Page {
 
     var topics: Set<Topic> { [.every(seconds: 5)] }
 
-    func title(_ model: Model) -> String { "Steps in doubt" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         var model = Model(isConfigured: monitor.celery.onceStore != nil, canOperate: canOperate)
         guard model.isConfigured else { return model }

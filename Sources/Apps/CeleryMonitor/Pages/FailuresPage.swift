@@ -9,7 +9,6 @@ struct FailuresPage: Page {
         var summary: String
         var isEmpty: Bool
         var canOperate: Bool
-        var mostAtOnce: String
         var queueChoices: [String]
     }
 
@@ -27,8 +26,6 @@ struct FailuresPage: Page {
 
     var topics: Set<Topic> { [.tasks, .every(seconds: 15)] }
 
-    func title(_ model: Model) -> String { "Failures" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
         let groups = try await monitor.history.failures(of: span, now: now)
@@ -45,7 +42,6 @@ struct FailuresPage: Page {
             summary: FailureRow.summary(groups, most: History.maxFailures, span),
             isEmpty: groups.isEmpty,
             canOperate: canOperate,
-            mostAtOnce: Format.count(BulkTasks.most),
             queueChoices: monitor.inspector.servedQueues
         )
     }

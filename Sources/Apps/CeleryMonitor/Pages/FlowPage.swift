@@ -65,8 +65,6 @@ struct FlowPage: Page {
 
     var topics: Set<Topic> { [.queues, .workers, .every(seconds: 5)] }
 
-    func title(_ model: Model) -> String { "Flow" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let flow = try monitor.flow()
         let rules: [FlowControl.Rule]

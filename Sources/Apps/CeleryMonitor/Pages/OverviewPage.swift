@@ -1,5 +1,6 @@
 import CeleryWorker
 import ChardAdmin
+import ChardAlerts
 import ChardHistory
 import ChardMonitorModel
 import ChardRedisBroker
@@ -21,13 +22,13 @@ struct OverviewPage: Page {
         var failureNote: String
         var range: String
         var canOperate: Bool
-        var mostAtOnce: String
         var queueChoices: [String]
     }
 
     struct QueueLine: Sendable {
         var queueName: String
         var path: String
+        var outlook: String?
         var ready: String
         /// By a pause or a concurrency limit.
         var held: String
@@ -76,7 +77,9 @@ struct OverviewPage: Page {
         let depths = try await monitor.history.depths(from: from, to: to, step: window.step, queue: nil)
             .filter { !QueueNaming.isInternal($0.queue) }
         let failures = try await monitor.history.newestFailures(of: range, most: Self.maxFailures, now: now)
+        // Workers that shut down or were lost long ago have been replaced.
         let workers = monitor.fleet.workers
+            .filter { $0.isAlive || !$0.isOffline && now - $0.lastHeard < WorkerLostRule.memory }
         let slow = try await monitor.history.slowWorkers(lately: now)
         let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
         let troubled = workers.filter { !isDeaf && !busy.contains($0.name) }
@@ -85,12 +88,15 @@ struct OverviewPage: Page {
                 if one.isAlive != other.isAlive { return !one.isAlive }
                 return slow[one.name]?.factor ?? 0 > slow[other.name]?.factor ?? 0
             }
+        let bounds = range.bounds(now: now)
+        let totals = try await monitor.history.totals(from: bounds.from, to: bounds.to, step: range.step)
+        let expected = await monitor.expectedFailures(among: totals, from: bounds.from)
         var verdict = await monitor.verdict(now: now)
         if !canOperate { verdict.verdictFix = nil }
         return Model(
             verdict: verdict,
             dependencies: monitor.dependencies.all.map { DependencyRow($0, now: now) },
-            figures: try await figures(monitor, buckets, workers, now),
+            figures: try await figures(monitor, buckets, workers, expected: expected.values.reduce(0, +), now),
             ranges: range.choices(),
             charts: [
                 .throughput(buckets, step: window.step, range, since: try await monitor.history.listenedSince()),
@@ -100,7 +106,7 @@ struct OverviewPage: Page {
             changes: try await Changes(monitor, range, now: now),
             queues: queues(monitor, depths),
             queueNote: monitor.broker.picture.problem,
-            slowest: try await names(monitor, now: now),
+            slowest: names(totals, expected: expected),
             workers: troubled.prefix(8).map { worker in
                 var line = WorkerLine(worker, nil, now: now)
                 line.tell(nil, slow[worker.name])
@@ -110,7 +116,6 @@ struct OverviewPage: Page {
             failureNote: FailureRow.summary(failures, most: Self.maxFailures, range),
             range: range.words,
             canOperate: canOperate,
-            mostAtOnce: Format.count(BulkTasks.most),
             queueChoices: monitor.inspector.servedQueues
         )
     }
@@ -119,17 +124,19 @@ struct OverviewPage: Page {
         _ monitor: Monitor,
         _ buckets: [SeriesBucket],
         _ workers: [WorkerStatus],
+        expected: Int,
         _ now: Double
     ) async throws -> [Figure] {
         // The counts of 10 seconds are the finest; the last of them is not over yet.
         let since = (now / 10).rounded(.down) * 10 - 50
         let minute = try await monitor.history.series(from: since, to: now, step: 10)
         let ended = minute.reduce(0) { $0 + $1.succeeded + $1.failed }
-        let failed = buckets.reduce(0) { $0 + $1.failed }
-        let all = buckets.reduce(failed) { $0 + $1.succeeded }
+        let failed = max(0, buckets.reduce(0) { $0 + $1.failed } - expected)
+        let all = buckets.reduce(0) { $0 + $1.succeeded + $1.failed }
         let share = all == 0 ? 0 : Double(failed) / Double(all)
         let retried = buckets.reduce(0) { $0 + $1.retried }
         let retries = retried == 0 ? "" : "\(Format.number(retried, "retry", "retries")), "
+        let excused = expected == 0 ? "" : "\(Format.count(expected)) more expected, "
         let newest = buckets.last { $0.runtime != nil }
         let waited = WaitingTime.text(withBroker: newest?.queueTime?.p95, inWorker: newest?.waiting?.p95)
         let alive = workers.count(where: \.isAlive) + monitor.busySoloWorkers.count
@@ -145,7 +152,7 @@ struct OverviewPage: Page {
             Figure(
                 "Failures",
                 all == 0 ? "–" : Format.percent(share),
-                under: "\(Format.count(failed)) of \(Format.count(all)), \(retries)\(range.rawValue)",
+                under: "\(Format.count(failed)) of \(Format.count(all)), \(excused)\(retries)\(range.rawValue)",
                 kind: share > 0.05 ? "critical" : share > 0.01 ? "warning" : "",
                 path: "/tasks?state=FAILURE"
             ),
@@ -202,6 +209,7 @@ struct OverviewPage: Page {
                 return QueueLine(
                     queueName: queue.name,
                     path: "/queues/\(Format.path(queue.name))",
+                    outlook: queue.backlog?.text,
                     ready: Format.count(queue.ready),
                     held: Format.count(held[queue.name].paused + held[queue.name].waitingForLimit),
                     unacknowledged: queue.unacknowledgedText,
@@ -213,10 +221,8 @@ struct OverviewPage: Page {
     }
 
     /// The names that failed most, then those that took longest.
-    private func names(_ monitor: Monitor, now: Double) async throws -> [NameLine] {
-        let (from, to) = range.bounds(now: now)
-        let totals = try await monitor.history.totals(from: from, to: to, step: range.step)
-        return totals.prefix(8).map { name, bucket in
+    private func names(_ totals: [(name: String, bucket: SeriesBucket)], expected: [String: Int]) -> [NameLine] {
+        totals.prefix(8).map { name, bucket in
             let ended = bucket.succeeded + bucket.failed
             let share = ended == 0 ? 0 : Double(bucket.failed) / Double(ended)
             let query = Format.query(name)
@@ -227,7 +233,7 @@ struct OverviewPage: Page {
                 failed: Format.count(bucket.failed),
                 failedPath: "/tasks?state=FAILURE&name=\(query)",
                 share: Format.percent(share),
-                isBad: share > 0.05,
+                isBad: (bucket.failed - expected[name, default: 0]) * 20 > ended,
                 p95: bucket.runtime.map { Format.duration($0.p95) } ?? "–"
             )
         }

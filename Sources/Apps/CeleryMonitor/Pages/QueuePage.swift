@@ -113,7 +113,7 @@ struct QueuePage: Page {
     private func flow(_ queue: QueuePicture, _ picture: BrokerPicture) -> String {
         let row = QueueRow(queue, in: picture)
         var parts = [queue.consumersWords, "\(row.ready) ready"]
-        parts.append(queue.unacknowledgedWords)
+        parts += [row.outlook, queue.unacknowledgedWords].compactMap(\.self)
         if let delayed = queue.delayed, delayed > 0 { parts.append("\(Format.count(delayed)) delayed") }
         if queue.knowsRates { parts += ["in \(row.inRate)", "out \(row.outRate)"] }
         if queue.oldest != nil { parts.append("oldest \(queue.oldestIsAtLeast ? "at least " : "")\(row.oldest)") }

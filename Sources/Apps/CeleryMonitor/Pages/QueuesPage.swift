@@ -31,8 +31,6 @@ struct QueuesPage: Page {
 
     var topics: Set<Topic> { [.queues] }
 
-    func title(_ model: Model) -> String { "Queues" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let picture = monitor.broker.picture
         let shown = picture.queues.filter { showsAll || !QueueNaming.isInternal($0.name) }

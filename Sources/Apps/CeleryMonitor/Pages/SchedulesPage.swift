@@ -42,8 +42,6 @@ struct SchedulesPage: Page {
         var leaderText: String
         var leaderKind: String
         var leaderAdvice: String?
-        var problem: String?
-        var advice: String?
     }
 
     static let path = "/schedules"
@@ -61,8 +59,6 @@ struct SchedulesPage: Page {
     init(_ request: PageRequest) throws(PageError) { canOperate = !request.isReadOnly }
 
     var topics: Set<Topic> { [.every(seconds: 5)] }
-
-    func title(_ model: Model) -> String { "Schedules" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let listing: BeatListing

@@ -46,8 +46,6 @@ struct ServicesPage: Page {
 
     var topics: Set<Topic> { [.services, .workers] }
 
-    func title(_ model: Model) -> String { "Services" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let (picture, agent, now) = (monitor.services.picture, monitor.services.agent, Format.now)
         let workers = Dictionary(monitor.fleet.workers.map { ($0.name, $0) }, uniquingKeysWith: { $1 })

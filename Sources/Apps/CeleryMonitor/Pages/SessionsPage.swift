@@ -18,8 +18,6 @@ struct SessionsPage: Page {
 
     struct Model: Sendable {
         var id: String
-        /// `session` or `agent`.
-        var kind: String
         var noun: String
         var isAgent: Bool
         var isConfigured: Bool
@@ -48,12 +46,9 @@ struct SessionsPage: Page {
     /// A document can be large, so not every heartbeat reads it again.
     var topics: Set<Topic> { id.isEmpty ? [.workers, .every(seconds: 5)] : [.every(seconds: 5)] }
 
-    func title(_ model: Model) -> String { "Sessions" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         var model = Model(
             id: id,
-            kind: kind.rawValue,
             noun: kind.noun,
             isAgent: kind == .agent,
             isConfigured: monitor.celery.stateStore != nil,

@@ -50,8 +50,6 @@ struct ShardsPage: Page {
 
     var topics: Set<Topic> { [.every(seconds: 10)] }
 
-    func title(_ model: Model) -> String { "Shards" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         guard let shards = monitor.shards else { return Model(servers: [], tables: [], isEmpty: true) }
         let report =

@@ -111,7 +111,7 @@ struct TaskDetailPage: Page {
             failure: TaskFailure(task, meta, redaction),
             result: TaskResult(task, lookup, redaction),
             moments: MomentLine.all(task, moments),
-            facts: Self.facts(task, monitor.queue(of: task), stored, isTold: told != nil, now),
+            facts: Self.facts(task, monitor.queue(of: task), isTold: told != nil, now),
             trace: task.traceID.map { id in
                 let url = monitor.settings.traceURL?.replacing("{trace_id}", with: Format.path(id))
                 return TraceLine(traceID: id, traceURL: url)
@@ -254,14 +254,13 @@ struct TaskDetailPage: Page {
         if task.state == "FAILURE", task.usage?.isOutOfMemory == true {
             return [Note(noteKind: "warning", noteText: "The task's process was killed for lack of memory.")]
         }
-        if task.isOrphaned {
+        if task.isOrphaned, task.started != nil {
             return [
                 Note(
                     noteKind: "warning",
                     noteText:
-                        "\(task.worker ?? "Its worker") is offline or no longer has this task, and reported no "
-                        + "outcome. The task raised Ignore or was replaced, its message was requeued, its final event "
-                        + "was missed, or it still runs on a worker that does not respond."
+                        "Its outcome is unknown. It may have finished while the monitor was not listening, have raised "
+                        + "Ignore, have ended with \(task.worker ?? "its worker"), or still run there unobserved."
                 )
             ]
         }
@@ -308,7 +307,6 @@ struct TaskDetailPage: Page {
     private static func facts(
         _ task: TaskRecord,
         _ queue: TaskQueue?,
-        _ stored: StoredResult,
         isTold: Bool,
         _ now: Double
     ) -> FactGroup {
@@ -316,14 +314,13 @@ struct TaskDetailPage: Page {
             "Details",
             [
                 ("Queue", queue?.doubt == nil ? nil : queue?.text),
-                ("Exchange", task.exchange.map { $0.isEmpty ? "(default)" : $0 }),
-                ("Routing key", task.routingKey), ("Tenant", task.tenant), ("Sent by", task.client),
-                ("Retries", Format.count(task.retries)), ("ETA", moment(task.eta, now)),
+                ("Exchange", task.exchange == "" ? nil : task.exchange),
+                ("Routing key", task.routingKey == task.queue ? nil : task.routingKey), ("Tenant", task.tenant),
+                ("Sent by", task.client), ("Retries", task.retries == 0 ? nil : Format.count(task.retries)),
+                ("ETA", moment(task.eta, now)),
                 ("Expires", moment(task.expires, now)),
                 ("Run time", Format.duration(task.runtime)),
-                ("Clock", task.clock == 0 ? nil : Format.count(task.clock)),
                 ("Last event", isTold ? Format.time(task.timestamp, now: now).full : nil),
-                ("Result backend", isTold && stored.isSame ? "matches the events" : nil),
             ]
         )
     }

@@ -27,7 +27,7 @@ struct TasksPage: Page {
         var bulkCount: String
         /// What they are, as far as this page shows: `40 × shop.charge_card`.
         var bulkNames: String
-        var mostAtOnce: String
+        var jobs: [JobRow]
         /// How many filters are set besides the text.
         var filterCount: String?
         var filterText: String?
@@ -108,8 +108,6 @@ struct TasksPage: Page {
 
     var topics: Set<Topic> { [.tasks, .every(seconds: 5)] }
 
-    func title(_ model: Model) -> String { "Tasks" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
         let held = monitor.holds.current
@@ -143,7 +141,7 @@ struct TasksPage: Page {
             bulkQuery: String(Format.query(query.pairs()).dropFirst()),
             bulkCount: page.total.map { Format.number($0, "task") } ?? "all matching tasks",
             bulkNames: Self.names(page),
-            mostAtOnce: Format.count(BulkTasks.most),
+            jobs: canOperate ? [monitor.bulk.current].compactMap(\.self) : [],
             filterCount: filters.isEmpty ? nil : "\(filters.count)",
             filterText: filters.isEmpty ? nil : Format.short(filters.joined(separator: " · "), 200),
             partialNote: found.isPartial
@@ -223,9 +221,10 @@ struct TasksPage: Page {
             )
         }
         var chips = [chip("All", nil, nil, isCurrent: query.states.isEmpty)]
-        for phase in TaskPhase.allCases where phase != .other {
+        let first: [TaskPhase] = [.failed, .running, .queued, .succeeded]
+        for phase in first + TaskPhase.allCases.filter({ $0 != .other && !first.contains($0) }) {
             let (count, isCurrent) = (found.counts.map { max(0, $0[phase] ?? 0) }, query.phase == phase)
-            guard QueueStates.phases.contains(phase) || isCurrent || count ?? 0 > 0 else { continue }
+            guard first.contains(phase) || isCurrent || count ?? 1 > 0 else { continue }
             chips.append(chip(phase.label, phase.rawValue, count, isCurrent: isCurrent))
         }
         let others = (found.page.states ?? [:]).filter { $1 > 0 && TaskPhase(state: $0) == .other }.keys
@@ -300,8 +299,8 @@ struct TasksPage: Page {
             guard task.queueTime == nil, let waited = line.waited else { return text("num", line.waited) }
             return cell("num", "<span title=\"\(WaitingTime.advice)\">\(waited)</span>")
         case .worker: return link("break", line.worker, line.workerPath)
-        case .queue: return link("break", line.queue, line.queue.map { "/queues/\(Format.path($0))" })
-        case .tenant: return text("break", line.tenant)
+        case .queue: return link("break", task.queue, task.queue.map { "/queues/\(Format.path($0))" })
+        case .tenant: return text("break", task.tenant)
         case .args:
             let args = monitor.redaction.arguments(repr: task.args, of: task.name)
             let parameters = monitor.redaction.parameters(of: task.name)
@@ -309,12 +308,12 @@ struct TasksPage: Page {
         case .kwargs: return cell("line", KeyValues.line(args: nil, kwargs: task.kwargs))
         case .result: return cell("line", KeyValues.line(text: task.result))
         case .exception: return text("wide mono", line.exception)
-        case .retries: return text("num", Format.count(line.retries))
-        case .client: return text("break", line.client)
-        case .root: return relative(line.rootID, "/workflows/")
-        case .parent: return relative(line.parentID, "/tasks/")
-        case .eta: return text("nowrap", line.eta.map { Format.short($0, 40) })
-        case .routingKey: return text("break", line.routingKey)
+        case .retries: return text("num", Format.count(task.retries))
+        case .client: return text("break", task.client)
+        case .root: return relative(task.rootID, "/workflows/")
+        case .parent: return relative(task.parentID, "/tasks/")
+        case .eta: return text("nowrap", task.eta.map { Format.short($0, 40) })
+        case .routingKey: return text("break", task.routingKey)
         }
         func relative(_ id: String?, _ folder: String) -> Cell {
             link("mono", id.map { Format.short($0, 9) }, id.map { folder + Format.path($0) })

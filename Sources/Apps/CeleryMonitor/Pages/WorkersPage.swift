@@ -6,7 +6,7 @@ struct WorkersPage: Page {
     struct Model: Sendable {
         var figures: [Figure]
         var filterText: String
-        var chips: [Chip]
+        var chips: [TasksPage.Chip]
         var columns: [Column]
         var workers: [WorkerLine]
         var hasAppVersions: Bool
@@ -15,7 +15,6 @@ struct WorkersPage: Page {
         var totals: Totals
         var newerQuery: String?
         var olderQuery: String?
-        var dead: Int
         var deadText: String
         var canForget: Bool
         var isNobody: Bool
@@ -28,13 +27,6 @@ struct WorkersPage: Page {
         var totalActive: String
         var totalProcessed: String
         var totalFailed: String
-    }
-
-    struct Chip: Sendable {
-        var chipText: String
-        var chipCount: String
-        var chipQuery: String
-        var isCurrent: Bool
     }
 
     struct Column: Sendable {
@@ -69,8 +61,6 @@ struct WorkersPage: Page {
     }
 
     var topics: Set<Topic> { [.workers, .every(seconds: 5)] }
-
-    func title(_ model: Model) -> String { "Workers" }
 
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
@@ -122,7 +112,6 @@ struct WorkersPage: Page {
             ),
             newerQuery: page > 1 ? query(page: page - 1) : nil,
             olderQuery: found.count > page * Self.perPage ? query(page: page + 1) : nil,
-            dead: dead,
             deadText: Format.number(dead, "inactive worker"),
             canForget: canOperate && dead > 0,
             isNobody: all.isEmpty,
@@ -199,15 +188,16 @@ struct WorkersPage: Page {
         }
     }
 
-    private func chips(_ all: [WorkerStatus]) -> [Chip] {
+    private func chips(_ all: [WorkerStatus]) -> [TasksPage.Chip] {
         let alive = all.count(where: \.isAlive)
         let offline = all.count { !$0.isAlive && $0.isOffline }
         return [
             ("All", nil, all.count), ("Online", "online", alive), ("Offline", "offline", offline),
             ("Lost", "lost", all.count - alive - offline),
         ].map { text, key, count in
-            Chip(
+            TasksPage.Chip(
                 chipText: text,
+                chipClass: "",
                 chipCount: Format.count(count),
                 chipQuery: query(state: .some(key)),
                 isCurrent: state == key

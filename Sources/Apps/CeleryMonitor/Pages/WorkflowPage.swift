@@ -49,13 +49,13 @@ struct WorkflowPage: Page {
         let processes = await monitor.summaries(of: row.processIDs)
         let summary = WorkflowSummary(
             row,
-            states: outline.tasks.reduce(into: [:]) { $0[$1.state, default: 0] += 1 },
+            states: outline.tasks.reduce(into: [:]) { $0[$1.countedState, default: 0] += 1 },
             processes,
             mayBeChord: monitor.mayBeChord(row, seeds: outline.tasks)
         )
         let steps = WorkflowSteps.of(outline, processes: processes, now: now) { monitor.state(of: $0, now: now) }
         let run = Run(
-            crumbs: [RunLink("Workflows", "/workflows")],
+            crumbs: [RunLink(Section.workflows.title, "/workflows")],
             runID: first.workflowID,
             runName: summary.name,
             runKind: summary.kind,
@@ -71,7 +71,10 @@ struct WorkflowPage: Page {
             run: run,
             tasksPath: "/tasks?root=\(Format.query(first.workflowID))",
             processPath: summary.processPath,
-            notes: outline.isCut
+            notes: row.isBlocked
+                ? ["This chord cannot finish, because a member has stopped without an outcome. Its body runs only if "
+                    + "the broker delivers that member again."]
+                : outline.isCut
                 ? ["Showing only the first \(Format.count(WorkflowOutline.maxTasks)) tasks."]
                 : row.kind == "chain" && row.states["FAILURE"] != nil && summary.processPath == nil
                     ? ["Any tasks after the failed one were never sent, so they are not shown."] : []

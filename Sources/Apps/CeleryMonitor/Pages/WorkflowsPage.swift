@@ -62,8 +62,6 @@ struct WorkflowsPage: Page {
 
     var topics: Set<Topic> { [.tasks, .every(seconds: 15)] }
 
-    func title(_ model: Model) -> String { "Workflows" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let now = Format.now
         var (rows, next) = try await found(monitor)
@@ -138,6 +136,7 @@ struct WorkflowsPage: Page {
         let words = [
             ("succeeded", ["SUCCESS"]), ("failed", ["FAILURE"]), ("revoked", ["REVOKED", "REJECTED"]),
             ("retrying", ["RETRY"]), ("running", ["STARTED"]), ("not started", ["RECEIVED", "PENDING"]),
+            ("unknown", ["UNKNOWN"]),
         ]
         return words.compactMap { word, names in
             let count = names.reduce(0) { $0 + states[$1, default: 0] }

@@ -22,8 +22,6 @@ struct ApprovalsPage: Page {
 
     var topics: Set<Topic> { [.every(seconds: 3)] }
 
-    func title(_ model: Model) -> String { "Approvals" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         guard monitor.processes != nil else { return Model() }
         do {

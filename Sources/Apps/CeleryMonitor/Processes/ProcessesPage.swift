@@ -64,8 +64,6 @@ struct ProcessesPage: Page {
 
     var topics: Set<Topic> { [.every(seconds: 3)] }
 
-    func title(_ model: Model) -> String { "Processes" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         guard monitor.processes != nil else { return model(monitor, [], [], [:], [], isUnset: true) }
         var filter = ProcessFilter()

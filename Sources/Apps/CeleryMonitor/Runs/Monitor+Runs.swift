@@ -11,7 +11,7 @@ extension Monitor {
             return RunState("not started", "off", .unfinished)
         }
         let title = phase == .other ? Format.short(task.state.lowercased(), 40) : phase.title
-        let isFinished = task.isEnded || phase == .lost
+        let isFinished = task.isEnded || phase == .unknown
         return RunState(title, phase.style, phase == .failed ? .failed : isFinished ? .finished : .unfinished)
     }
 

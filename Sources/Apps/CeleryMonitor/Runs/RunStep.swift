@@ -73,6 +73,8 @@ struct RunState: Sendable, Hashable {
             self.init("has failures", "failure", .failed)
         } else if has("PENDING", "RECEIVED", "STARTED", "RETRY") {
             self.init("running", "started", .unfinished)
+        } else if has("UNKNOWN") {
+            self.init("unknown", "warning", .finished)
         } else if has("REVOKED", "REJECTED") {
             self.init("stopped", "revoked", .finished)
         } else {

@@ -21,6 +21,7 @@ struct WorkflowSummary: Sendable {
         let first = row.root.name ?? "unknown task"
         name = first + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? "")
         (kind, state) = (mayBeChord ? "chain or chord" : row.shape, RunState(states: states))
+        if row.isBlocked, state.phase != .failed { state = RunState("blocked", "warning", .failed) }
         if let id = row.processID {
             let process = processes[id]
             (name, kind) = (process?.name ?? first, "process")

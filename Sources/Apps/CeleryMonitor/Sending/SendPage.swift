@@ -61,7 +61,12 @@ struct SendPage: Page {
 
     func title(_ model: Model) -> String { Self.title }
 
-    func model(_ monitor: Monitor) async throws -> Model { Model(form, monitor) }
+    func model(_ monitor: Monitor) async throws -> Model {
+        var model = Model(form, monitor)
+        let used = Set(await monitor.used(monitor.sendableNames))
+        model.names.removeAll { !$0.isChosen && !used.contains($0.choiceKey) }
+        return model
+    }
 }
 
 extension SendPage.Model {

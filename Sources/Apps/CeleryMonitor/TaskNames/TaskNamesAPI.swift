@@ -1,12 +1,10 @@
 import CeleryProtocol
 import ChardHistory
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/task-names`: the ranking of task names.
 enum TaskNamesAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/task-names"
     static let description = APIDescription(
         tag: "Tasks",
@@ -30,7 +28,6 @@ enum TaskNamesAPI: API {
 
 /// `GET /api/v1/task-names/NAME`: the figures of one task name.
 enum TaskNameAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/task-names/:name"
     static let description = APIDescription(
         tag: "Tasks",

@@ -62,14 +62,14 @@ struct TaskNamesPage: Page {
 
     var topics: Set<Topic> { [.tasks, .every(seconds: 5)] }
 
-    func title(_ model: Model) -> String { "Task names" }
-
     func model(_ monitor: Monitor) async throws -> Model {
         let all = try await monitor.history.taskNameTotals(of: range, now: Format.now)
         let found = ranking.sorted(all.filter { matches($0.name) })
         let shown = found.prefix(Self.maxRows)
         let active = Set(all.map(\.name))
-        let idle = monitor.catalog.names.filter { matches($0) && !active.contains($0) }
+        let idle = (text.isEmpty ? await monitor.used(monitor.catalog.names) : monitor.catalog.names).filter {
+            matches($0) && !active.contains($0)
+        }
         return Model(
             ranges: range.choices(keeping: fields(ranking)),
             range: range.rawValue,

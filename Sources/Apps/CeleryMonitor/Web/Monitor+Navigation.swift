@@ -1,5 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
+import ChardAdmin
 import ChardHistory
 import ChardMonitorModel
 import OrderedCollections
@@ -11,6 +12,19 @@ extension Monitor {
         Section.allCases.filter { $0 == current || isInUse($0) }
     }
 
+    /// Leaves out Chard's built-in tasks that have never run, unless there are no others.
+    func used(_ names: [String]) async -> [String] {
+        let counted = Set((try? await history.countedNames(since: 0)) ?? [])
+        func isBuiltIn(_ name: String) -> Bool {
+            // Only a Python task has the option `async`.
+            ["chard.", "ai.inference.", "ai.training.", "data.processing.", "system.health."].contains(
+                where: name.hasPrefix
+            )
+                && catalog.description(of: name).map { $0.options["async"] == nil } == true
+        }
+        return names.allSatisfy(isBuiltIn) ? names : names.filter { !isBuiltIn($0) || counted.contains($0) }
+    }
+
     private func isInUse(_ section: Section) -> Bool {
         switch section {
         case .processes, .approvals: processes != nil
@@ -18,6 +32,10 @@ extension Monitor {
         case .autoscaler: history.hasAutoscaler.load(ordering: .relaxed)
         case .sessions: usesSessions
         case .doubts: !doubts.current.isEmpty
+        case .workflows: history.hasWorkflows.load(ordering: .relaxed)
+        case .deadLetters: broker.picture.queues.contains { $0.isDeadLetters && $0.ready > 0 }
+        // Celery's workers ignore pauses and limits.
+        case .flow: !holds.current.isEmpty || celery.results?.client != nil && fleet.workers.contains(where: \.isChard)
         case .shards: shards != nil
         // With Redis, the first schedule can be created on the page.
         case .schedules: celery.results?.client != nil || !celery.configuration.beat.entries.isEmpty

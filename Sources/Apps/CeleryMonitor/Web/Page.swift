@@ -22,6 +22,7 @@ protocol Page: Sendable {
     /// What changes it.
     var topics: Set<Topic> { get }
 
+    /// By default, the title of its section.
     func title(_ model: Model) -> String
 
     func model(_ monitor: Monitor) async throws -> Model
@@ -29,6 +30,8 @@ protocol Page: Sendable {
 
 extension Page {
     static var role: Role { .viewer }
+
+    func title(_ model: Model) -> String { Self.section?.title ?? "" }
 }
 
 /// The entries of the navigation, in order.
@@ -55,7 +58,9 @@ enum Section: String, CaseIterable, Sendable {
     var title: String {
         switch self {
         case .deadLetters: "Dead letters"
-        case .taskNames: "Task names"
+        case .taskNames: "Task statistics"
+        case .flow: "Pauses and limits"
+        case .workflows: "Chains and groups"
         case .doubts: "Steps in doubt"
         default: rawValue.prefix(1).uppercased() + rawValue.dropFirst()
         }

@@ -4,9 +4,9 @@ import OrderedCollections
 
 /// One finished run of a task.
 struct Attempt: Sendable {
-    enum Outcome: Sendable {
+    enum Outcome: Sendable, Equatable {
         case succeeded, failed, retried
-        /// `self.retry()` without an exception, which is how a task waits for something.
+        /// `self.retry()` while no exception is handled, which is how a task waits for something.
         case polled
         /// Its child process was killed for memory, or by SIGKILL for an unknown reason.
         case killed(isForMemory: Bool)
@@ -32,13 +32,14 @@ struct Attempt: Sendable {
         switch named.type {
         case "task-succeeded": outcome = .succeeded
         case "task-failed": outcome = .failed
-        case "task-retried": outcome = Self.outcome(ofRetry: text)
+        case "task-retried": outcome = .retried
         case "task-rejected" where event["out_of_memory"]?.boolValue == true: outcome = .failed
         default: return nil
         }
         (self.id, self.name, self.time) = (id, name, time)
         worker = TaskEventReading.cut(named.hostname, to: 255)
-        (exception, usage) = (text.flatMap(Self.type), RunUsage(event))
+        usage = RunUsage(event)
+        findCause(text, event["traceback"]?.stringValue)
         if usage?.isOutOfMemory == true {
             outcome = .killed(isForMemory: true)
         } else if exception == "WorkerLostError", event["out_of_memory"]?.boolValue == nil,
@@ -54,22 +55,19 @@ struct Attempt: Sendable {
         switch task.state {
         case "SUCCESS": outcome = .succeeded
         case "FAILURE": outcome = .failed
-        case "RETRY": outcome = Self.outcome(ofRetry: task.exception.map(RetryCause.unwrapped))
+        case "RETRY": outcome = .retried
         default: return nil
         }
         (id, self.name, worker, time) = (task.id, name, task.worker ?? "", task.timestamp)
-        exception = task.exception.map(RetryCause.unwrapped).flatMap(Self.type)
+        findCause(task.exception, task.traceback)
     }
 
-    private static func outcome(ofRetry exception: String?) -> Outcome {
-        guard let exception, exception != "None", !exception.hasPrefix("Retry(") else { return .polled }
-        return .retried
-    }
-
-    /// `KeyError` of `KeyError('iban')`.
-    private static func type(of exception: String) -> String? {
-        let start = exception.prefix(100)
-        let name = start.prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." }
-        return name.isEmpty || start.dropFirst(name.count).first != "(" ? nil : String(name)
+    /// `self.retry()` reports no exception unless it is given one, but its traceback shows the one that was handled.
+    private mutating func findCause(_ text: String?, _ traceback: String?) {
+        let text = text.map(RetryCause.unwrapped) ?? "None"
+        exception = Traceback.type(of: text)
+        guard outcome == .retried, text == "None" || exception == "Retry" else { return }
+        exception = traceback.flatMap(Traceback.context)
+        if exception == nil { outcome = .polled }
     }
 }

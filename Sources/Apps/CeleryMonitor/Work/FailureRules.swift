@@ -20,6 +20,8 @@ struct FailureRules {
 
     let counts: RecentAttempts
     let workers: [WorkerStatus]
+    /// By task name.
+    let usual: [String: NameRules.Usual]
     let now: Double
 
     /// Of each kind.
@@ -63,21 +65,27 @@ struct FailureRules {
         Dictionary(grouping: keys, by: \.name).compactMap { name, keys in
             var found: (tally: Tally, period: Double)?
             for period in RecentAttempts.periods {
-                let tally = tally(of: keys, since: now - period)
+                var tally = tally(of: keys, since: now - period)
+                // Polling is a storm only for a task that hardly ever retries. Celery's own ones poll by design.
+                if usual[name]?.retried ?? 1 < 0.1, tally.polled >= 50, !name.hasPrefix("celery.") {
+                    tally.retried += tally.polled
+                }
                 // It has recovered.
-                if tally.succeeded >= 10, tally.share < 0.1 { break }
-                guard Self.isFailing(tally) else { continue }
+                if tally.succeeded >= 10, tally.share < 0.05 { break }
+                guard Self.isFailing(tally, usual[name]) else { continue }
                 if found?.tally.succeeded != 0 || tally.succeeded == 0 { found = (tally, period) }
             }
             return found.map { finding(name: name, $0.tally, period: $0.period, counts.cause(keys, now: now)) }
         }
     }
 
-    private static func isFailing(_ tally: Tally) -> Bool {
+    private static func isFailing(_ tally: Tally, _ usual: NameRules.Usual?) -> Bool {
         // A task that usually ends with `Ignore` or `replace` reports only its failures.
         if tally.unreported > 9 * tally.bad { return false }
         if tally.failed >= 3, tally.succeeded == 0 { return true }
-        if tally.failed >= 10, lowerBound(tally.failed, of: tally.failed + tally.succeeded) >= 0.25 { return true }
+        let limit = min((usual?.failed ?? 1) + 0.1, usual?.isEstablished == true ? 0.5 : 0.25)
+        if tally.failed >= 10, lowerBound(tally.failed, of: tally.failed + tally.succeeded) >= limit { return true }
+        if let usual, usual.isEstablished, usual.retried > 0.7 { return false }
         // Tasks that succeed at their second or third attempt are ordinary, and so is a short burst of retries.
         return tally.share > 0.8 && (tally.bad >= 50 || tally.bad >= 10 && tally.last - tally.first >= 20)
     }

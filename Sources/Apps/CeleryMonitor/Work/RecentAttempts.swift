@@ -18,6 +18,7 @@ struct RecentAttempts: Sendable {
         var succeeded = 0
         var failed = 0
         var retried = 0
+        var polled = 0
         /// Starts minus ends. Those runs go on, or have ended without an event, as after `Ignore` or `replace`.
         var unreported = 0
         /// The times of the first and the last failed attempt.
@@ -34,6 +35,7 @@ struct RecentAttempts: Sendable {
                 succeeded: a.succeeded + b.succeeded,
                 failed: a.failed + b.failed,
                 retried: a.retried + b.retried,
+                polled: a.polled + b.polled,
                 unreported: a.unreported + b.unreported,
                 first: min(a.first, b.first),
                 last: max(a.last, b.last)
@@ -68,6 +70,8 @@ struct RecentAttempts: Sendable {
         var steps = Steps()
         fileprivate var causes: [Cause] = []
 
+        var hasFailed: Bool { !causes.isEmpty }
+
         fileprivate mutating func add(_ tally: Tally, at time: Double, of attempt: Attempt?) {
             let start = (time / RecentAttempts.step).rounded(.down) * RecentAttempts.step
             steps.tallies[start] = steps.tallies[start, default: Tally()] + tally
@@ -90,8 +94,9 @@ struct RecentAttempts: Sendable {
         case .succeeded: tally = Tally(succeeded: 1)
         case .failed: tally.failed = 1
         case .retried: tally.retried = 1
+        case .polled: tally.polled = 1
         // A killed child may be another task's fault, which `ChildMemory` decides.
-        case .polled, .killed: tally = Tally()
+        case .killed: tally = Tally()
         }
         tally.unreported = -1
         let key = Key(name: attempt.name, worker: attempt.worker, version: attempt.version)

@@ -22,6 +22,7 @@ final class WorkWatch: Sendable {
         /// By task ID: its line, and when that last changed.
         var places: [String: (text: String, moved: Double?)] = [:]
         var runtimes = Runtimes()
+        var names = NameWatch()
         var running: [RunningTask] = []
         var findings: [Finding] = []
         var hearingSince: Double?
@@ -41,10 +42,13 @@ final class WorkWatch: Sendable {
     /// When the monitor started, in seconds since 1970.
     let began: Double
     private let fleet: Fleet
+    private let catalog: TaskCatalog
     private let clock: any EngineClock
     private let state = Mutex(State())
 
-    init(fleet: Fleet, clock: any EngineClock) { (self.fleet, self.clock, began) = (fleet, clock, clock.seconds) }
+    init(fleet: Fleet, catalog: TaskCatalog, clock: any EngineClock) {
+        (self.fleet, self.catalog, self.clock, began) = (fleet, catalog, clock, clock.seconds)
+    }
 
     var findings: [Finding] { state.withLock { $0.findings } }
 
@@ -74,7 +78,7 @@ final class WorkWatch: Sendable {
                 } else if event.type == "task-started", let name = event.name {
                     let worker = TaskEventReading.cut(event.hostname, to: 255)
                     state.counts.addStart(RecentAttempts.Key(name: name, worker: worker, version: version), at: now)
-                } else if var attempt = Attempt(event, time: now) {
+                } else if var attempt = Attempt(event, time: now).map(excused) {
                     attempt.version = version
                     if state.stored.removeValue(forKey: attempt.id) == nil { state.counts.add(attempt) }
                     state.memory.add(attempt)
@@ -98,8 +102,17 @@ final class WorkWatch: Sendable {
     }
 
     private func attempt(_ task: TaskRecord) -> Attempt? {
-        var attempt = Attempt(task)
+        var attempt = Attempt(task).map(excused)
         attempt?.version = task.worker.flatMap(fleet.worker)?.appVersion
+        return attempt
+    }
+
+    /// An exception in the task's `throws` is one of its normal results.
+    private func excused(_ attempt: Attempt) -> Attempt {
+        var attempt = attempt
+        if attempt.outcome == .failed, catalog.isExpected(attempt.exception, of: attempt.name) {
+            attempt.outcome = .succeeded
+        }
         return attempt
     }
 
@@ -108,8 +121,12 @@ final class WorkWatch: Sendable {
         try await withThrowingDiscardingTaskGroup { group in
             // Apart, because a worker may take seconds to reply.
             group.addTask { try await self.followStacks(monitor) }
+            var cost = 0.0
             while true {
-                try await clock.sleep(for: .seconds(2))
+                // In a large fleet, the rules must leave the processor to the events.
+                try await clock.sleep(for: .seconds(min(max(2, 20 * cost), 10)))
+                let start = clock.seconds
+                defer { cost = clock.seconds - start }
                 let broker = monitor.broker.picture
                 let needsReports = !running.isEmpty || broker.queues.contains { $0.ready > 0 && $0.consumers > 0 }
                 let reports = needsReports ? monitor.inspector.known(age: 20) : monitor.inspector.known
@@ -154,15 +171,19 @@ final class WorkWatch: Sendable {
             threshold: (rules[TaskStuckRule.name] ?? TaskStuckRule.defaults).threshold,
             now: now
         )
-        let failures = FailureRules(counts: counts, workers: workers, now: now)
+        var names = state.withLock { $0.names }
+        if isListening { try await names.update(monitor, counts, broker, reports) }
+        let failures = FailureRules(counts: counts, workers: workers, usual: names.usual, now: now).findings
         let endless = UnfinishedRules(messages: unfinished, running: running, now: now)
+        let causes = stuck.findings + failures + endless.findings + MemoryRules.findings(memory)
+        // A finding about a worker, a version or memory explains the failures of the task name that it links to.
+        let explained = Set(causes.filter { $0.example != nil }.map(\.link))
         var keys: Set<AlertKey> = []
-        let failing = (failures.findings + endless.findings).filter {
+        let findings = (causes + names.findings.filter { !explained.contains($0.link) } + stalled).filter {
             $0.alert.map { keys.insert($0).inserted } ?? true
         }
-        let findings = stuck.findings + failing + MemoryRules.findings(memory) + stalled
         let isChanged = state.withLock { state in
-            defer { (state.findings, state.running) = (findings, running) }
+            defer { (state.findings, state.running, state.names) = (findings, running, names) }
             return state.findings.map(\.text) != findings.map(\.text)
         }
         if isChanged { monitor.changes.announce(.alerts) }

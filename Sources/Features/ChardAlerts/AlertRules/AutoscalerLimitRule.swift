@@ -4,7 +4,6 @@ import ChardMonitorModel
 package enum AutoscalerLimitRule: AlertRule {
     package static let name = "autoscaler-limit"
     package static let summary = "A service is at its maximum number of replicas and its backlog has grown over five minutes"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
     /// Seconds.
     package static let window = 300.0

@@ -6,7 +6,6 @@ import ChardRabbitMQManagement
 package enum BrokerSilentRule: AlertRule {
     package static let name = "broker-silent"
     package static let summary = "The broker does not respond or reports no metrics, so queues cannot be monitored"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
@@ -30,7 +29,6 @@ package enum BrokerSilentRule: AlertRule {
 package enum BrokerNodeRule: AlertRule {
     package static let name = "broker-node"
     package static let summary = "A broker node is down or partitioned"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 10, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
@@ -56,7 +54,6 @@ package enum BrokerNodeRule: AlertRule {
 package enum BrokerAlarmRule: AlertRule {
     package static let name = "broker-alarm"
     package static let summary = "The broker has a memory or disk alarm, which blocks publishers"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {

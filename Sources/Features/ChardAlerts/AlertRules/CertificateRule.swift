@@ -8,7 +8,6 @@ package enum CertificateRule: AlertRule {
     package static let name = "certificate-expiry"
     package static let summary =
         "A certificate of the monitor or of a Chard worker expires soon, has expired or cannot be used"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
     /// One reading per path, so that a file that a hundred workers share raises one alert.

@@ -3,7 +3,6 @@ package enum DependencyRule: AlertRule {
     package static let name = "dependency"
     package static let summary =
         "Redis, a database, a vector store, a model server, the beat or the relay is down or denies access"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {

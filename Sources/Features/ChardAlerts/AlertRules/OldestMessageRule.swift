@@ -19,7 +19,7 @@ package enum OldestMessageRule: AlertRule {
             return AlertReading(
                 subject: queue.name,
                 value: age,
-                level: AlertReading.above(settings.threshold, age),
+                level: level(age, settings, isDraining: queue.backlog?.isDraining == true),
                 text: "the oldest message in \(queue.name) has waited for \(queue.oldestIsAtLeast ? "at least " : "")"
                     + Format.duration(age),
                 advice: advice(queue, inputs)
@@ -31,6 +31,7 @@ package enum OldestMessageRule: AlertRule {
     private static func advice(_ queue: QueuePicture, _ inputs: AlertInputs) -> String {
         if queue.isPaused { return "resume the queue" }
         if let cause = inputs.work.first(where: { $0.queues.contains(queue.name) }) { return cause.text }
+        if queue.backlog?.isGrowing == true { return "the backlog grows; unless workers are stuck, add some" }
         return "check whether this queue's workers are stuck; if they are only busy, add workers"
     }
 
@@ -48,7 +49,7 @@ package enum OldestMessageRule: AlertRule {
             level: AlertReading.above(settings.threshold, age),
             text: "\(queue.name) has \(Format.number(inputs.held[queue.name].paused, "paused task")); the oldest has "
                 + "waited for at least \(Format.duration(age))",
-            advice: "resume \(held.pause.subject) on the Flow page, or run chard resume \(held.pause.id)"
+            advice: "resume \(held.pause.subject) on the Pauses and limits page, or run chard resume \(held.pause.id)"
         )
     }
 

@@ -21,7 +21,8 @@ enum ParkedTasksRule: AlertRule {
                 value: Double(count),
                 level: AlertReading.above(settings.threshold, Double(count)),
                 text: "\(Format.number(count, "task is", "tasks are")) waiting for a concurrency slot in \(queue)",
-                advice: "raise the limit of \(longest.task) on the Flow page, or check whether its running tasks are "
+                advice:
+                    "raise the limit of \(longest.task) under Pauses and limits, or check whether its tasks are "
                     + "stuck; more workers will not help"
             )
         }

@@ -4,7 +4,6 @@ import ChardDurableProcesses
 package enum ProcessFailedRule: AlertRule {
     package static let name = "process-failed"
     package static let summary = "A durable process failed and its finished steps were compensated"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .warning)
     package static let isEvent = true
 
@@ -17,7 +16,6 @@ package enum ProcessFailedRule: AlertRule {
 package enum ProcessCompletedRule: AlertRule {
     package static let name = "process-completed"
     package static let summary = "A durable process completed"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(isEnabled: false, hold: 0, severity: .note)
     package static let isEvent = true
 
@@ -27,13 +25,13 @@ package enum ProcessCompletedRule: AlertRule {
 }
 
 extension AlertInputs.ProcessAtIssue {
-    fileprivate func reading(_ what: String) -> AlertReading {
+    func reading(_ what: String, furtherAdvice: String = "") -> AlertReading {
         AlertReading(
             subject: id,
             value: 1,
             level: .bad,
             text: "\(title) \(what)",
-            advice: "chard process show \(ProcessText.shellWord(id))",
+            advice: "chard process show \(ProcessText.shellWord(id))\(furtherAdvice)",
             topic: topic
         )
     }

@@ -1,23 +1,14 @@
-import ChardDurableProcesses
 import ChardMonitorModel
 
 /// Processes that need an operator.
 package enum StuckProcessRule: AlertRule {
     package static let name = "process-stuck"
     package static let summary = "A durable process is stuck and needs manual intervention"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 0, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.stuckProcesses?.map { process in
-            AlertReading(
-                subject: process.id,
-                value: 1,
-                level: .bad,
-                text: "\(process.title) is stuck: \(process.reason)",
-                advice: "chard process show \(ProcessText.shellWord(process.id)), then retry, skip or resolve the step",
-                topic: process.topic
-            )
+            process.reading("is stuck: \(process.reason)", furtherAdvice: ", then retry, skip or resolve the step")
         }
     }
 }

@@ -5,7 +5,6 @@ import ChardMonitorModel
 package enum ServiceHealthRule: AlertRule {
     package static let name = "service-health"
     package static let summary = "A Chard service, or one in consul.discover, has no healthy instance in Consul"
-    package static let unit = AlertUnit.flag
     package static let defaults = AlertRuleSettings(hold: 30, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {

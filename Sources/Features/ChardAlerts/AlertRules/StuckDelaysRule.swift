@@ -6,7 +6,6 @@ import ChardMonitorModel
 enum StuckDelaysRule: AlertRule {
     static let name = "delays-stuck"
     static let summary = "Delayed tasks are due, but have been stuck in a delay queue for 20 s"
-    static let unit = AlertUnit.flag
     static let defaults = AlertRuleSettings(hold: 0, severity: .warning)
 
     static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {

@@ -2,6 +2,8 @@
 package protocol WorkRule: AlertRule {}
 
 extension WorkRule {
+    package static var defaults: AlertRuleSettings { AlertRuleSettings(hold: 60, severity: .warning) }
+
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.isListening else { return nil }
         return inputs.work.compactMap { finding in
@@ -26,15 +28,11 @@ extension WorkRule {
 package enum TaskFailingRule: WorkRule {
     package static let name = "task-failing"
     package static let summary = "A task fails every time or often, or it keeps retrying, being requeued or expiring"
-    package static let unit = AlertUnit.flag
-    package static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
 }
 
 package enum WorkerFailingRule: WorkRule {
     package static let name = "worker-failing"
     package static let summary = "A worker or a version of the app fails tasks far more often than the others"
-    package static let unit = AlertUnit.flag
-    package static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
 }
 
 package enum TaskStuckRule: WorkRule {
@@ -51,9 +49,17 @@ package enum QueueStalledRule: WorkRule {
     package static let defaults = AlertRuleSettings(threshold: 40, hold: 60, severity: .warning)
 }
 
+package enum TaskSlowRule: WorkRule {
+    package static let name = "task-slow"
+    package static let summary = "A task is far slower than before, after a deploy or while its queue grows"
+}
+
+package enum TaskMissingRule: WorkRule {
+    package static let name = "task-missing"
+    package static let summary = "A task that usually arrives at this time has stopped arriving"
+}
+
 package enum TaskMemoryRule: WorkRule {
     package static let name = "task-memory"
     package static let summary = "A task leaks memory, or child processes are killed for memory"
-    package static let unit = AlertUnit.flag
-    package static let defaults = AlertRuleSettings(hold: 60, severity: .warning)
 }

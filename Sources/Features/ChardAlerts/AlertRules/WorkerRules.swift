@@ -39,10 +39,11 @@ package enum WorkerCPURule: AlertRule {
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         inputs.workers.filter(\.isAlive).compactMap { worker in
             guard let load = MachineLoad(worker, inputs.reports[worker.name]).load else { return nil }
+            let queues = inputs.reports[worker.name]?.queueNames?.compactMap(inputs.broker.queue) ?? []
             return AlertReading(
                 subject: worker.name,
                 value: load,
-                level: AlertReading.above(settings.threshold, load),
+                level: level(load, settings, isDraining: queues.contains { $0.backlog?.isDraining == true }),
                 text: "the load per core on \(worker.name)'s machine is \(unit.text(load))",
                 advice: "lower the worker's concurrency, or add machines"
             )

@@ -18,25 +18,9 @@ package struct DecisionRecord: Sendable, Hashable {
     package var isDryRun: Bool
     package var error: String?
     package var metrics: [String: Double]
+}
 
-    init(
-        time: Double,
-        autoscaler: String,
-        service: String,
-        from: Int,
-        to: Int,
-        rule: String,
-        reason: String,
-        isApplied: Bool,
-        isDryRun: Bool,
-        error: String?,
-        metrics: [String: Double]
-    ) {
-        (self.time, self.autoscaler, self.service, self.from, self.to) = (time, autoscaler, service, from, to)
-        (self.rule, self.reason, self.isApplied, self.isDryRun) = (rule, reason, isApplied, isDryRun)
-        (self.error, self.metrics) = (error, metrics)
-    }
-
+extension DecisionRecord {
     /// Nil for any other event.
     ///
     /// - Parameter now: When it came, by this machine's clock.

@@ -35,31 +35,15 @@ package struct WorkerStatus: Sendable, Hashable {
     /// What its `-A` names, and the version of that app. Only Chard's workers report them.
     package var app: String?
     package var appVersion: String?
+    /// Since when this monitor has heard its current process without interruption.
+    package var heardSince = 0.0
+    /// Whether several processes have its name.
+    package var isShared = false
+}
 
-    package init(
-        name: String,
-        isAlive: Bool,
-        isOffline: Bool,
-        lastHeard: Double,
-        drift: Double,
-        frequency: Double,
-        pid: Int? = nil,
-        software: String? = nil,
-        active: Int? = nil,
-        processed: Int? = nil,
-        load: [Double],
-        counts: EventCounts = EventCounts(),
-        firstHeard: Double = 0.0,
-        areEventsOn: Bool? = nil,
-        unreportedTasks: Int = 0,
-        app: String? = nil,
-        appVersion: String? = nil
-    ) {
-        (self.name, self.isAlive, self.isOffline, self.lastHeard) = (name, isAlive, isOffline, lastHeard)
-        (self.drift, self.frequency, self.pid, self.software, self.active) = (drift, frequency, pid, software, active)
-        (self.processed, self.load, self.counts, self.firstHeard) = (processed, load, counts, firstHeard)
-        (self.areEventsOn, self.unreportedTasks) = (areEventsOn, unreportedTasks)
-        (self.app, self.appVersion) = (app, appVersion)
+extension WorkerStatus {
+    package init(name: String) {
+        self.init(name: name, isAlive: false, isOffline: false, lastHeard: 0, drift: 0, frequency: 0, load: [])
     }
 }
 

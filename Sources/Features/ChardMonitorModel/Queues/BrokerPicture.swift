@@ -95,6 +95,7 @@ package struct QueuePicture: Sendable, Hashable {
     package var oldest: Double?
     /// Its messages carry no time: the one at the head has waited since `oldest` at least, by `QueueAges`.
     package var oldestIsAtLeast = false
+    package var backlog: Backlog?
     package var leader: String?
     /// Mirrors or quorum members, the leader among them; empty where there is one broker.
     package var members: [String] = []

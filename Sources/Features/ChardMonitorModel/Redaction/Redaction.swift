@@ -21,7 +21,8 @@ package struct Redaction: Sendable {
 
     private let patterns: [NamePattern]
     /// Removed wherever they appear, also without a name.
-    private var values = SecretValues()
+    package private(set) var values = SecretValues()
+    private var knowsArguments = false
 
     /// The names of a task's positional parameters, preferably on that worker. Empty if they are unknown.
     var signatures: Signatures = { _, _ in [] }
@@ -50,10 +51,11 @@ package struct Redaction: Sendable {
         return scanner.removed.isEmpty ? nil : (shown, SecretValues(printed: scanner.removed.map { bytes[$0] }))
     }
 
-    /// Also removes these values.
+    /// Also removes these values. Nil if the task's arguments are unknown.
     package func hiding(_ secrets: SecretValues?) -> Redaction {
         var copy = self
         if let secrets { copy.values.add(secrets) }
+        copy.knowsArguments = knowsArguments || secrets != nil
         return copy
     }
 
@@ -61,13 +63,11 @@ package struct Redaction: Sendable {
     package func hidingSecrets(args: CeleryValue, kwargs: CeleryValue, of task: String? = nil) -> Redaction {
         let named = zip(parameters(of: task), args.arrayValue ?? []).filter { isSecret($0.0.utf8) }
         let positional = CeleryMap(named, uniquingKeysWith: { $1 })
-        return hiding(split(PythonRepr.full(.array([.map(positional), args, kwargs])))?.secrets)
+        return hiding(split(PythonRepr.full(.array([.map(positional), args, kwargs])))?.secrets ?? SecretValues())
     }
 
-    /// Whether the task has redacted arguments whose values are unknown here, for example after a restart.
-    package func lacksSecrets(of task: TaskRecord) -> Bool {
-        isEnabled && !hidesValues && [task.args, task.kwargs].contains { $0?.contains(Self.mark) == true }
-    }
+    /// Whether the task may have secret arguments whose values are unknown here, for example after a restart.
+    package func lacksSecrets(of task: TaskRecord) -> Bool { isEnabled && !knowsArguments && task.mayHaveSecrets }
 
     package var isEnabled: Bool { !patterns.isEmpty }
     private var hidesValues: Bool { !values.isEmpty }

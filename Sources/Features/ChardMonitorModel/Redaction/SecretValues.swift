@@ -9,7 +9,7 @@ package struct SecretValues: Sendable {
     /// Longest first, because one can contain another.
     private var values: [SecretValue] = []
 
-    init() {}
+    package init() {}
 
     /// - Parameter printed: Each value as a repr has it: a string, a number, or a container of strings.
     init(printed: [ArraySlice<UInt8>]) {

@@ -90,6 +90,19 @@ extension TaskRecord {
         return change
     }
 
+    /// - Parameter held: The task as a worker listed it at `held.timestamp`. Later events take precedence.
+    package mutating func merge(held: TaskRecord, maxText: Int) {
+        (name, queue, eta) = (name ?? held.name, queue ?? held.queue, eta ?? held.eta)
+        args = args ?? held.args.map { TaskEventReading.cut($0, to: maxText) }
+        kwargs = kwargs ?? held.kwargs.map { TaskEventReading.cut($0, to: maxText) }
+        guard !isEnded, timestamp <= held.timestamp else { return }
+        if state != "RETRY" || held.state == "STARTED" { state = held.state }
+        (worker, isOrphaned) = (held.worker, false)
+        // The event and the worker's list differ slightly about the same start.
+        if let start = held.started, start > (started ?? 0) + 2 { started = start }
+        timestamp = max(timestamp, held.started ?? held.timestamp)
+    }
+
     /// Unlike in Celery's `State`, a custom event never replaces a state: the task is still queued or running.
     private mutating func merge(custom event: TaskEventReading) -> Change {
         if timestamp == 0, Self.precedence[event.state] == nil { (state, worker) = (event.state, event.hostname) }

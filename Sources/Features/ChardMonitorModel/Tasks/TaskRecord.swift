@@ -60,7 +60,7 @@ package struct TaskRecord: Sendable, Hashable {
     package var clock = 0
     /// Of its newest event.
     package var timestamp: Double
-    /// It was waiting or running at a worker that is gone or does not run it any more: nobody will tell how it ended.
+    /// It is no longer known to be where its last event left it, so its outcome is unknown.
     package var isOrphaned = false
     /// Its FAILURE is that of an earlier task of its workflow. Never set for tasks in the history.
     package var neverRan = false
@@ -74,6 +74,14 @@ package struct TaskRecord: Sendable, Hashable {
     /// Whether the queue is that of the task rather than a guess. Before `isQueueTold` was kept, only senders told it.
     package var knowsQueue: Bool {
         queue != nil && (isQueueTold || sent != nil || exchange != nil || routingKey != nil)
+    }
+
+    /// Its state in the counts of a workflow.
+    package var countedState: String { isOrphaned ? "UNKNOWN" : state }
+
+    /// Whether some of its arguments are redacted, or they are unknown.
+    package var mayHaveSecrets: Bool {
+        args ?? kwargs == nil ? received == nil : [args, kwargs].contains { $0?.contains(Redaction.mark) == true }
     }
 
     package var ended: Double? { [succeeded, failed, revoked, rejected].compactMap { $0 }.max() }

@@ -5,6 +5,25 @@ package enum Traceback {
 
     private static let gap = "  [… omitted …]"
 
+    static let headings: [Substring] = [
+        "Traceback (most recent call last):", "During handling of the above exception, another exception occurred:",
+        "The above exception was the direct cause of the following exception:",
+    ]
+
+    /// `KeyError` of `KeyError('iban')`.
+    package static func type(of exception: some StringProtocol, before end: Character = "(") -> String? {
+        let name = exception.prefix(100).prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." }
+        return name.isEmpty || exception.dropFirst(name.count).first ?? ":" != end ? nil : String(name)
+    }
+
+    /// The type of the exception that was being handled when the last one was raised.
+    package static func context(in traceback: String) -> String? {
+        let lines = traceback.split(separator: "\n")
+        guard let end = lines.lastIndex(where: headings.dropFirst().contains) else { return nil }
+        let last = lines[(lines[..<end].lastIndex(of: headings[0]) ?? -1) + 1..<end].first { !$0.hasPrefix(" ") }
+        return last.flatMap { type(of: $0, before: ":") }?.split(separator: ".").last.map(String.init)
+    }
+
     /// - Parameter limit: Bytes.
     package static func shortened(_ text: String, to limit: Int) -> String {
         guard text.utf8.count > limit, limit >= 100 else { return TaskEventReading.cut(text, to: limit) }

@@ -101,7 +101,9 @@ final class PlayedFleet {
             }
             monitor.fleet.hear(pending, now: monitor.now)
             for tap in monitor.taps { tap.observe(pending) }
-            _ = try await monitor.history.add(pending, now: monitor.now)
+            _ = try await monitor.history.add(pending, now: monitor.now) { [fleet = monitor.fleet] in
+                fleet.worker($0)?.appVersion
+            }
             pending = []
             for (id, meta) in results {
                 guard let task = try await monitor.history.task(id) else { continue }
@@ -113,6 +115,9 @@ final class PlayedFleet {
         }
         return titles
     }
+
+    /// Lets time pass without events.
+    func skip(hours: Double) { clock.jump(by: .seconds(hours * 3600)) }
 
     private var reports: [String: WorkerReport] {
         workers.mapValues { worker in
@@ -132,7 +137,7 @@ final class PlayedFleet {
     /// What a monitor that starts now, with the same history, finds at once.
     func findingsAfterRestart() async throws -> [Finding] {
         clock.advance(to: clock.wallTime + 1_000_000)
-        let work = WorkWatch(fleet: monitor.fleet, clock: clock)
+        let work = WorkWatch(fleet: monitor.fleet, catalog: monitor.catalog, clock: clock)
         try await work.look(monitor, broker: broker, reports: reports)
         return work.findings
     }

@@ -1,12 +1,10 @@
 import CeleryProtocol
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/queues/length`: the queues that workers consume, else those of the settings, with what they hold
 /// (`flower/api/tasks.py`, `flower/views/__init__.py`).
 enum QueueLengthsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/queues/length"
     static let description = APIDescription(
         tag: "Queues",

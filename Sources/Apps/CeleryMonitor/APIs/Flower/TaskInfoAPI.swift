@@ -1,12 +1,10 @@
 import CeleryProtocol
 import ChardHistory
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/task/info/<id>`: what events told of a task (`flower/api/tasks.py`).
 enum TaskInfoAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/task/info/:id"
     static let description = APIDescription(
         tag: "Tasks",

@@ -6,7 +6,6 @@ import OrderedCollections
 
 /// `GET /api/task/result/<id>`: what the result backend has (`flower/api/tasks.py`).
 enum TaskResultAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/task/result/:id"
     static let description = APIDescription(
         tag: "Tasks",

@@ -1,11 +1,9 @@
 import CeleryProtocol
 import ChardHistory
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/task/types`: the names of tasks that were seen (`flower/api/tasks.py`).
 enum TaskTypesAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/task/types"
     static let description = APIDescription(
         tag: "Tasks",

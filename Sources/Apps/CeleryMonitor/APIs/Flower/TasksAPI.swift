@@ -14,7 +14,6 @@ enum TasksAPI: API {
     static let maxSearched = 100_000
     private static let sortKeys = ["name", "received", "started", "state"]
 
-    static let method = HTTPRequest.Method.get
     static let path = "/api/tasks"
     static let description = APIDescription(
         tag: "Tasks",

@@ -1,11 +1,9 @@
 import CeleryProtocol
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/workers`: what the workers say of themselves (`flower/api/workers.py`).
 enum WorkersAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/workers"
     static let description = APIDescription(
         tag: "Workers",

@@ -1,11 +1,9 @@
 import CeleryProtocol
 import ChardAlerts
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/alerts`: what fires now, the gravest first.
 enum AlertsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/alerts"
     static let description = APIDescription(
         tag: "Alerts",

@@ -1,11 +1,9 @@
 import CeleryProtocol
 import ChardHistory
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/audit`: who did what, the newest first.
 enum AuditAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/audit"
     static let role = Role.operator_
     static let description = APIDescription(

@@ -2,12 +2,10 @@ import CeleryProtocol
 import ChardHistory
 import ChardIO
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/autoscaler`: what the autoscalers say, and the newest decisions.
 enum AutoscalerAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/autoscaler"
     static let description = APIDescription(
         tag: "Overview",

@@ -3,12 +3,10 @@ import ChardHTTP
 import ChardMonitorModel
 import ChardRabbitMQManagement
 import ChardRedisBroker
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/broker`: the nodes of RabbitMQ's cluster, or the Redis server.
 enum BrokerAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/broker"
     static let description = APIDescription(
         tag: "Queues",

@@ -6,7 +6,6 @@ import OrderedCollections
 
 /// `GET /dead-letters/<queue>/<key>/body`: the bytes of a dead letter's body, as they lie in the queue.
 enum DeadLetterBodyAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/dead-letters/:queue/:key/body"
     /// Bytes may hold secrets that are hidden elsewhere. Beside the page, since browsers that need no login can not use
     /// paths below /api.

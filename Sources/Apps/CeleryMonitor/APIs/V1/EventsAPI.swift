@@ -1,7 +1,6 @@
 import CeleryProtocol
 import ChardMonitorModel
 import ChardWeb
-import HTTPTypes
 import NIOCore
 import OrderedCollections
 import ServiceLifecycle
@@ -11,7 +10,6 @@ import ServiceLifecycle
 /// A message's `event` is the event's type, its `data` the event as JSON, with `name` wherever it is known. A reader that
 /// is slow loses what comes beyond `EventStream.capacity`, and is told how much: `event: missed`, `data: {"missed": 12}`.
 enum EventsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/events"
     static let description = APIDescription(
         tag: "Events",

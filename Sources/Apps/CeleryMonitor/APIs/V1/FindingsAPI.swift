@@ -1,11 +1,9 @@
 import CeleryProtocol
 import ChardAlerts
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/findings`: where the sources disagree, and what is not as it should be.
 enum FindingsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/findings"
     static let description = APIDescription(
         tag: "Overview",

@@ -1,11 +1,9 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardMonitorModel
-import HTTPTypes
 
 /// `GET /api/v1/flow`: pauses, runtime rules and parked tasks.
 enum FlowAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/flow"
     static let description = APIDescription(
         tag: "Queues",

@@ -6,7 +6,6 @@ import OrderedCollections
 
 /// `GET /api/openapi.json`: this API as OpenAPI 3.1 (https://spec.openapis.org/oas/v3.1.0), made of `Routes.apis`.
 enum OpenAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/openapi.json"
     static let description = APIDescription(tag: "Description", summary: "This document")
 

@@ -4,12 +4,10 @@ import ChardHistory
 import ChardIO
 import ChardMonitorModel
 import ChardRedisBroker
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/overview`: the whole in a few figures, of the last five minutes.
 enum OverviewAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/overview"
     static let span = 300.0
     static let description = APIDescription(

@@ -2,13 +2,11 @@ import CeleryProtocol
 import CeleryWorker
 import ChardDurableProcesses
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 import ProcessEngine
 
 /// `GET /api/v1/processes`: one page of processes, and the pending approvals.
 enum ProcessesAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/processes"
     static let description = APIDescription(
         tag: "Processes",
@@ -120,7 +118,6 @@ enum ProcessesAPI: API {
 
 /// `GET /api/v1/processes/:id`: one process with its steps and its output.
 enum ProcessAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/processes/:id"
     static let description = APIDescription(
         tag: "Processes",

@@ -2,12 +2,10 @@ import CeleryProtocol
 import CeleryWorker
 import ChardAdmin
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/queues`: the queues as the broker tells of them.
 enum QueuesAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/queues"
     static let description = APIDescription(
         tag: "Queues",

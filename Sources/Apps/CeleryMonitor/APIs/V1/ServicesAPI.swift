@@ -7,7 +7,6 @@ import OrderedCollections
 
 /// `GET /api/v1/services`: what Consul knows, and who leads.
 enum ServicesAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/services"
     static let description = APIDescription(
         tag: "Overview",

@@ -1,11 +1,9 @@
 import CeleryProtocol
 import ChardHistory
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/shards`: the stores behind the tasks, and what they hold.
 enum ShardsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/shards"
     static let description = APIDescription(
         tag: "Overview",

@@ -2,12 +2,10 @@ import CeleryProtocol
 import CeleryWorker
 import ChardHistory
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/stack/<id>`: where a running task is.
 enum StackAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/stack/:id"
     static let description = APIDescription(
         tag: "Tasks",

@@ -1,12 +1,10 @@
 import CeleryProtocol
 import ChardHistory
 import ChardMonitorModel
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/tasks`: tasks in pages, over all that the history has.
 enum TaskPagesAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/tasks"
     static let maxLimit = 1000
     private static let orders = TaskFilter.Order.allCases.map(\.rawValue).joined(separator: ", ")

@@ -7,7 +7,6 @@ import OrderedCollections
 
 /// `GET /tasks/<id>/result`: the whole return value, redacted as on the task's page.
 enum TaskResultDownloadAPI: API {
-    static let method = HTTPRequest.Method.get
     /// Beside the page, because paths below /api need a login.
     static let path = "/tasks/:id/result"
     static let description = APIDescription(

@@ -1,10 +1,8 @@
 import CeleryProtocol
-import HTTPTypes
 import OrderedCollections
 
 /// `GET /api/v1/whereabouts/<id>`: where a task is, and who says so.
 enum WhereaboutsAPI: API {
-    static let method = HTTPRequest.Method.get
     static let path = "/api/v1/whereabouts/:id"
     static let description = APIDescription(
         tag: "Tasks",

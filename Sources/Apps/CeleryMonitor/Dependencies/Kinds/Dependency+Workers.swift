@@ -5,7 +5,7 @@ extension Dependency {
     /// The workers, by their heartbeats. `FindingRules` and `Verdict` report their problems in detail.
     static func workers(_ monitor: Monitor) -> Dependency {
         var dependency = Dependency(.workers, "Workers") {
-            guard monitor.fleet.isListening else { return .unknown("The monitor is not receiving events.") }
+            guard monitor.fleet.isListening else { return .unknown("The monitor has no current events.") }
             let (workers, now) = (monitor.fleet.workers, monitor.now)
             let alive = workers.count(where: \.isAlive)
             let busy = monitor.quietWorkers

@@ -5,7 +5,6 @@ import ChardMonitorModel
 struct DeadGroupRow: Sendable {
     var fingerprint: String
     var groupPath: String
-    var examplePath: String
     var taskName: String
     var reasonName: String
     var line: String
@@ -18,7 +17,6 @@ struct DeadGroupRow: Sendable {
         let path = "/dead-letters/\(Format.path(queue))"
         fingerprint = group.fingerprint
         groupPath = "\(path)?group=\(group.fingerprint)"
-        examplePath = "\(path)/\(group.example)"
         taskName = Format.short(group.task ?? "unknown task", 200)
         reasonName = Format.short(group.reason, 60)
         line = Format.short(group.line, 300)
@@ -55,18 +53,28 @@ struct DeadLetterRow: Sendable {
 }
 
 /// A requeue or a drop, under way or of late.
-struct DeadJobRow: Sendable {
-    var jobID: Int
+struct JobRow: Sendable {
+    var jobID = 0
     var jobTitle: String
-    var jobLine: String
-    var jobRuns: Bool
-    var jobSeen: Int
+    var jobLine = ""
+    var jobRuns = true
+    var jobSeen = 0
     var jobTotal: Int
-    var jobKind: String
-    var jobState: String
-    var canCancel: Bool
-    var began: FormattedTime
+    var jobState = "running"
+    var jobKind = "started"
+    var canCancel = true
+    var cancelPath = "/actions/\(CancelDeadJob.name)"
+    var began = Format.time(Format.now)
+    /// Seconds since 1970.
+    var ended = 0.0
 
+    mutating func end(_ outcome: String, isError: Bool) {
+        (jobState, jobKind) = isError ? ("failed", "critical") : canCancel ? ("done", "good") : ("cancelled", "off")
+        (jobLine, jobRuns, canCancel, ended) = (outcome, false, false, Format.now)
+    }
+}
+
+extension JobRow {
     init(_ job: DeadJob, canOperate: Bool) {
         let progress = job.progress
         jobID = job.id

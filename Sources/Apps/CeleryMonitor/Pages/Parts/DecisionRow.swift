@@ -7,7 +7,6 @@ struct DecisionRow: Sendable {
     var time: FormattedTime
     var decidedFor: String
     var change: String
-    var isGrowth: Bool
     var rule: String
     var why: String
     var outcome: String
@@ -20,7 +19,6 @@ struct DecisionRow: Sendable {
         time = Format.time(decision.time, now: now)
         decidedFor = decision.service
         change = "\(Format.count(decision.from)) → \(Format.count(decision.to))"
-        isGrowth = decision.to > decision.from
         rule = decision.rule
         why = decision.reason
         failure = decision.error

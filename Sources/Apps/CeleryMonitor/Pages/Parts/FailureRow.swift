@@ -13,8 +13,6 @@ struct FailureRow: Sendable {
     /// Attempts that were retried.
     var retried: String
     var retriedPath: String?
-    /// Whether there are more than one bulk retry can send.
-    var isMore: Bool
     var first: FormattedTime
     var last: FormattedTime
     var examplePath: String?
@@ -40,7 +38,6 @@ struct FailureRow: Sendable {
         let isWrapped = RetryCause.unwrapped(group.exampleText) != group.exampleText
         let retriedFields = fields.filter { $0.key != "state" && ($0.key != "exception" || !isWrapped) }
         retriedPath = group.retried > 0 ? "/tasks\(Format.query(retriedFields))" : nil
-        isMore = group.count > BulkTasks.most
         first = Format.time(group.first, now: now)
         last = Format.time(group.last, now: now)
         examplePath = group.exampleID.isEmpty ? nil : "/tasks/\(Format.path(group.exampleID))"

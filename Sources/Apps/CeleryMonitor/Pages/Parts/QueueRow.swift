@@ -21,8 +21,8 @@ struct QueueRow: Sendable {
     var spark: String
     /// `rabbit@a, 3 of 3 in step`; nothing where there is one copy.
     var copies: String?
-    var copiesAreBehind: Bool
-    var priority: String
+    /// `empty in 12 min`, or `growing`.
+    var outlook: String?
     var isBad: Bool
     var isPaused: Bool
     var dead: String?
@@ -41,7 +41,6 @@ struct QueueRow: Sendable {
         consumers = queue.consumersText
         (oldest, oldestWhy) = Self.oldest(queue, now, isRedis: picture.redis != nil)
         self.spark = spark
-        priority = queue.priority.map { "\($0)" } ?? ""
         isPaused = queue.isPaused
         let isAlone =
             queue.hasNoConsumer && queue.ready > 0 && !queue.isPaused && !queue.isDeadLetters
@@ -51,7 +50,7 @@ struct QueueRow: Sendable {
         copies =
             queue.members.count > 1
             ? "\(queue.leader ?? "no leader"), \(queue.synchronized.count) of \(queue.members.count) in sync" : nil
-        copiesAreBehind = queue.synchronized.count < queue.members.count
+        outlook = queue.backlog?.text
         let letters = picture.queue("\(queue.name).dead")
         dead = letters.flatMap { $0.ready > 0 ? Format.count($0.ready) : nil }
         deadText = letters.flatMap { $0.ready > 0 ? Format.number($0.ready, "dead letter") : nil }

@@ -24,6 +24,8 @@ struct QueueStates: Sendable {
     private var unplacedAnywhere: Set<TaskPhase> = []
     /// The queues of silent workers, which may run tasks without reporting them.
     private let unheard: Set<String>
+    /// Messages in RabbitMQ's shared delay queues that the history does not know.
+    private var unseenDelayed = 0
 
     /// - Parameter consumed: The queues of each worker that has reported them.
     init(held: HeldCounts, activity: QueueActivity, consumed: [String: [String]] = [:], silent: [String] = []) {
@@ -46,6 +48,12 @@ struct QueueStates: Sendable {
             consumed: monitor.inspector.known.compactMapValues(\.queueNames),
             silent: monitor.silentWorkers
         )
+        let known = (Array(self.activity.counts.values) + self.activity.withoutQueue.values).reduce(0) {
+            $0 + ($1[.scheduled] ?? 0) + ($1[.retrying] ?? 0)
+        }
+        unseenDelayed = monitor.broker.picture.queues.reduce(-known) {
+            $0 + ($1.delayed == nil ? $1.waitingForTime : 0)
+        }
     }
 
     /// Why some counts of these queues are incomplete. Nil if none is.
@@ -60,6 +68,7 @@ struct QueueStates: Sendable {
         if queues.contains(where: { unheard.contains($0.name) }) {
             reasons.append("A worker that does not reply may be running tasks.")
         }
+        if unseenDelayed > 0 { reasons.append("The queues of some scheduled tasks are unknown.") }
         return reasons.isEmpty ? nil : "– means unknown, and + means at least. " + reasons.joined(separator: " ")
     }
 
@@ -68,7 +77,7 @@ struct QueueStates: Sendable {
     }
 
     private func isUnheard(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
-        phase == .running && unheard.contains(queue.name)
+        phase == .running && unheard.contains(queue.name) || phase == .scheduled && unseenDelayed > 0
     }
 
     func count(_ phase: TaskPhase, in queue: QueuePicture) -> Int {
@@ -80,6 +89,9 @@ struct QueueStates: Sendable {
             let isCounted = held.pauses.contains { $0.pause.isOf(queue: queue.name) }
             return counts.paused &+ (queue.isPaused && !isCounted ? queue.ready : 0)
         case .waiting: return counts.waitingForLimit
+        // The history lacks those that were delayed before the monitor started.
+        case .scheduled:
+            return max(activity.counts[queue.name]?[phase] ?? 0, (queue.delayed ?? 0) - count(.retrying, in: queue))
         default: return activity.counts[queue.name]?[phase] ?? 0
         }
     }
@@ -101,7 +113,8 @@ struct QueueStates: Sendable {
     func figures(of queues: [QueuePicture], name: String? = nil) -> [Figure] {
         Self.phases.map { phase in
             let rest = name == nil ? activity.withoutQueue.values.reduce(0) { $0 + ($1[phase] ?? 0) } : 0
-            let count = queues.reduce(rest) { $0 &+ self.count(phase, in: $1) }
+            let unseen = name == nil && phase == .scheduled ? max(0, unseenDelayed) : 0
+            let count = queues.reduce(rest + unseen) { $0 &+ self.count(phase, in: $1) }
             let isComplete = !queues.contains { isUnheard(phase, in: $0) || name != nil && hasUnplaced(phase, in: $0) }
             return Figure(
                 phase.label,

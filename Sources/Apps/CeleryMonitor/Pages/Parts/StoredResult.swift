@@ -11,7 +11,6 @@ struct StoredResult: Sendable {
     var storedValues: KeyValues?
     var storedTraceback: String?
     var storedDone: String?
-    var storedGroup: String?
     var storedNote: String?
     /// It says nothing that events have not told.
     var isSame = false
@@ -51,7 +50,6 @@ struct StoredResult: Sendable {
         storedValues = meta.exception == nil ? KeyValues(value: shown) : nil
         storedTraceback = meta.traceback.map { Traceback.shortened(redaction.text($0), to: Self.longest) }
         storedDone = meta.doneAt.map { Format.time($0.secondsSince1970).precise }
-        storedGroup = meta.groupID.map { Format.short($0, 100) }
         // The page shows a return value as the task's result.
         isSame = state == task.state && (meta.status == .success || storedText == task.exception)
     }

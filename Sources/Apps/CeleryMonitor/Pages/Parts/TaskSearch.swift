@@ -111,7 +111,8 @@ struct TaskSearch: Sendable {
     }
 
     private static func phase(named word: String) -> TaskPhase? {
-        TaskPhase(rawValue: word.lowercased()).flatMap { $0 == .other ? nil : $0 }
+        // Saved links have `lost`.
+        TaskPhase(rawValue: word.lowercased().replacing("lost", with: "unknown")).flatMap { $0 == .other ? nil : $0 }
     }
 
     /// The phase that is asked for, if it is the only state.

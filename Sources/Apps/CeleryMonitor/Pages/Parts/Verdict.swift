@@ -55,6 +55,7 @@ struct Verdict: Sendable {
 
     /// Problems that are shown unfolded, including the headline.
     private static let most = 4
+    private static let mostListed = 50
 
     /// - Parameter elsewhere: The problems of further brokers.
     init(_ monitor: Monitor, findings: [Finding], elsewhere: [Incidents.Incident] = [], now: Double) {
@@ -75,6 +76,10 @@ struct Verdict: Sendable {
             commands: monitor.commands,
             now: now
         )
+        let deepest = monitor.broker.picture.queues.filter { $0.backlog?.text != nil }.max { $0.ready < $1.ready }
+        if verdictClass == "good", let deepest, let text = deepest.backlog?.text {
+            verdictText += " Queue \(deepest.name): \(Format.count(deepest.ready)) waiting, \(text)."
+        }
     }
 
     init(
@@ -88,11 +93,12 @@ struct Verdict: Sendable {
         let open = Incidents.sorted(troubles.open + elsewhere)
         self.troubles = open
         let worst = open.first.flatMap { $0.severity > Finding.Severity.note ? $0 : nil }
-        let lines = open.map { Line($0, commands, now: now) }
-        findings = Array(lines.prefix(Self.most).dropFirst(worst == nil ? 0 : 1))
+        let lines = open.prefix(Self.most).map { Line($0, commands, now: now) }
+        findings = Array(lines.dropFirst(worst == nil ? 0 : 1))
         // The effects of other causes are kept, but out of the way.
-        others = lines.dropFirst(Self.most) + open.dropFirst().flatMap(\.effects).map { Line($0, commands, now: now) }
-        othersText = "\(Format.count(others.count)) more"
+        let rest = open.dropFirst(Self.most) + open.dropFirst().flatMap(\.effects)
+        others = rest.prefix(Self.mostListed).map { Line($0, commands, now: now) }
+        othersText = "\(Format.count(rest.count)) more"
         silenced = troubles.silent.map { trouble, silence in
             var line = Line(trouble, commands, now: now)
             let reason = silence.reason.isEmpty ? "." : ": \(silence.reason)"

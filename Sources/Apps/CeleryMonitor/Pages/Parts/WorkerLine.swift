@@ -12,12 +12,10 @@ struct WorkerLine: Sendable {
     /// A class of style.css.
     var stateClass: String
     var pool: String?
-    var active: Int
     var activeText: String
     var slots: Int?
     var processed: String
     var failed: String
-    var succeeded: String
     var retried: String
     /// Of the last minute.
     var load: String
@@ -58,12 +56,10 @@ struct WorkerLine: Sendable {
         isDead = !worker.isAlive
         pool = stats.pool
         let running = worker.running.map(Format.count) ?? "–"
-        active = worker.running ?? 0
         slots = worker.isAlive ? stats.slots : nil
         activeText = slots.map { "\(running) / \(Format.count($0))" } ?? running
         processed = Format.count(worker.processed ?? worker.counts.succeeded + worker.counts.failed)
         failed = Format.count(worker.counts.failed)
-        succeeded = Format.count(worker.counts.succeeded)
         retried = Format.count(worker.counts.retried)
         load = worker.load.first.map { Self.twoDigits($0) } ?? "–"
         loads = worker.load.prefix(3).map { Self.twoDigits($0) }.joined(separator: ", ")

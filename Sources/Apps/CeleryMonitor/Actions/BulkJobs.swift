@@ -1,0 +1,77 @@
+import ChardHistory
+import ChardMonitorModel
+import Synchronization
+
+/// Runs large bulk actions in the background, one at a time, and keeps their progress for the Tasks page.
+final class BulkJobs: Sendable {
+    /// Reports how many tasks are done, and returns whether to continue.
+    typealias Advance = @Sendable (_ done: Int) -> Bool
+
+    private let last = Mutex<JobRow?>(nil)
+
+    /// The running job, or one of the last ten minutes.
+    var current: JobRow? { last.withLock { $0 }.flatMap { $0.jobRuns || Format.now - $0.ended < 600 ? $0 : nil } }
+
+    func cancel() { last.withLock { $0?.canCancel = false } }
+
+    /// - Returns: The outcome of a small action, or else that the job has begun.
+    func run(
+        _ action: String,
+        _ verb: String,
+        _ ids: [String],
+        by identity: Identity,
+        _ monitor: Monitor,
+        _ work: @escaping @Sendable (Advance) async throws -> String
+    ) async throws -> String {
+        guard ids.count > BulkTasks.most else { return try await work { _ in true } }
+        let title = "\(verb) \(Format.number(ids.count, "task"))"
+        try last.withLock { job in
+            if job?.jobRuns == true {
+                throw PageError.badRequest("Another job is running. Wait for it, or cancel it on the Tasks page.")
+            }
+            job = JobRow(
+                jobTitle: "\(title), by \(identity.name)",
+                jobTotal: ids.count,
+                cancelPath: "/actions/\(CancelBulkJob.name)"
+            )
+        }
+        Task {
+            var (outcome, isError) = ("", false)
+            do {
+                outcome = try await work { done in
+                    self.last.withLock { job in
+                        job?.jobSeen = done
+                        job?.jobLine = "\(Format.count(done)) done"
+                        return job?.canCancel == true
+                    }
+                }
+            } catch {
+                (outcome, isError) = (
+                    monitor.redaction.text("Stopped at \(current?.jobLine ?? ""): \(ActionRunner.text(error))"), true
+                )
+            }
+            last.withLock { $0?.end(outcome, isError: isError) }
+            await Audit(monitor: monitor).note(
+                nil,
+                who: identity.name,
+                action: action,
+                subject: title,
+                outcome: outcome,
+                isError: isError
+            )
+        }
+        return "Started a job: \(title). The Tasks page shows its progress."
+    }
+}
+
+struct CancelBulkJob: Action {
+    static let name = "tasks-cancel"
+    let subject = "bulk job"
+
+    init(_ form: ActionForm) {}
+
+    func run(_ monitor: Monitor, as identity: Identity) -> String {
+        monitor.bulk.cancel()
+        return "The job stops after the tasks in progress."
+    }
+}

@@ -1,0 +1,138 @@
+import CeleryProtocol
+import CeleryWorker
+import ChardMemory
+import ChardTestClock
+import ChardTestHistory
+import Logging
+import OrderedCollections
+import Synchronization
+import Testing
+
+@testable import CeleryMonitor
+@testable import ChardClient
+@testable import ChardHistory
+@testable import ChardMonitorModel
+
+/// A real monitor hears a fleet through lost, late and reordered events, and is restarted. Whatever it says about a
+/// task or a worker is true or unknown, and it shows no secret.
+struct TruthTests {
+    /// One process of the monitor. The test does the work of its loops.
+    private final class Process {
+        let monitor: Monitor
+        let feed: EventFeed
+        var census: TaskCensus
+        /// Replies that wait for the events before them.
+        var replies: (list: [TaskCensus.Reply], due: Double)?
+
+        init(_ path: String, _ clock: VirtualClock, ask: @escaping TaskCensus.Ask) async throws {
+            var settings = MonitorSettings()
+            settings.history.path = path
+            let logger = Logger(label: "") { _ in SwiftLogNoOpLogHandler() }
+            let stores = MemoryLink(to: MemoryServers(clock: clock)).stores()
+            let celery = Celery(configuration: WorkerConfiguration(), logger: logger, stores: stores)
+            monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }
+                .monitor
+            (feed, census) = (EventFeed(monitor), TaskCensus(monitor, ask: ask))
+            monitor.fleet.restore(try await monitor.history.knownWorkers())
+            _ = await feed.take(EventInbox.Batch(notes: [.connected(monitor.now)]))
+        }
+
+        func look(at truth: TrueFleet) async throws {
+            _ = try await FleetWatch(monitor: monitor).takeChanges()
+            try await monitor.history.remember(monitor.fleet.touched())
+            if let (list, due) = replies {
+                guard monitor.now >= due else { return }
+                try await census.record(list)
+            }
+            replies = try await census.askWorkers().map { ($0, monitor.now + 2) }
+            var broker = BrokerPicture()
+            broker.time = monitor.now
+            broker.queues = [
+                FindingsTests.queue("celery") { ($0.ready, $0.unacknowledged) = (truth.ready, truth.unacknowledged) }
+            ]
+            try await census.checkQueues(broker)
+        }
+    }
+
+    private final class Shared: Sendable {
+        let truth: Mutex<TrueFleet>
+        init(seed: UInt64) { truth = Mutex(TrueFleet(seed: seed)) }
+    }
+
+    /// - Parameter seed: With an even one, single events are also lost without any sign.
+    @Test(arguments: 1...8 as ClosedRange<UInt64>) func whatItSaysIsTrueOrUnknown(seed: UInt64) async throws {
+        try await Fixture.withFolder { folder in
+            let (clock, shared, losesEvents) = (VirtualClock(), Shared(seed: seed), seed % 2 == 0)
+            var (random, process, waiting) = (SeededNumbers(state: ~seed), Process?.none, [CeleryMap]())
+            var (downUntil, slowUntil, calmSince) = (Int.random(in: 0...30, using: &random), 0, 0)
+            for second in 0..<330 {
+                clock.jump(by: .seconds(1))
+                let isCalm = second >= 200
+                let events = shared.truth.withLock { $0.step(now: clock.seconds, isCalm: isCalm) }
+                let truth = shared.truth.withLock { $0 }
+                if !isCalm, second >= slowUntil, random.chance(0.01) {
+                    slowUntil = second + .random(in: 5...30, using: &random)
+                }
+                if !isCalm, random.chance(0.012) {
+                    process?.monitor.history.resign()
+                    (process, waiting, downUntil) = (nil, [], second + .random(in: 1...30, using: &random))
+                }
+                if second < max(downUntil, slowUntil) { calmSince = second }
+                guard second >= downUntil else { continue }
+                if process == nil {
+                    process = try await Process(folder + "/history", clock) { command, names in
+                        shared.truth.withLock { $0.replies(to: command, from: names) }
+                    }
+                }
+                guard let process else { continue }
+                waiting += events.filter { !losesEvents || $0["uuid"] == nil || !random.chance(0.05) }
+                // A slow monitor reads a few events at a time. Otherwise some arrive a second late.
+                let count =
+                    second >= slowUntil
+                    ? waiting.count - .random(in: 0...min(2, events.count), using: &random) : second % 5 == 0 ? 3 : 0
+                var batch = EventInbox.Batch(events: waiting.prefix(max(0, count)).shuffled(using: &random))
+                waiting.removeFirst(batch.events.count)
+                if second < slowUntil { batch.notes = [.paused(from: clock.seconds - 5, to: clock.seconds)] }
+                if !batch.events.isEmpty { _ = await process.feed.take(batch) }
+                process.monitor.fleet.advance(hasRead: second >= slowUntil)
+                try await process.look(at: truth)
+                checkWorkers(process.monitor, truth, second)
+                guard second % 10 == 9 else { continue }
+                try await checkTasks(process.monitor, truth, isSettled: !losesEvents && second - calmSince > 25, second)
+            }
+            let (monitor, truth) = (try #require(process).monitor, shared.truth.withLock { $0 })
+            for task in truth.tasks where task.state == "STARTED" && monitor.now - task.changed > 70 {
+                let known = try await monitor.history.task(task.id)
+                #expect(
+                    known.map { monitor.phase(of: $0, now: monitor.now) } == .running && known?.name != nil,
+                    "\(task)"
+                )
+            }
+            // Only an empty queue shows that a received task has gone.
+            clock.jump(by: .seconds(300))
+            let empty: Set = truth.unacknowledged == 0 ? ["celery"] : []
+            _ = try await monitor.history.loseSight(beyond: [:], empty: empty, at: monitor.now, gapEnd: 0)
+            try await checkTasks(monitor, truth, isSettled: !empty.isEmpty, 330)
+        }
+    }
+
+    private func checkWorkers(_ monitor: Monitor, _ truth: TrueFleet, _ second: Int) {
+        var situation = Situation(now: monitor.now)
+        situation.workers = monitor.fleet.workers.filter { truth.workers.contains($0.name) }
+        let blamed = FindingRules.lostWorkers(situation) + FindingRules.clocks(situation)
+        #expect(blamed.isEmpty, "at \(second) s")
+    }
+
+    /// - Parameter isSettled: Whether the monitor has had time to learn of what happened 25 seconds ago.
+    private func checkTasks(_ monitor: Monitor, _ truth: TrueFleet, isSettled: Bool, _ second: Int) async throws {
+        let records = try await monitor.history.tasks(TaskFilter(), after: nil, limit: 1000).tasks
+        for record in records {
+            let task = try #require(truth.tasks.first { $0.id == record.id })
+            let texts = [record.kwargs, record.result, record.exception, record.traceback].compactMap(\.self)
+            #expect(!texts.joined().contains("SECRET"), "at \(second) s: \(record)")
+            let phase = monitor.phase(of: record, now: monitor.now)
+            guard phase.isFinal || phase != .unknown && isSettled && monitor.now - task.changed > 25 else { continue }
+            #expect(phase == TaskPhase(state: task.state), "at \(second) s: \(task)")
+        }
+    }
+}
