@@ -84,12 +84,13 @@ struct EventBatch {
         for moment in moments { try write(moment, number) }
     }
 
-    mutating func confirm(_ held: TaskRecord) throws {
-        let before = try Self.row(held.id, db)
-        var row = before ?? TaskRow(number: nil, record: TaskRecord(id: held.id, timestamp: 0))
-        row.record.merge(held: held, maxText: maxText)
+    /// Changes a task without an event, at most once in a batch.
+    mutating func change(_ id: String, _ body: (inout TaskRecord) -> Void) throws {
+        let before = try Self.row(id, db)
+        var row = before ?? TaskRow(number: nil, record: TaskRecord(id: id, timestamp: 0))
+        body(&row.record)
         complete(&row.record)
-        if row.record != before?.record { try write(&row, before: before) }
+        if row.record != before?.record, row.record.timestamp > 0 { try write(&row, before: before) }
     }
 
     static func row(_ id: String, _ db: Database) throws -> TaskRow? {

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import CeleryWorker
 import ChardIO
 import ChardMonitorModel
@@ -37,57 +38,57 @@ extension History {
         _ = try await orphan("(state = 'STARTED' OR \(waits)) AND timestamp < :now", ["now": time])
     }
 
-    /// Orphans the sent tasks that cannot be in their queues any more. Queues deliver their oldest messages first.
-    ///
-    /// - Parameters:
-    ///   - sizes: How many messages each queue held at `time`. Later tasks are not examined.
-    ///   - gapEnd: Tasks from before it also need a listed queue, in which no later task has overtaken them.
-    ///   - empty: The queues without messages, not even unacknowledged ones. This also ends long-received tasks.
-    package func loseSight(
-        beyond sizes: [String: Int],
-        empty: Set<String>,
-        at time: Double,
-        gapEnd: Double
-    ) async throws -> Int {
-        let numbers = try await database.read { db in
-            var (room, overtaken, found) = (sizes, [String: Double](), [Int64]())
-            let rows = try Row.fetchCursor(
-                db,
-                sql: """
-                    SELECT number, coalesce(queue, ''), arrived FROM tasks INDEXED BY tasks_state_arrived
-                    WHERE state = 'PENDING' AND arrived < :now AND orphaned = 0 AND \(Self.isDue) ORDER BY arrived DESC
-                    """,
-                arguments: ["now": time]
-            )
-            while found.count < 50_000, let row = try rows.next() {
-                let (queue, sent): (String, Double) = (row[1], row[2])
-                if sent < gapEnd, overtaken[queue] == nil {
-                    overtaken[queue] = sizes[queue] == nil ? gapEnd : try Self.lastDelivered(from: queue, db)
-                }
-                room[queue]? -= 1
-                if room[queue] ?? 0 < 0 || sent < min(gapEnd, overtaken[queue] ?? 0) { found.append(row[0]) }
-            }
-            let sql = """
-                SELECT number, coalesce(queue, '') FROM tasks INDEXED BY tasks_state_arrived
-                WHERE state = 'RECEIVED' AND arrived < :now AND orphaned = 0 AND \(Self.isDue) LIMIT 50000
-                """
-            let received = try Row.fetchAll(db, sql: sql, arguments: ["now": time - 300])
-            return found + received.filter { empty.contains($0[1]) }.map { $0[0] }
-        }
-        guard !numbers.isEmpty else { return 0 }
-        let condition =
-            "number IN (SELECT value FROM json_each(?)) AND +state IN ('PENDING', 'RECEIVED') AND arrived < ?"
-        return try await orphan(condition, ["\(numbers)", time])
+    /// The broker's queues at one time.
+    package struct Queues: Sendable {
+        /// How many messages each one held.
+        package var sizes: [String: Int] = [:]
+        /// Those without messages, not even unacknowledged ones.
+        package var empty: Set<String> = []
+        /// The names of tasks that can wait outside their queue.
+        package var exempt: Set<String> = []
+
+        package init() {}
     }
 
-    /// When the newest task that has reached a worker was sent.
-    private static func lastDelivered(from queue: String, _ db: Database) throws -> Double {
+    /// Orphans the tasks from before `time` that cannot be in their queues any more, the oldest first.
+    ///
+    /// - Parameter gapEnd: Tasks from before it also need a listed queue that has not moved past them.
+    package func loseSight(outside queues: Queues, at time: Double, gapEnd: Double) async throws -> Int {
+        let numbers = try await database.read { db in
+            var (room, heads, found) = (queues.sizes, [String: Double](), [Int64]())
+            for (state, before) in [("PENDING", time), ("RECEIVED", time - 300)] {
+                let sql = """
+                    SELECT number, coalesce(queue, ''), arrived, name FROM tasks INDEXED BY tasks_state_arrived
+                    WHERE state = :state AND arrived < :now AND orphaned = 0 AND \(Self.isDue) ORDER BY arrived DESC
+                    """
+                let rows = try Row.fetchCursor(db, sql: sql, arguments: ["state": state, "now": before])
+                while found.count < 50_000, let row = try rows.next() {
+                    let (queue, sent): (String, Double) = (row[1], row[2])
+                    guard !queues.exempt.contains(row[3]), state == "PENDING" || queues.empty.contains(queue) else {
+                        continue
+                    }
+                    if sent < gapEnd, heads[queue] == nil {
+                        heads[queue] = room[queue] == nil ? gapEnd : try Self.head(of: queue, after: gapEnd, db)
+                    }
+                    room[queue]? -= 1
+                    if room[queue] ?? 0 < 0 || sent < min(gapEnd, heads[queue] ?? 0) { found.append(row[0]) }
+                }
+            }
+            return found
+        }
+        guard !numbers.isEmpty else { return 0 }
+        let condition = "number IN (SELECT value FROM json_each(?)) AND +state IN ('PENDING', 'RECEIVED')"
+        return try await orphan(condition + " AND arrived < ?", ["\(numbers)", time])
+    }
+
+    /// When the oldest task was sent that the queue has delivered since then. A few may have had a higher priority.
+    private static func head(of queue: String, after time: Double, _ db: Database) throws -> Double {
         let sql = """
-            SELECT max(coalesce(sent, arrived)) FROM (
-              SELECT * FROM tasks INDEXED BY tasks_queue WHERE queue = ? ORDER BY arrived DESC LIMIT 2000
-            ) WHERE worker <> '' AND eta IS NULL AND retries = 0
+            SELECT iif(count(*) >= 10, min(coalesce(sent, received)), 0) FROM (
+              SELECT * FROM tasks INDEXED BY tasks_queue WHERE queue = ? AND arrived >= ? ORDER BY arrived LIMIT 5000
+            ) WHERE received NOTNULL AND eta IS NULL AND retries = 0
             """
-        return try Double.fetchOne(db, sql: sql, arguments: [queue]) ?? 0
+        return try Double.fetchOne(db, sql: sql, arguments: [queue, time]) ?? 0
     }
 
     private func orphan(_ condition: String, _ arguments: StatementArguments) async throws -> Int {
@@ -102,13 +103,35 @@ extension History {
 
     /// Records tasks that workers have listed. They must be redacted.
     package func confirm(_ held: [TaskRecord]) async throws {
-        guard !held.isEmpty else { return }
-        _ = try await write("recording the workers' tasks") { [self] db in
-            var batch = EventBatch(db, for: self, now: clock.seconds)
-            // A batch writes each task once. A worker's list of running tasks comes last.
-            for task in Dictionary(held.map { ($0.id, $0) }, uniquingKeysWith: { $1 }).values {
-                try batch.confirm(task)
+        try await change(Dictionary(grouping: held, by: \.id)) { [settings] in
+            $0.merge(held: $1, maxText: settings.maxText)
+        }
+    }
+
+    /// Replaces withheld output, now that the events' secrets are known and removed.
+    package func restoreOutput(of events: [CeleryMap]) async throws {
+        let newest = events.compactMap { TaskEventReading($0, now: clock.seconds) }.sorted {
+            $0.timestamp > $1.timestamp
+        }
+        try await change(Dictionary(grouping: newest, by: \.id)) { [settings, redact] task, event in
+            for (key, path) in TaskRecord.outputs {
+                guard let text = event.text(key, to: .max), task[keyPath: path] == Redaction.withheld(text, key) else {
+                    continue
+                }
+                let shorten = key == "traceback" ? Traceback.shortened : TaskEventReading.cut
+                task[keyPath: path] = shorten(redact(text), settings.maxText)
             }
+        }
+    }
+
+    private func change<Item: Sendable>(
+        _ items: [String: [Item]],
+        _ apply: @escaping @Sendable (inout TaskRecord, Item) -> Void
+    ) async throws {
+        guard !items.isEmpty else { return }
+        _ = try await write("correcting tasks") { [self] db in
+            var batch = EventBatch(db, for: self, now: clock.seconds)
+            for (id, items) in items { try batch.change(id) { task in for item in items { apply(&task, item) } } }
             _ = try batch.add([])
         }
     }

@@ -77,8 +77,8 @@ extension History {
                 SELECT count(parent) = count(DISTINCT parent) AS is_chain, count(group_id) AS members,
                   count(DISTINCT group_id) AS groups, count(chord) AS in_chord, max(chord_task) AS body,
                   min(number) AS oldest, total(parent = ?1) > 0 AS is_followed, total(\(starts)) > 0 AS has_starts,
-                  total(orphaned AND state = 'STARTED' AND chord NOTNULL
-                    AND NOT EXISTS (SELECT 1 FROM tasks WHERE id = m.chord)) > 0 AS is_blocked
+                  max(iif(orphaned AND state = 'STARTED' AND chord NOTNULL
+                    AND NOT EXISTS (SELECT 1 FROM tasks WHERE id = m.chord), name, NULL)) AS missing
                 FROM \(members) m
                 """
             ).first
@@ -96,7 +96,7 @@ extension History {
         row.tasks = row.states.values.reduce(0, +)
         let (grouped, inChord): (Int, Int) = (shape["members"], shape["in_chord"])
         (row.isChain, row.hasGroup, row.isChord) = (shape["is_chain"], grouped > 0, inChord > 0)
-        (row.bodyName, row.isFollowed, row.isBlocked) = (shape["body"], shape["is_followed"], shape["is_blocked"])
+        (row.bodyName, row.isFollowed, row.missingMember) = (shape["body"], shape["is_followed"], shape["missing"])
         if shape["groups"] as Int == 1 { row.width = row.isChord ? inChord : grouped }
         if shape["has_starts"] as Bool {
             row.startedProcesses = try rows("SELECT id FROM \(members) WHERE \(starts) LIMIT 100").map { $0[0] }

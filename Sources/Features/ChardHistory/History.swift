@@ -149,8 +149,8 @@ package struct WorkflowRow: Sendable {
     var isChain = true
     var hasGroup = false
     var isChord = false
-    /// A chord's body has not been sent, and one of its members has stopped without an outcome.
-    package var isBlocked = false
+    /// The name of a chord's member that has stopped without an outcome, while its body has not been sent.
+    package var missingMember: String?
     /// The name of a chord's body.
     package var bodyName: String?
     /// The number of members, if it has only one group.

@@ -23,6 +23,7 @@ package final class TaskSecrets: Sendable {
     }
 
     private let known = Mutex(Generations())
+    private let withheld = Mutex<[CeleryMap]>([])
     private let maxBytes: Int
 
     package init(maxBytes: Int = 32 << 20) { self.maxBytes = maxBytes }
@@ -41,9 +42,26 @@ package final class TaskSecrets: Sendable {
         return Set(withOutput.compactMap { $0["uuid"]?.stringValue }.filter { self[$0] == nil })
     }
 
+    /// The recently withheld events whose tasks' arguments have become known since, without their secrets.
+    package func released(by redaction: Redaction) -> [CeleryMap] {
+        let events = withheld.withLock { events in
+            let split = events.partition { self[$0["uuid"]?.stringValue ?? ""] != nil }
+            defer { events.removeSubrange(split...) }
+            return Array(events[split...])
+        }
+        return removed(from: events, by: redaction, maxText: 16_384)
+    }
+
     /// Removes all data from the event's output, if its task's arguments are unknown.
     package func withholding(_ event: CeleryMap) -> CeleryMap {
         guard let id = event["uuid"]?.stringValue, self[id] == nil else { return event }
+        let size = TaskRecord.outputs.keys.reduce(0) { $0 + (event[$1]?.stringValue?.utf8.count ?? 0) }
+        if (1...16_384).contains(size) {
+            withheld.withLock {
+                if $0.count >= 2000 { $0.removeFirst(1000) }
+                $0.append(event)
+            }
+        }
         var event = event
         for key in Self.outputKeys {
             if let text = event[key]?.stringValue { event[key] = .string(Redaction.withheld(text, key)) }

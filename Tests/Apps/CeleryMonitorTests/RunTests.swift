@@ -127,5 +127,7 @@ import Testing
         }
         #expect(try await site.show(WorkflowsPage.self).text.contains(hasRun ? "unknown" : "blocked"))
         #expect(try await site.show(WorkflowPage.self, ["root": "g"]).text.contains("cannot finish") == !hasRun)
+        site.monitor.catalog.take(["tasks": ["part": ["options": ["acks_late": true]]]], from: "w")
+        #expect(try await !site.show(WorkflowsPage.self).text.contains("blocked"), "the broker delivers it again")
     }
 }

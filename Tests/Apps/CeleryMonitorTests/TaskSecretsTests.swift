@@ -54,6 +54,9 @@ import Testing
             gate.Refused: with SEKpass1
               and SEKpass1 again
             SEKpass1: a note
+            Traceback (most recent call last):
+              login('SEKpass1')
+            Refused: again
 
             During handling of the above exception, another exception occurred:
 

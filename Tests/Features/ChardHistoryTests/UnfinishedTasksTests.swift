@@ -64,6 +64,32 @@ struct UnfinishedTasksTests {
         #expect(work?.tasks == 2 && work?.seconds == 20)
     }
 
+    /// Tasks 0 to 19 were sent before a gap. The queue holds enough messages for all of them.
+    @Test(arguments: [(Array(5..<15), 5), ([19] + Array(0..<10), 0), ([19], 0)])
+    func aQueueThatHasMovedPastATaskNoLongerHoldsIt(delivered: [Int], unknown: Int) async throws {
+        let history = try Fixture.history()
+        try await history.add(
+            (0..<20).map { Fixture.event("sent", "\($0)", at: now + Double($0), ["queue": "q"]) },
+            now: now
+        )
+        try await history.add(delivered.map { Fixture.event("received", "\($0)", at: now + 60) }, now: now + 60)
+        var queues = History.Queues()
+        queues.sizes = ["q": 20]
+        #expect(try await history.loseSight(outside: queues, at: now + 70, gapEnd: now + 50) == unknown)
+    }
+
+    @Test func purgedTasksAreUnknownButDebouncedOnesWait() async throws {
+        let history = try Fixture.history()
+        try await history.add(
+            ["a", "b"].map { Fixture.event("sent", $0, ["queue": "q", "name": .string($0)]) },
+            now: now
+        )
+        var queues = History.Queues()
+        (queues.sizes, queues.exempt) = (["q": 0], ["b"])
+        #expect(try await history.loseSight(outside: queues, at: now + 20, gapEnd: 0) == 1)
+        #expect(try await history.task("a")?.isOrphaned == true)
+    }
+
     @Test func aCopiedErrorLeadsToTheTaskThatFailed() async throws {
         let history = try Fixture.history()
         try await history.add([Fixture.event("failed", "a", ["name": "boom", "exception": "E()"])], now: now)

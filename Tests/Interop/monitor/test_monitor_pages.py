@@ -59,7 +59,8 @@ def test_a_tasks_page_is_what_redis_has(house, tasks, page):
     assert "ValueError" in page.text("pre[aria-label=Traceback]")
     assert page.texts(".timeline b") == ["sent", "received", "started", "failed"]
     facts = page.pairs(".run-facts > div, section:has(h2:text-is('Details')) dl > div")
-    assert (facts["Worker"], facts["Queue"], facts["Result backend"]) == (house.node, QUEUE, "matches the events")
+    assert (facts["Worker"], facts["Queue"]) == (house.node, QUEUE)
+    assert not {"Result backend", "Clock", "Exchange", "Routing key", "Retries"} & set(facts)
     house.redis.set(f"celery-task-meta-{tasks['failed']}", json.dumps({**stored, "status": "SUCCESS", "result": 1}))
     page.open(f"{house.url}/tasks/{tasks['failed']}")
     page.wait_text(".note.warning", "Events report FAILURE, but the result backend has SUCCESS")

@@ -70,7 +70,7 @@ func findings(_ monitor: Monitor) async -> [Finding] {
     let others =
         monitor.history.findings(monitor.settings, isRedis: monitor.broker.redis != nil)
         + (await monitor.broker.findings.findings(monitor))
-    let all = (monitor.lag + causes + others + FindingRules.doubts(monitor.doubts.current))
+    let all = (monitor.blindSpots + causes + others + FindingRules.doubts(monitor.doubts.current))
         .sorted { $0.severity > $1.severity }
     let commands = monitor.commands
     return all.map { finding in
@@ -81,12 +81,15 @@ func findings(_ monitor: Monitor) async -> [Finding] {
 }
 
 extension Monitor {
-    var lag: [Finding] {
-        guard let since = fleet.behindSince, now - since >= 10, history.problem == nil else { return [] }
-        let advice =
-            "Events arrive faster than it can store them, so its pages are out of date and it judges no worker. "
-            + "Give it more CPU or a faster disk."
-        return [Finding(severity: .warning, text: "The monitor has fallen behind.", advice: advice, since: since)]
+    /// What the monitor cannot see.
+    fileprivate var blindSpots: [Finding] {
+        if let since = fleet.behindSince, now - since >= 10, history.problem == nil {
+            let advice = "Its pages are out of date, and it judges no worker. Give it more CPU or a faster disk."
+            return [Finding(severity: .warning, text: "The monitor has fallen behind.", advice: advice, since: since)]
+        }
+        let text = "The running tasks of \(FindingRules.list(work.unlisted)) are unknown."
+        let advice = "They started unobserved, and the monitor gets no readable reply to inspect active."
+        return work.unlisted.isEmpty ? [] : [Finding(severity: .note, text: text, advice: advice, link: "/workers")]
     }
 }
 

@@ -90,6 +90,7 @@ final class EventFeed: Sendable {
         for tap in monitor.taps { tap.observe(events) }
         if history.isWriter {
             await write(events, now)
+            try? await history.restoreOutput(of: monitor.secrets.released(by: monitor.redaction))
         } else {
             standby.withLock { $0.add(events, now: now) }
         }

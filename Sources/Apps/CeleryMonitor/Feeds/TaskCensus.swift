@@ -24,7 +24,16 @@ struct TaskCensus: Sendable {
     init(_ monitor: Monitor, ask: Ask? = nil) {
         self.monitor = monitor
         self.ask =
-            ask ?? { try await monitor.celery.inspect($1, timeout: Inspector.patience)($0, arguments: ["safe": true]) }
+            ask ?? { command, workers in
+                let inspect = monitor.celery.inspect(workers, timeout: Inspector.patience)
+                return try await command == "active" ? inspect.active(safe: true) : inspect(command)
+            }
+    }
+
+    /// Celery's workers list waiting tasks with their whole arguments, which can exhaust their memory. Their
+    /// prefetch count includes the tasks with an ETA.
+    static func holdsTooMany(stats: CeleryMap) -> Bool {
+        stats["chard"] == nil && !(1...128).contains(stats["prefetch_count"]?.intValue ?? 0)
     }
 
     func run() async throws {
@@ -72,12 +81,17 @@ struct TaskCensus: Sendable {
         guard !due.isEmpty else { return nil }
         for name in due { asked[name] = (now, asked[name]?.listed) }
         let active = monitor.inspector.refusal == nil ? try await ask("active", Array(due)) : [:]
-        // These lists can be long, so a worker sends them only once after each gap.
-        let fresh = due.filter { active[$0] != nil && asked[$0]?.listed != since($0) }
-        for name in fresh { asked[name]?.listed = since(name) }
-        async let reserved = fresh.isEmpty ? [:] : ask("reserved", fresh)
-        async let scheduled = fresh.isEmpty ? [:] : ask("scheduled", fresh)
-        let lists = try await [("scheduled", scheduled), ("reserved", reserved), ("active", active)]
+        // The other lists can be long, so a worker sends them only once after each gap. Its events cover the rest.
+        var fresh = due.filter { active[$0] != nil && asked[$0]?.listed != since($0) }
+        if !fresh.isEmpty {
+            if monitor.settings.enablesEvents { _ = try await ask("enable_events", fresh) }
+            let stats = try await ask("stats", fresh)
+            for name in stats.keys { asked[name]?.listed = since(name) }
+            fresh.removeAll { stats[$0]?.mapValue.map(Self.holdsTooMany) ?? true }
+        }
+        let reserved = fresh.isEmpty ? [:] : try await ask("reserved", fresh)
+        let scheduled = fresh.isEmpty ? [:] : try await ask("scheduled", fresh)
+        let lists = [("scheduled", scheduled), ("reserved", reserved), ("active", active)]
         return due.map { name in
             let time = now + (monitor.fleet.worker(name)?.drift ?? 0)
             let tasks = lists.flatMap { state, replies in
@@ -143,19 +157,15 @@ struct TaskCensus: Sendable {
         guard monitor.now >= earlier?.due ?? 0 else { return }
         let (began, held, gapEnd) = (monitor.now, monitor.holds.current, monitor.fleet.gapEnd)
         if let (picture, _) = earlier {
-            var (sizes, empty) = ([String: Int](), Set<String>())
+            var queues = History.Queues()
+            queues.exempt = Set(monitor.catalog.known.filter { $0.flow["debounce"] != nil }.map(\.name))
             for queue in picture.queues {
                 let parked = held[queue.name].paused + held[queue.name].waitingForLimit + held[queue.name].released
-                sizes[queue.name] = queue.knowsReady ? queue.ready + queue.unacknowledged + parked : .max
-                if sizes[queue.name] == 0, queue.knowsUnacknowledged { empty.insert(queue.name) }
+                queues.sizes[queue.name] = queue.knowsReady ? queue.ready + queue.unacknowledged + parked : .max
+                if queues.sizes[queue.name] == 0, queue.knowsUnacknowledged { queues.empty.insert(queue.name) }
             }
             // RabbitMQ's counts lag by some seconds.
-            let count = try await monitor.history.loseSight(
-                beyond: sizes,
-                empty: empty,
-                at: picture.time - 10,
-                gapEnd: gapEnd
-            )
+            let count = try await monitor.history.loseSight(outside: queues, at: picture.time - 10, gapEnd: gapEnd)
             if count > 0 { monitor.changes.announce(.tasks) }
         }
         // A long backlog takes long to read.

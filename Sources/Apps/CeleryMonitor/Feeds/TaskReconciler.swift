@@ -42,19 +42,12 @@ struct TaskReconciler: Sendable {
         let now = monitor.now
         let redaction = monitor.redaction(for: meta)
         var stored = TaskRecord(stored: meta, id: task.id, redaction, now: now)
-        if redaction.lacksSecrets(of: task) {
-            stored.result = stored.result.map { Redaction.withheld($0, "result") }
-            stored.exception = stored.exception.map { Redaction.withheld($0, "exception") }
-            stored.traceback = stored.traceback.map { Redaction.withheld($0, "traceback") }
-        }
+        if redaction.lacksSecrets(of: task) { stored.withholdOutput() }
         let accepted = try await monitor.history.settle(task, as: stored, now: now) { [fleet = monitor.fleet] in
             fleet.worker($0)?.appVersion
         }
         guard let accepted else { return false }
         monitor.fleet.count(accepted.counts)
-        if accepted.events > 0, let ended = try await monitor.history.task(task.id) {
-            monitor.work.observe(stored: ended)
-        }
         monitor.changes.announce(.tasks)
         return true
     }

@@ -31,7 +31,6 @@ struct AuditPage: Page {
         /// The query of the next page; nil on the last.
         var olderQuery: String?
         var isFiltered: Bool
-        var isEmpty: Bool
     }
 
     static let path = "/audit"
@@ -62,8 +61,7 @@ struct AuditPage: Page {
             actions: names.actions.map { Choice(choiceText: $0, isChosen: $0 == filter.action) },
             failuresOnly: filter.failuresOnly,
             olderQuery: found.count > Self.rows ? shown.last.map { olderQuery($0.time) } : nil,
-            isFiltered: filter != AuditFilter(),
-            isEmpty: found.isEmpty
+            isFiltered: filter != AuditFilter()
         )
     }
 

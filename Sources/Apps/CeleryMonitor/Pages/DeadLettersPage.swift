@@ -17,7 +17,6 @@ struct DeadLettersPage: Page {
     struct Model: Sendable {
         var figures: [Figure]
         var queues: [QueueCard]
-        var isEmpty: Bool
         var problem: String?
         var advice: String?
         var jobs: [JobRow]
@@ -54,7 +53,6 @@ struct DeadLettersPage: Page {
                 Figure("Queues", Format.count(filled.count), under: "non-empty, of \(all.count)"),
             ],
             queues: cards,
-            isEmpty: cards.isEmpty,
             problem: picture.problem,
             advice: picture.advice,
             jobs: monitor.deadLetters.jobs().prefix(5).map { JobRow($0, canOperate: canOperate) },

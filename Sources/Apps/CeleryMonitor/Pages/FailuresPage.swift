@@ -7,7 +7,6 @@ struct FailuresPage: Page {
         var spans: [TasksPage.Chip]
         var rows: [FailureRow]
         var summary: String
-        var isEmpty: Bool
         var canOperate: Bool
         var queueChoices: [String]
     }
@@ -40,7 +39,6 @@ struct FailuresPage: Page {
             },
             rows: groups.map { FailureRow($0, span: span.rawValue, now: now) },
             summary: FailureRow.summary(groups, most: History.maxFailures, span),
-            isEmpty: groups.isEmpty,
             canOperate: canOperate,
             queueChoices: monitor.inspector.servedQueues
         )

@@ -12,7 +12,6 @@ struct QueuesPage: Page {
         var figures: [Figure]
         var countsNote: String?
         var queues: [Row]
-        var isEmpty: Bool
         var problem: String?
         var advice: String?
         /// Queues of Celery's machinery that are not shown.
@@ -44,7 +43,6 @@ struct QueuesPage: Page {
             queues: work.prefix(500).map {
                 Row(row: QueueRow($0, in: picture, spark: depths.spark($0.name)), counts: states.cells(of: $0))
             },
-            isEmpty: work.isEmpty,
             problem: picture.problem,
             advice: picture.advice,
             hiddenText: hidden > 0 ? Format.number(hidden, "internal queue") : nil,

@@ -37,7 +37,6 @@ struct SchedulesPage: Page {
 
     struct Model: Sendable {
         var rows: [Row]
-        var isEmpty: Bool
         var canOperate: Bool
         var leaderText: String
         var leaderKind: String
@@ -84,7 +83,6 @@ struct SchedulesPage: Page {
         }
         return Model(
             rows: rows,
-            isEmpty: rows.isEmpty,
             canOperate: canOperate,
             leaderText: listing.leader.map { "\($0) is the active beat" }
                 ?? (!evidence.foreign.isEmpty

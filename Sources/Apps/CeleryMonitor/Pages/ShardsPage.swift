@@ -38,7 +38,6 @@ struct ShardsPage: Page {
     struct Model: Sendable {
         var servers: [Server]
         var tables: [Table]
-        var isEmpty: Bool
     }
 
     static let path = "/shards"
@@ -51,7 +50,7 @@ struct ShardsPage: Page {
     var topics: Set<Topic> { [.every(seconds: 10)] }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        guard let shards = monitor.shards else { return Model(servers: [], tables: [], isEmpty: true) }
+        guard let shards = monitor.shards else { return Model(servers: [], tables: []) }
         let report =
             (try? await monitor.ask(.stores) { await shards.report() })
             ?? shards.lastReport ?? Self.withoutContents(monitor.dependencies.all)
@@ -65,8 +64,7 @@ struct ShardsPage: Page {
                     serverFacts: server.facts.map { FactGroup.Fact(factName: $0.label, factValue: $0.value) }
                 )
             },
-            tables: report.tables.filter { !$0.rows.isEmpty }.map(Self.table),
-            isEmpty: report.servers.isEmpty
+            tables: report.tables.filter { !$0.rows.isEmpty }.map(Self.table)
         )
     }
 

@@ -89,13 +89,17 @@ struct TaskDetailPage: Page {
         let traces = told == nil ? await TaskTraces(of: id, monitor) : nil
         guard var task = told ?? traces?.record else { throw missing(traces) }
         let lookup = await ResultLookup(task, monitor)
-        let (meta, redaction) = (lookup.meta, monitor.redaction(for: lookup.meta))
+        let meta = lookup.meta
         if told != nil, (try? await TaskReconciler(monitor: monitor).settle(task, with: meta)) == true {
             task = try await monitor.history.task(id) ?? task
         }
         let moments = try await monitor.history.moments(id)
-        var stored = StoredResult(task, meta, lookup.problem, redaction, commands: monitor.commands)
         let skipped = told == nil ? try await Self.whyNeverRun(task, monitor) : nil
+        // Without events, only the task's own error is withheld. Its result is what the reader has looked up.
+        let isShown = told == nil && (skipped != nil || task.exception == nil)
+        let redaction = monitor.redaction(for: meta).hiding(isShown ? SecretValues() : nil)
+        if told == nil, redaction.lacksSecrets(of: task) { task.withholdOutput() }
+        var stored = StoredResult(task, meta, lookup.problem, redaction, commands: monitor.commands)
         if skipped != nil { (task.neverRan, task.failed, stored.isSame) = (true, nil, false) }
         let isStarted = task.started != nil || task.isEnded
         var plan = canOperate ? await monitor.retryPlan(for: task, stored: meta) : nil
@@ -106,7 +110,7 @@ struct TaskDetailPage: Page {
         return Model(
             run: try await run(Self.whole(task, named: name, meta, monitor.redaction), name, moments, monitor, now),
             namesakesPath: task.name.map { "/tasks?name=\(Format.query($0))" },
-            notes: (skipped.map { [$0] } ?? Self.untold(traces)) + stored.notes + Self.notes(task, monitor, now),
+            notes: (skipped.map { [$0] } ?? Self.untold(traces)) + stored.notes + Self.notes(task),
             progress: await ProgressBar(task, meta, monitor),
             failure: TaskFailure(task, meta, redaction),
             result: TaskResult(task, lookup, redaction),
@@ -250,34 +254,13 @@ struct TaskDetailPage: Page {
         return [Note(noteKind: "", noteText: "No events were received for this task. The details are from \(origin).")]
     }
 
-    private static func notes(_ task: TaskRecord, _ monitor: Monitor, _ now: Double) -> [Note] {
+    private static func notes(_ task: TaskRecord) -> [Note] {
         if task.state == "FAILURE", task.usage?.isOutOfMemory == true {
             return [Note(noteKind: "warning", noteText: "The task's process was killed for lack of memory.")]
         }
-        if task.isOrphaned, task.started != nil {
-            return [
-                Note(
-                    noteKind: "warning",
-                    noteText:
-                        "Its outcome is unknown. It may have finished while the monitor was not listening, have raised "
-                        + "Ignore, have ended with \(task.worker ?? "its worker"), or still run there unobserved."
-                )
-            ]
-        }
-        guard !task.isEnded, task.started != nil, let name = task.worker else { return [] }
-        guard let worker = monitor.fleet.worker(name) else { return [] }
-        guard !worker.isAlive else { return [] }
-        let heard = Format.ago(now - worker.lastHeard)
-        let waitsLong = monitor.broker.redis != nil && !worker.isChard
-        return [
-            Note(
-                noteKind: "warning",
-                noteText:
-                    "\(name) started this task and was last seen \(heard). If the worker is lost, the broker "
-                    + "will requeue the message "
-                    + (waitsLong ? "after visibility_timeout." : "when it detects the lost connection.")
-            )
-        ]
+        let text = "Its outcome is unknown. It may have finished while the monitor was not listening, have raised "
+            + "Ignore, have ended with \(task.worker ?? "its worker"), or still run there unobserved."
+        return task.isOrphaned && task.started != nil ? [Note(noteKind: "warning", noteText: text)] : []
     }
 
     /// Events tell arguments cut, and what lies deep in them not at all; the stored result may have them whole.

@@ -20,7 +20,6 @@ struct TasksPage: Page {
         var newerQuery: String?
         var olderQuery: String?
         var canOperate: Bool
-        var isEmpty: Bool
         var isSearch: Bool
         var isFurther: Bool
         var bulkQuery: String
@@ -135,7 +134,6 @@ struct TasksPage: Page {
             newerQuery: query.trail.isEmpty ? nil : query.link(trail: query.trail.dropLast()),
             olderQuery: page.next.map { query.link(trail: query.trail + [$0]) },
             canOperate: canOperate,
-            isEmpty: page.tasks.isEmpty,
             isSearch: query.isSearch,
             isFurther: !query.trail.isEmpty,
             bulkQuery: String(Format.query(query.pairs()).dropFirst()),

@@ -47,12 +47,13 @@ struct WorkflowPage: Page {
         }
         outline.tasks += await bodies(of: outline.tasks, monitor, now)
         let processes = await monitor.summaries(of: row.processIDs)
-        let summary = WorkflowSummary(
+        var summary = WorkflowSummary(
             row,
             states: outline.tasks.reduce(into: [:]) { $0[$1.countedState, default: 0] += 1 },
             processes,
             mayBeChord: monitor.mayBeChord(row, seeds: outline.tasks)
         )
+        summary.checkMembers(of: row, monitor.catalog)
         let steps = WorkflowSteps.of(outline, processes: processes, now: now) { monitor.state(of: $0, now: now) }
         let run = Run(
             crumbs: [RunLink(Section.workflows.title, "/workflows")],
@@ -71,9 +72,8 @@ struct WorkflowPage: Page {
             run: run,
             tasksPath: "/tasks?root=\(Format.query(first.workflowID))",
             processPath: summary.processPath,
-            notes: row.isBlocked
-                ? ["This chord cannot finish, because a member has stopped without an outcome. Its body runs only if "
-                    + "the broker delivers that member again."]
+            notes: summary.state == .blocked
+                ? ["This chord cannot finish, because one of its members has stopped without an outcome."]
                 : outline.isCut
                 ? ["Showing only the first \(Format.count(WorkflowOutline.maxTasks)) tasks."]
                 : row.kind == "chain" && row.states["FAILURE"] != nil && summary.processPath == nil

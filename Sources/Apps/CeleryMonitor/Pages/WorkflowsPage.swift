@@ -12,7 +12,6 @@ struct WorkflowsPage: Page {
         var summary: String
         var newerQuery: String?
         var olderQuery: String?
-        var isEmpty: Bool
         var onlyFailed: Bool
         /// What was searched for.
         var words: String
@@ -78,11 +77,10 @@ struct WorkflowsPage: Page {
                 .init(chipText: "All", chipClass: "", chipQuery: address(nil), isCurrent: !onlyFailed),
                 .init(chipText: "With failures", chipClass: "", chipQuery: address("failed"), isCurrent: onlyFailed),
             ],
-            rows: rows.map { Self.row($0, processes, now, mayBeChord: monitor.mayBeChord($0, seeds: seeds)) },
+            rows: rows.map { Self.row($0, processes, now, monitor, seeds: seeds) },
             summary: rows.isEmpty ? "" : words.isEmpty ? "Page \(trail.count + 1), newest first" : "Newest matches",
             newerQuery: trail.isEmpty ? nil : link(trail.dropLast()),
             olderQuery: next.map { link(trail + [$0]) },
-            isEmpty: rows.isEmpty,
             onlyFailed: onlyFailed,
             words: words
         )
@@ -109,10 +107,12 @@ struct WorkflowsPage: Page {
         _ row: WorkflowRow,
         _ processes: [String: ProcessSummary],
         _ now: Double,
-        mayBeChord: Bool
+        _ monitor: Monitor,
+        seeds: [TaskRecord]
     ) -> Row {
         let states = row.states.filter { $0.value > 0 }
-        let summary = WorkflowSummary(row, states: states, processes, mayBeChord: mayBeChord)
+        var summary = WorkflowSummary(row, states: states, processes, mayBeChord: monitor.mayBeChord(row, seeds: seeds))
+        summary.checkMembers(of: row, monitor.catalog)
         let isProcess = row.processID != nil
         return Row(
             id: row.id,

@@ -32,7 +32,6 @@ struct ProcessVersionsPage: Page {
         var rightTitle: String
         var isSide: Bool
         var lines: [Line]
-        var isEmpty: Bool
         var canOperate: Bool
     }
 
@@ -88,7 +87,6 @@ struct ProcessVersionsPage: Page {
             rightTitle: version ?? "",
             isSide: left != nil,
             lines: right.map { Self.lines(left, $0) } ?? [],
-            isEmpty: all.isEmpty,
             canOperate: canOperate
         )
     }

@@ -36,7 +36,6 @@ struct ProcessesPage: Page {
         var newerQuery: String?
         var olderQuery: String?
         var isSearch: Bool
-        var isEmpty: Bool
         var isUnset: Bool
     }
 
@@ -117,7 +116,6 @@ struct ProcessesPage: Page {
             newerQuery: trail.isEmpty ? nil : link(status, trail.dropLast()),
             olderQuery: found.count > rows.count ? rows.last.map { link(status, trail + [$0.id]) } : nil,
             isSearch: status != nil || !name.isEmpty || !project.isEmpty || !input.isEmpty,
-            isEmpty: found.isEmpty,
             isUnset: isUnset
         )
     }

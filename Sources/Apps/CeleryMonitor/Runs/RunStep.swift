@@ -66,6 +66,8 @@ struct RunState: Sendable, Hashable {
 
     init(_ text: String, _ style: String, _ phase: Phase) { (stateText, stateClass, self.phase) = (text, style, phase) }
 
+    static let blocked = RunState("blocked", "warning", .failed)
+
     /// Of several tasks together, from their counts by Celery's state.
     init(states: [String: Int]) {
         func has(_ names: String...) -> Bool { names.contains { states[$0, default: 0] > 0 } }

@@ -13,6 +13,12 @@ struct WorkflowSummary: Sendable {
     /// Set if the whole workflow is one durable process.
     var processPath: String?
 
+    /// A chord cannot finish without one of its members, unless the broker delivers that again.
+    mutating func checkMembers(of row: WorkflowRow, _ catalog: TaskCatalog) {
+        guard let member = row.missingMember, state.phase != .failed else { return }
+        if catalog.description(of: member)?.options["acks_late"] != true { state = .blocked }
+    }
+
     /// - Parameters:
     ///   - states: How many of its tasks are in each of Celery's states.
     ///   - processes: Those of `row.processIDs` that were found.
@@ -21,7 +27,6 @@ struct WorkflowSummary: Sendable {
         let first = row.root.name ?? "unknown task"
         name = first + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? "")
         (kind, state) = (mayBeChord ? "chain or chord" : row.shape, RunState(states: states))
-        if row.isBlocked, state.phase != .failed { state = RunState("blocked", "warning", .failed) }
         if let id = row.processID {
             let process = processes[id]
             (name, kind) = (process?.name ?? first, "process")

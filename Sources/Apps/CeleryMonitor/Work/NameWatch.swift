@@ -39,7 +39,9 @@ struct NameWatch: Sendable {
         judged = judged.filter { names.contains($0.key) }
         let due = names.map { name in
             let isActive = cells[name]?.contains { key, cell in
-                cell.hasFailed || behind.contains(key.worker) || now - (deploys[key.version ?? ""] ?? 0) < 600
+                let tally = cell.steps.tally(since: 0)
+                return tally.bad > 0 || tally.succeeded == 0 || behind.contains(key.worker)
+                    || now - (deploys[key.version ?? ""] ?? 0) < 600
             }
             let isUrgent = isActive == true || judged[name]?.findings.isEmpty == false
             return (time: (judged[name]?.time ?? 0) + (isUrgent ? Self.shortInterval : Self.interval), name: name)
@@ -61,8 +63,10 @@ struct NameWatch: Sendable {
     private static func failing(_ rules: NameRules, _ monitor: Monitor) async throws -> Finding? {
         guard let streak = rules.streak else { return nil }
         let causes = try await monitor.history.failures(ofName: rules.name, from: streak.since).filter { $0.count > 0 }
-        let isExpected = causes.contains { monitor.catalog.isExpected($0.exception, of: rules.name) }
-        return isExpected ? nil : rules.failing(streak, cause: causes.first)
+        let unexpected = causes.filter { !monitor.catalog.isExpected($0.exception, of: rules.name) }
+        // An expected exception counts as a success.
+        let isOver = causes.contains { !unexpected.contains($0) && $0.last > unexpected.map(\.first).min() ?? 0 }
+        return isOver ? nil : rules.failing(streak, cause: unexpected.first)
     }
 
     private static func missing(

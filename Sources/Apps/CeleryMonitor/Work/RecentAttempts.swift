@@ -70,8 +70,6 @@ struct RecentAttempts: Sendable {
         var steps = Steps()
         fileprivate var causes: [Cause] = []
 
-        var hasFailed: Bool { !causes.isEmpty }
-
         fileprivate mutating func add(_ tally: Tally, at time: Double, of attempt: Attempt?) {
             let start = (time / RecentAttempts.step).rounded(.down) * RecentAttempts.step
             steps.tallies[start] = steps.tallies[start, default: Tally()] + tally

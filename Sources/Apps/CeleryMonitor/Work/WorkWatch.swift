@@ -15,14 +15,13 @@ final class WorkWatch: Sendable {
         var counts = RecentAttempts()
         var memory = ChildMemory()
         var unfinished = UnfinishedMessages()
-        /// By task ID: when its outcome was taken from the result backend. Its event may still arrive.
-        var stored: [String: Double] = [:]
         var activity = QueueStalls.Activity()
         var stalls = QueueStalls()
         /// By task ID: its line, and when that last changed.
         var places: [String: (text: String, moved: Double?)] = [:]
         var runtimes = Runtimes()
         var names = NameWatch()
+        var unlisted: [String] = []
         var running: [RunningTask] = []
         var findings: [Finding] = []
         var hearingSince: Double?
@@ -55,6 +54,9 @@ final class WorkWatch: Sendable {
     /// The tasks that have run for some seconds, the oldest first.
     var running: [RunningTask] { state.withLock { $0.running } }
 
+    /// The workers that run tasks which neither their events nor their replies have named.
+    var unlisted: [String] { state.withLock { $0.unlisted } }
+
     /// Since when the monitor has heard at least one worker without interruption.
     var hearingSince: Double? { state.withLock { $0.hearingSince } }
 
@@ -80,31 +82,12 @@ final class WorkWatch: Sendable {
                     state.counts.addStart(RecentAttempts.Key(name: name, worker: worker, version: version), at: now)
                 } else if var attempt = Attempt(event, time: now).map(excused) {
                     attempt.version = version
-                    if state.stored.removeValue(forKey: attempt.id) == nil { state.counts.add(attempt) }
+                    state.counts.add(attempt)
                     state.memory.add(attempt)
                     state.unfinished.add(attempt)
                 }
             }
         }
-    }
-
-    /// Counts a task whose outcome has come from the result backend.
-    func observe(stored task: TaskRecord) {
-        guard let attempt = attempt(task) else { return }
-        let now = clock.seconds
-        state.withLock { state in
-            // `restore` will find it in the history.
-            guard state.isRestored || attempt.time >= began else { return }
-            state.stored[attempt.id] = now
-            state.counts.add(attempt)
-            state.unfinished.add(attempt)
-        }
-    }
-
-    private func attempt(_ task: TaskRecord) -> Attempt? {
-        var attempt = Attempt(task).map(excused)
-        attempt?.version = task.worker.flatMap(fleet.worker)?.appVersion
-        return attempt
     }
 
     /// An exception in the task's `throws` is one of its normal results.
@@ -148,7 +131,6 @@ final class WorkWatch: Sendable {
             state.counts.expire(now: now)
             state.memory.expire(now: now)
             state.unfinished.expire(now: now)
-            state.stored = state.stored.filter { now - $0.value < 60 }
             let sample = QueueStalls.Sample(
                 broker: broker,
                 workers: isListening ? workers : [],
@@ -192,9 +174,9 @@ final class WorkWatch: Sendable {
     /// Counts the tasks that ended just before the monitor started, so that a restart does not turn the headline green.
     private func restore(_ history: History) async throws {
         let tasks = try await history.lastEnded(from: began - (RecentAttempts.periods.last ?? 0), to: began)
-        let attempts = tasks.compactMap(attempt)
         state.withLock { state in
-            for attempt in attempts {
+            for var attempt in tasks.compactMap(Attempt.init).map(excused) {
+                attempt.version = fleet.worker(attempt.worker)?.appVersion
                 state.counts.add(attempt)
                 state.unfinished.noteStart(of: attempt.name, at: attempt.time)
             }
@@ -210,8 +192,9 @@ final class WorkWatch: Sendable {
         _ now: Double
     ) async throws -> [RunningTask] {
         let busy = workers.filter { $0.isAlive && $0.active ?? 1 > 0 }
-        guard !busy.isEmpty else { return [] }
-        let started = Dictionary(grouping: try await history.runningTasks(), by: \.worker)
+        let started = busy.isEmpty ? [:] : Dictionary(grouping: try await history.runningTasks(), by: \.worker)
+        let unlisted = busy.filter { started[$0.name] == nil && $0.areEventsOn == nil && now - $0.heardSince > 20 }
+        state.withLock { $0.unlisted = unlisted.filter { $0.active != nil }.map(\.name) }
         let tasks = busy.flatMap { worker -> [RunningTask] in
             // A task that raises `Ignore` sends no final event, so the history may know more than the worker runs.
             (started[worker.name] ?? []).suffix(worker.active ?? .max).map { task in

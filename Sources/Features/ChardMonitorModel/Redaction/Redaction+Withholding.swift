@@ -15,12 +15,28 @@ extension Redaction {
     }
 
     private static func withheld(traceback: String) -> String {
-        var isInFrames = false
+        var (isInFrames, hasMessage) = (false, false)
         return traceback.split(separator: "\n").compactMap { line -> Substring? in
-            if Traceback.headings.contains(line) { isInFrames = line.hasSuffix("last):") }
-            if Traceback.headings.contains(line) || isInFrames && line.hasPrefix(" ") { return line }
-            defer { isInFrames = false }
+            if Traceback.headings.contains(line) {
+                isInFrames = line.hasSuffix("last):")
+                return line
+            }
+            // A message can quote another traceback, in which only the places of frames can be told from data.
+            if line.hasPrefix(" ") { return isInFrames && (!hasMessage || line.hasPrefix("  File \"")) ? line : nil }
+            defer { (isInFrames, hasMessage) = (false, true) }
             return isInFrames ? "\(Traceback.type(of: line, before: ":") ?? "Exception"): \(mark)" : nil
         }.joined(separator: "\n")
+    }
+}
+
+extension TaskRecord {
+    package static let outputs: [String: any WritableKeyPath<TaskRecord, String?> & Sendable] = [
+        "result": \.result, "exception": \.exception, "traceback": \.traceback,
+    ]
+
+    package mutating func withholdOutput() {
+        for (key, path) in Self.outputs {
+            self[keyPath: path] = self[keyPath: path].map { Redaction.withheld($0, key) }
+        }
     }
 }

@@ -3,7 +3,7 @@ import Foundation
 import OrderedCollections
 
 /// One event of a task, as it came, with what a record takes from it; nil for what is no event of a task.
-package struct TaskEventReading {
+package struct TaskEventReading: Sendable {
     package let id: String
     /// Behind `task-`.
     package let subject: String

@@ -111,6 +111,8 @@ struct TrueFleet {
     func replies(to command: String, from names: [String]) -> CeleryMap {
         var replies: CeleryMap = [:]
         for worker in workers where names.contains(worker) {
+            replies[worker] = ["prefetch_count": 2]
+            guard command != "stats" else { continue }
             let state = ["active": "STARTED", "reserved": "RECEIVED"][command] ?? ""
             replies[worker] = .array(
                 indices(state, on: worker).map { index in

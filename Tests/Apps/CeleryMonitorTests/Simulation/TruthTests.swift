@@ -110,9 +110,10 @@ struct TruthTests {
             }
             // Only an empty queue shows that a received task has gone.
             clock.jump(by: .seconds(300))
-            let empty: Set = truth.unacknowledged == 0 ? ["celery"] : []
-            _ = try await monitor.history.loseSight(beyond: [:], empty: empty, at: monitor.now, gapEnd: 0)
-            try await checkTasks(monitor, truth, isSettled: !empty.isEmpty, 330)
+            var queues = History.Queues()
+            if truth.unacknowledged == 0 { (queues.sizes, queues.empty) = (["celery": 0], ["celery"]) }
+            _ = try await monitor.history.loseSight(outside: queues, at: monitor.now, gapEnd: 0)
+            try await checkTasks(monitor, truth, isSettled: !queues.empty.isEmpty, 330)
         }
     }
 

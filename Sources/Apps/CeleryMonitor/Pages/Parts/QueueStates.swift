@@ -26,6 +26,8 @@ struct QueueStates: Sendable {
     private let unheard: Set<String>
     /// Messages in RabbitMQ's shared delay queues that the history does not know.
     private var unseenDelayed = 0
+    /// The queues of Celery workers that hold too many tasks to list them.
+    private var unlisted: Set<String> = []
 
     /// - Parameter consumed: The queues of each worker that has reported them.
     init(held: HeldCounts, activity: QueueActivity, consumed: [String: [String]] = [:], silent: [String] = []) {
@@ -51,6 +53,8 @@ struct QueueStates: Sendable {
         let known = (Array(self.activity.counts.values) + self.activity.withoutQueue.values).reduce(0) {
             $0 + ($1[.scheduled] ?? 0) + ($1[.retrying] ?? 0)
         }
+        let crowded = monitor.inspector.known.values.filter { $0.stats.map(TaskCensus.holdsTooMany) == true }
+        unlisted = Set(crowded.flatMap { $0.queueNames ?? [] })
         unseenDelayed = monitor.broker.picture.queues.reduce(-known) {
             $0 + ($1.delayed == nil ? $1.waitingForTime : 0)
         }
@@ -68,7 +72,7 @@ struct QueueStates: Sendable {
         if queues.contains(where: { unheard.contains($0.name) }) {
             reasons.append("A worker that does not reply may be running tasks.")
         }
-        if unseenDelayed > 0 { reasons.append("The queues of some scheduled tasks are unknown.") }
+        if unseenDelayed > 0 || !unlisted.isEmpty { reasons.append("Scheduled tasks may predate the monitor.") }
         return reasons.isEmpty ? nil : "– means unknown, and + means at least. " + reasons.joined(separator: " ")
     }
 
@@ -77,7 +81,8 @@ struct QueueStates: Sendable {
     }
 
     private func isUnheard(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
-        phase == .running && unheard.contains(queue.name) || phase == .scheduled && unseenDelayed > 0
+        phase == .running && unheard.contains(queue.name)
+            || phase == .scheduled && (unseenDelayed > 0 || unlisted.contains(queue.name))
     }
 
     func count(_ phase: TaskPhase, in queue: QueuePicture) -> Int {
