@@ -16,16 +16,17 @@ extension History {
     private static let (minRuns, minFactor) = (10.0, 2.0)
 
     /// By worker, for the last hour. Refreshed in the background every 15 seconds, so only the first caller waits.
-    package func slowWorkers(lately now: Double) async throws -> [String: Slowness] {
+    package func slowWorkers(lately now: Double, among online: Set<String>) async throws -> [String: Slowness] {
         try await slowness.recent(age: .seconds(15), atMost: .seconds(60)) { [self] in
-            try await slowWorkers(from: now - 3600)
+            try await slowWorkers(from: now - 3600) { online.contains($0) }
         }
     }
 
     /// By worker.
     ///
     /// - Parameter from: The earliest end of a run, in seconds since 1970.
-    package func slowWorkers(from: Double) async throws -> [String: Slowness] {
+    package func slowWorkers(from: Double, counts: (String) -> Bool = { _ in true }) async throws -> [String: Slowness]
+    {
         let rows = try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -40,7 +41,7 @@ extension History {
         }
         var slow: [String: Slowness] = [:]
         // A few long runs prove nothing about a worker, and would hide other slow workers.
-        let significant = rows.filter { $0.runs >= Self.minRuns }
+        let significant = rows.filter { $0.runs >= Self.minRuns && counts($0.worker) }
         for (name, all) in Dictionary(grouping: significant, by: \.name) where all.count > 1 {
             let (runs, seconds) = all.reduce((0.0, 0.0)) { ($0.0 + $1.runs, $0.1 + $1.seconds) }
             for one in all {

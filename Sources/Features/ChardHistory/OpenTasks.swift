@@ -25,8 +25,12 @@ package struct OpenTasks {
         for state in Self.states {
             let count = try Facts.number(Facts.tasks(in: state), db) ?? 0
             guard count > 0 else { continue }
-            if count > Double(most) { isPartial = true }
-            let rows = try Row.fetchCursor(db, sql: Self.sql(state, rules), arguments: [state, most])
+            if count > Double(most), state != "RETRY" { isPartial = true }
+            let rows = try Row.fetchCursor(
+                db,
+                sql: Self.sql(state, rules),
+                arguments: [state, state == "RETRY" ? most / 10 : most]
+            )
             while let row = try rows.next() {
                 var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
                 (task.queue, task.eta, task.isOrphaned, task.retries) = (row[2], row[3], row[4], row[5])

@@ -10,21 +10,19 @@ extension EventMetrics.State {
     /// Flower's families (`flower/events.py`, `PrometheusMetrics`), with its names, labels and help: each a header, and
     /// what a series has of it.
     static let families: [Family] = [
-        Family(name: "flower_events_total", kind: .counter, help: "Number of events") { series, text in
+        Family("flower_events_total", .counter, "Number of events") { series, text in
             text.samples(series.labels, moreOfType, series.events, skipsZeros: true)
         },
-        Family(name: "flower_task_runtime_seconds", kind: .histogram, help: "Task runtime") { series, text in
-            write(runsOf: series, to: &text)
-        },
+        Family("flower_task_runtime_seconds", .histogram, "Task runtime") { write(runsOf: $0, to: &$1) },
         Family(
-            name: "flower_task_prefetch_time_seconds",
-            kind: .gauge,
-            help: "The time the task spent waiting at the celery worker to be executed."
+            "flower_task_prefetch_time_seconds",
+            .gauge,
+            "The time the task spent waiting at the celery worker to be executed."
         ) { series, text in if let time = series.prefetchTime { text.sample(series.labels, time) } },
         Family(
-            name: "flower_worker_prefetched_tasks",
-            kind: .gauge,
-            help: "Number of tasks of given type prefetched at a worker"
+            "flower_worker_prefetched_tasks",
+            .gauge,
+            "Number of tasks of given type prefetched at a worker"
         ) { series, text in if let count = series.prefetched { text.sample(series.labels, count) } },
     ]
 
@@ -33,6 +31,18 @@ extension EventMetrics.State {
         let kind: PrometheusText.Kind
         let help: String
         let write: @Sendable (TaskSeries, inout PrometheusText) -> Void
+
+        init(
+            _ name: String,
+            _ kind: PrometheusText.Kind,
+            _ help: String,
+            _ write: @escaping @Sendable (TaskSeries, inout PrometheusText) -> Void
+        ) {
+            self.name = name
+            self.kind = kind
+            self.help = help
+            self.write = write
+        }
     }
 
     private static func write(runsOf series: TaskSeries, to text: inout PrometheusText) {

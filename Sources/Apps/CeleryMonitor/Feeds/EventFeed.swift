@@ -127,7 +127,6 @@ final class EventFeed: Sendable {
                     fleet.worker($0)?.appVersion
                 }
                 fleet.count(accepted.counts)
-                try await history.listened(until: now)
                 return
             } catch {
                 changes.announce(.alerts)

@@ -29,6 +29,7 @@ final class Fleet: Sendable {
         var deafness: String?
         /// The events that arrived until then have been read.
         var horizon: Double?
+        var advanced: Double?
         /// From when until when the monitor has been reading its events late.
         var behind: (since: Double, last: Double)?
         var gapEnd = 0.0
@@ -174,7 +175,10 @@ final class Fleet: Sendable {
     func advance(hasRead: Bool, isBacklogged: Bool = false) {
         let now = clock()
         state.withLock { state in
-            if isBacklogged || now - (state.horizon ?? now) > 3 { state.behind = (state.heard(now), now) }
+            // After the process has stood still, its first batch has only some of the waiting events.
+            let isLate = now - (state.advanced ?? now) > 3 || now - (state.horizon ?? now) > 10
+            if isBacklogged || isLate { state.behind = (state.heard(now), now) }
+            state.advanced = now
             if hasRead { state.horizon = now }
             guard let behind = state.behind, now - behind.last >= 2 else { return }
             state.behind = nil

@@ -157,13 +157,7 @@ struct Verdict: Sendable {
         )
     }
 
-    static func name(_ severity: Finding.Severity) -> String {
-        switch severity {
-        case .note: "note"
-        case .warning: "warning"
-        case .critical: "critical"
-        }
-    }
+    static func name(_ severity: Finding.Severity) -> String { "\(severity)" }
 }
 
 extension Monitor {
