@@ -34,6 +34,7 @@ def test_a_workers_manifest(describe):
         "other_arguments": False,
         "optional": ["limit"],
         "types": {"url": "str"},
+        "throws": [],
     }
     assert fetch["options"] == {"unique": True} and manifest["settings"]["defaults"]["delivery"] == "at_least_once"
     assert (manifest["signals"], manifest["async_concurrency"], manifest["notes"]) == (["task_received"], 100, [])

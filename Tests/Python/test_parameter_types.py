@@ -1,10 +1,12 @@
 """The annotations that the monitor's send form follows."""
 
+import types
 import typing
 from inspect import Parameter
 
 import pytest
 from chard_worker._main.parameter_types import type_of
+from chard_worker._main.task_manifest import _expected_errors
 
 
 def read(annotation, default=Parameter.empty):
@@ -36,3 +38,14 @@ def test_nothing_is_evaluated():
             raise AssertionError(name)
 
     assert [read(one) for one in (Lazy(), "exit()", "not valid (", "", "\0", "models.List")] == [None] * 6
+
+
+def test_throws_includes_subclasses():
+    class Declined(Exception):
+        pass
+
+    class Expired(Declined):
+        pass
+
+    assert _expected_errors(types.SimpleNamespace(throws=(Declined,))) == [Declined.__name__, Expired.__name__]
+    assert _expected_errors(types.SimpleNamespace(throws=None)) == []

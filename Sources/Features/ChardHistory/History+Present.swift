@@ -55,7 +55,7 @@ extension History {
     /// - Parameter gapEnd: Tasks from before it also need a listed queue that has not moved past them.
     package func loseSight(outside queues: Queues, at time: Double, gapEnd: Double) async throws -> Int {
         let numbers = try await database.read { db in
-            var (room, heads, found) = (queues.sizes, [String: Double](), [Int64]())
+            var (room, heads, found) = (queues.sizes, [String: [String: Double]](), [Int64]())
             for (state, before) in [("PENDING", time), ("RECEIVED", time - 300)] {
                 let sql = """
                     SELECT number, coalesce(queue, ''), arrived, name FROM tasks INDEXED BY tasks_state_arrived
@@ -68,10 +68,11 @@ extension History {
                         continue
                     }
                     if sent < gapEnd, heads[queue] == nil {
-                        heads[queue] = room[queue] == nil ? gapEnd : try Self.head(of: queue, after: gapEnd, db)
+                        heads[queue] = try Self.heads(of: queue, after: gapEnd, db)
                     }
                     room[queue]? -= 1
-                    if room[queue] ?? 0 < 0 || sent < min(gapEnd, heads[queue] ?? 0) { found.append(row[0]) }
+                    let isOvertaken = sent < min(gapEnd, heads[queue]?[row[3]] ?? 0)
+                    if isOvertaken || room[queue].map({ $0 < 0 }) ?? (sent < gapEnd) { found.append(row[0]) }
                 }
             }
             return found
@@ -81,14 +82,17 @@ extension History {
         return try await orphan(condition + " AND arrived < ?", ["\(numbers)", time])
     }
 
-    /// When the oldest task was sent that the queue has delivered since then. A few may have had a higher priority.
-    private static func head(of queue: String, after time: Double, _ db: Database) throws -> Double {
+    /// By name, when the oldest task was sent that the queue has delivered since then. Names can differ in priority,
+    /// and so can a few tasks of one name.
+    private static func heads(of queue: String, after time: Double, _ db: Database) throws -> [String: Double] {
         let sql = """
-            SELECT iif(count(*) >= 10, min(coalesce(sent, received)), 0) FROM (
+            SELECT name, min(coalesce(sent, received)) FROM (
               SELECT * FROM tasks INDEXED BY tasks_queue WHERE queue = ? AND arrived >= ? ORDER BY arrived LIMIT 5000
-            ) WHERE received NOTNULL AND eta IS NULL AND retries = 0
+            ) WHERE received NOTNULL AND eta IS NULL AND retries = 0 GROUP BY name HAVING count(*) >= 10
             """
-        return try Double.fetchOne(db, sql: sql, arguments: [queue, time]) ?? 0
+        return try Row.fetchAll(db, sql: sql, arguments: [queue, time]).reduce(into: [:]) {
+            $0[$1[0] as String] = $1[1] as Double
+        }
     }
 
     private func orphan(_ condition: String, _ arguments: StatementArguments) async throws -> Int {

@@ -25,11 +25,12 @@ package struct OpenTasks {
         for state in Self.states {
             let count = try Facts.number(Facts.tasks(in: state), db) ?? 0
             guard count > 0 else { continue }
-            if count > Double(most), state != "RETRY" { isPartial = true }
+            let most = state == "RETRY" ? most / 10 : most
+            if count > Double(most) { isPartial = true }
             let rows = try Row.fetchCursor(
                 db,
                 sql: Self.sql(state, rules),
-                arguments: [state, state == "RETRY" ? most / 10 : most]
+                arguments: [state, most]
             )
             while let row = try rows.next() {
                 var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)

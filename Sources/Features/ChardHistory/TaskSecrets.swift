@@ -49,7 +49,11 @@ package final class TaskSecrets: Sendable {
             defer { events.removeSubrange(split...) }
             return Array(events[split...])
         }
-        return removed(from: events, by: redaction, maxText: 16_384)
+        // A retry can have other secrets than the attempt that raised this.
+        let safe = events.filter {
+            $0["type"] != "task-retried" || self[$0["uuid"]?.stringValue ?? ""]?.isEmpty == true
+        }
+        return removed(from: safe, by: redaction, maxText: 16_384)
     }
 
     /// Removes all data from the event's output, if its task's arguments are unknown.

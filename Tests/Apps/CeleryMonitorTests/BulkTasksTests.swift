@@ -28,6 +28,9 @@ struct BulkTasksTests {
         }
         #expect(try await found("exception=Timeout&since=1h").ids.sorted() == many.sorted())
         #expect(try await found("state=queued").ids == ["queued"])
+        _ = try await site.monitor.history.loseSight(outside: .init(), at: now + 1, gapEnd: now + 1)
+        #expect(try await found("state=unknown").ids == ["queued"])
+        #expect(try await found("state=queued").ids == ["queued"], "it may still be there")
         try await site.monitor.history.add(
             many.dropFirst(5).map { ($0, Repetition(newID: "new", who: "ann", time: now)) }
         )

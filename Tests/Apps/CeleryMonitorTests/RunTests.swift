@@ -122,6 +122,8 @@ import Testing
         ])
         #expect(try await site.show(WorkflowsPage.self).text.contains("running"))
         try await site.monitor.history.loseSight(of: "celery@one", before: now + 1)
+        #expect(try await site.show(WorkflowsPage.self).text.contains("unknown"), "it may use acks_late")
+        site.monitor.catalog.take(["tasks": ["part": [:]]], from: "w")
         if hasRun {
             try await site.hear([Fixture.event("succeeded", "body", at: now, ["name": "sum", "root_id": "a"])])
         }

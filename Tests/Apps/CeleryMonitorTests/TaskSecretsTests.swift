@@ -74,6 +74,15 @@ import Testing
         #expect(kept.contains("check(password)\ngate.Refused: ***") && Traceback.context(in: kept) == "Refused")
     }
 
+    @Test(arguments: [("task-failed", ["E('with ***')"]), ("task-retried", [])])
+    func lateArgumentsReleaseOutputUnlessTheyAreARetrys(type: String, shown: [String]) {
+        let secrets = TaskSecrets()
+        _ = secrets.withholding(["type": .string(type), "uuid": "a", "exception": "E('with SEKpass1')"])
+        #expect(secrets.released(by: usual).isEmpty)
+        _ = secrets.removed(from: [["uuid": "a", "kwargs": "{'token': 'SEKpass1'}"]], by: usual, maxText: 1000)
+        #expect(secrets.released(by: usual).compactMap { $0["exception"]?.stringValue } == shown)
+    }
+
     @Test func aStoredResultIsWithheldIfTheValuesAreForgotten() {
         var task = TaskRecord(id: "a", timestamp: 1)
         task.kwargs = "{'password': '***'}"

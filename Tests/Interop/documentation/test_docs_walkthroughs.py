@@ -144,7 +144,7 @@ def test_the_tutorial(follow):
         monitor = reader.start("chard -A shop monitor")
         monitor.wait_for_log(f"http://127.0.0.1:{port}")
         with urllib.request.urlopen(f"http://127.0.0.1:{port}", timeout=30) as page:
-            assert {"Tasks", "Flow"} <= set(re.findall(r">(\w+)</a>", page.read().decode()))
+            assert {"Tasks", "Pauses and limits"} <= set(re.findall(r">([\w ]+)</a>", page.read().decode()))
 
         reader.save("shop.py")
         worker.wait_for_log("ready.", count=2)

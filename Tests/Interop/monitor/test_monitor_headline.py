@@ -28,3 +28,18 @@ def test_celerys_beat_an_ignored_pause_and_a_retry_storm(redis_proj: PythonApp) 
     overview.wait("chard -A proj worker -Q unserved", selector=".verdict")
     # Celery's worker can hang in a warm shutdown while it retries tasks on Redis.
     worker.kill()
+
+
+@pytest.mark.parametrize("kind", ["celery", "chard"])
+def test_a_hang_from_before_the_monitor_started(redis_proj: PythonApp, kind: str) -> None:
+    hang = '@app.task(name="hang")\ndef hang(password):\n    note("hangs")\n    sync(hangs=True)\n'
+    proj = redis_proj.write(SOURCE + hang)
+    worker = proj.start("-c", "1", command=[*CELERY, "worker"]) if kind == "celery" else proj.start("-c", "1")
+    for _ in range(2):
+        proj.s("hang", password="QuinceJelly41").apply_async(ignore_result=True)
+    proj.noted("hangs")
+    overview = Overview(proj, {"task-stuck": {"threshold": 1}})
+    overview.wait(f"Task hang may be stuck on {worker.name}")
+    running = overview.text("main", "/tasks?state=running")
+    assert "1 task" in running and "***" in running and "QuinceJelly41" not in running
+    worker.kill()

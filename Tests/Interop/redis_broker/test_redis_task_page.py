@@ -92,7 +92,7 @@ def test_on_celerys_worker(redis_proj, monitor):
     shown(monitor, shadowed, "tulips failed", "may be a shadow name")
     assert "shadow" in monitor.act("task-retry", status=400, id=shadowed.id)["error"]
 
-    shown(monitor, ignored, "late lost")
+    shown(monitor, ignored, "late unknown")
     assert "acks_late" in monitor.act("task-retry", status=400, id=ignored.id, lost="yes", stopped="yes")["error"]
 
     # An event that is wrong about the worker must not let a retry double its task.
@@ -103,7 +103,7 @@ def test_on_celerys_worker(redis_proj, monitor):
             events.send("worker-online")
             events.send("task-started", uuid=held.id)
             events.send("worker-offline")
-        shown(monitor, held, "held lost", "I have checked that gone@python has stopped")
+        shown(monitor, held, "held unknown", "I have checked that gone@python has stopped")
         refusal = monitor.act("task-retry", status=400, id=held.id, lost="yes", stopped="yes")["error"]
         assert "@python is running it" in refusal
     finally:

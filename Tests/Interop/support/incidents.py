@@ -68,9 +68,10 @@ def start(proj: PythonApp, name: str, *command: str) -> WorkerProcess:
 
 
 class Overview(Client):
-    def __init__(self, proj: PythonApp) -> None:
+    def __init__(self, proj: PythonApp, rules: dict | None = None) -> None:
         # A busy test machine must not become the headline.
-        proj.configure(monitor={"alerts": {"rules": {"worker-cpu": {"enabled": False}}}, "page_timeout": "10s"})
+        rules = {"worker-cpu": {"enabled": False}, **(rules or {})}
+        proj.configure(monitor={"alerts": {"rules": rules}, "page_timeout": "10s"})
         command = [proj.chard, "-A", "proj", "monitor", "--port", "0", "--history", "history.db"]
         self.process = start(proj, f"monitor-{len(proj.workers)}", *command)
         super().__init__(self.process.wait_for_log(LISTENING, 60)[0][1])

@@ -40,7 +40,8 @@ def _expected_errors(task: Any) -> list[str]:
     throws = task.throws if isinstance(task.throws, (tuple, list)) else (task.throws,)
     classes = [one for one in throws if isinstance(one, type)]
     for one in classes:
-        classes.extend(sub for sub in type.__subclasses__(one) if sub not in classes)
+        subclasses: list[type] = type.__subclasses__(one)
+        classes.extend(set(subclasses).difference(classes))
     return sorted({one.__name__ for one in classes})
 
 

@@ -49,7 +49,10 @@ struct BulkTasks: Sendable {
         repeat {
             let page = try await monitor.history.tasks(filter, after: next, limit: Self.most)
             let repeated = try await monitor.history.repetitions(of: page.tasks.map(\.id))
-            for task in page.tasks where query.phase == nil || rules.phase(of: task) == query.phase {
+            for task in page.tasks {
+                // A task that has not been seen to start may still be queued.
+                let phases = [nil, rules.phase(of: task), task.isOrphaned && task.started == nil ? .queued : nil]
+                guard phases.contains(query.phase) else { continue }
                 if let reason = objection(task, repeated[task.id] != nil) { skipped.add(reason) } else { ids.append(task.id) }
             }
             next = page.next

@@ -33,7 +33,8 @@ struct TaskCensus: Sendable {
     /// Celery's workers list waiting tasks with their whole arguments, which can exhaust their memory. Their
     /// prefetch count includes the tasks with an ETA.
     static func holdsTooMany(stats: CeleryMap) -> Bool {
-        stats["chard"] == nil && !(1...128).contains(stats["prefetch_count"]?.intValue ?? 0)
+        let slots = min(max(stats["pool"]?["max-concurrency"]?.intValue ?? 0, 0), 100)
+        return stats["chard"] == nil && !(1...128 + 4 * slots).contains(stats["prefetch_count"]?.intValue ?? 0)
     }
 
     func run() async throws {
@@ -142,7 +143,9 @@ struct TaskCensus: Sendable {
             // Of processes that share a name, only one has replied.
             if worker?.isShared == true { continue }
             let (ids, limit) = (tasks.map(\.id), reply.time - 1)
-            try await monitor.history.loseSight(of: reply.worker, before: limit, startedOnly: true, except: ids)
+            // Without events, nothing would report the end of the waiting tasks that it once listed.
+            let hasEvents = worker?.areEventsOn != false
+            try await monitor.history.loseSight(of: reply.worker, before: limit, startedOnly: hasEvents, except: ids)
         }
         monitor.changes.announce(.tasks)
     }

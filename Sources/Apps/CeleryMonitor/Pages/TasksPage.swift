@@ -144,7 +144,7 @@ struct TasksPage: Page {
             filterText: filters.isEmpty ? nil : Format.short(filters.joined(separator: " · "), 200),
             partialNote: found.isPartial
                 ? "Only the newest \(Format.count(OpenTasks.most)) unfinished tasks are checked for ETAs, pauses and "
-                    + "limits. Older ones count as queued. The Queues page has the broker's counts." : nil,
+                    + "limits. Older ones count as queued or retrying. The Queues page has the broker's counts." : nil,
             canRetry: query.phase.map { $0.isFinal } ?? true,
             canRevoke: query.phase.map { !$0.isFinal } ?? true,
             searchNote: note,

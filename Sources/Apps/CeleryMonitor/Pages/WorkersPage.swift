@@ -80,7 +80,8 @@ struct WorkersPage: Page {
                 step: TimeRange.hour.step
             ).map { ($0.name, $0.bucket) }
         )
-        let slow = try await monitor.history.slowWorkers(lately: now, among: Set(all.filter(\.isAlive).map(\.name)))
+        let present = Set(all.filter { !$0.isOffline }.map(\.name))
+        let slow = try await monitor.history.slowWorkers(lately: now, among: present)
         let running = try await monitor.history.runningWork(now: now)
         let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
         let hasAppVersions = all.contains { $0.appVersion != nil }

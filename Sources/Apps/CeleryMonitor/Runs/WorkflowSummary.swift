@@ -16,7 +16,7 @@ struct WorkflowSummary: Sendable {
     /// A chord cannot finish without one of its members, unless the broker delivers that again.
     mutating func checkMembers(of row: WorkflowRow, _ catalog: TaskCatalog) {
         guard let member = row.missingMember, state.phase != .failed else { return }
-        if catalog.description(of: member)?.options["acks_late"] != true { state = .blocked }
+        if let task = catalog.description(of: member), task.options["acks_late"] != true { state = .blocked }
     }
 
     /// - Parameters:
