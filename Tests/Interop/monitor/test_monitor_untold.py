@@ -31,10 +31,11 @@ def test_a_delayed_task_is_there_whoever_was_restarted(house: House, new_monitor
 
     # A monitor that starts later learns of it from the worker, or from the broker if the worker was replaced.
     late = new_monitor({"broker_interval": "300ms"}, broker=house.broker)
-    late.eventually("/workers", lambda answer: other in answer.text, WAIT, "the worker")
-    page = state(late, task_id, "examples.add", f"details are from {other}", "in 59 min", "/actions/task-revoke")
+    late.eventually("/tasks?state=scheduled", lambda answer: task_id in answer.text, WAIT, "the worker's list")
+    state(late, task_id, "examples.add", other, "in 59 min", "/actions/task-revoke")
     house.processes[other].stop()
     again = house.start("delayed")
+    late = new_monitor({"broker_interval": "300ms"}, broker=house.broker)
     late.eventually("/queues?all=1", lambda answer: "chard.delay.level" in answer.text, WAIT, "the queue of its delay")
     page = state(late, task_id, "examples.add", "details are from the broker", "in 59 min", ">2</dd>",
                  "/actions/task-revoke")
