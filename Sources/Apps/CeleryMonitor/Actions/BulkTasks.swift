@@ -5,7 +5,7 @@ import ChardMonitorModel
 
 /// Which tasks a bulk action is about: those marked, or all that a search finds, with a typed word.
 struct BulkTasks: Sendable {
-    /// Tasks that can be marked, and that one request handles itself. More become a `BulkJob`.
+    /// Tasks that can be marked, and that one request handles itself. More go to `BulkJobs`.
     static let most = 1000
 
     /// Of a search they are found by `find`.

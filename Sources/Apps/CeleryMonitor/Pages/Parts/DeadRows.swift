@@ -52,7 +52,7 @@ struct DeadLetterRow: Sendable {
     }
 }
 
-/// A requeue or a drop, under way or of late.
+/// A running or recent job: a requeue or drop of dead letters, or a bulk action on tasks.
 struct JobRow: Sendable {
     var jobID = 0
     var jobTitle: String
