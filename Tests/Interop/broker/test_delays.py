@@ -215,7 +215,7 @@ def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell)
     name = vhost.rsplit("/", 1)[1]
     eventually(lambda: (management.queue(name, queue) or {}).get("consumers"), WAIT, what="the consumer")
     # Not the resident size, which includes the code that the worker unmaps after its startup and then needs again.
-    memory, cpu = proc.memory(process.pid, "RssAnon"), process.cpu_seconds()
+    memory, cpu = proc.allocated(process.pid), process.cpu_seconds()
     connection = pika.BlockingConnection(pika.URLParameters(vhost))
     channel = connection.channel()
     tomorrow = time.strftime("%Y-%m-%dT%H:%M:%S+00:00", time.gmtime(time.time() + 86_400))
@@ -241,7 +241,7 @@ def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell)
     elapsed = time.monotonic() - begin
     spent = process.cpu_seconds() - cpu
     eventually(lambda: management.queue(name, queue).get("messages_unacknowledged") == 0, WAIT, what="nothing held")
-    after, idle = proc.memory(process.pid, "RssAnon"), process.cpu_seconds()
+    after, idle = proc.allocated(process.pid), process.cpu_seconds()
     time.sleep(2)
     idle = process.cpu_seconds() - idle
     tell(f"{FUTURE} tasks for tomorrow: {FUTURE / elapsed:.0f}/s, {spent / FUTURE * 1e6:.0f} us each; memory"

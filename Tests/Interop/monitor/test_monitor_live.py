@@ -86,10 +86,10 @@ def test_readers_who_are_gone_leave_nothing_behind(monitor):
             list(readers.map(read, range(count)))
     many(50)
     eventually(lambda: descriptors(monitor) < 60, 60, what="the first streams' end")
-    before, memory = descriptors(monitor), proc.memory(monitor.process.pid)
+    before, memory = descriptors(monitor), proc.allocated(monitor.process.pid)
     many(1000)
     eventually(lambda: descriptors(monitor) <= before + 3, 60, what="the end of the streams")
-    assert proc.memory(monitor.process.pid) - memory < 30 << 20, "a thousand streams must not stay in memory"
+    assert proc.allocated(monitor.process.pid) - memory < 30 << 20, "a thousand streams must not stay in memory"
     processor = monitor.process.cpu_seconds()
     assert stays(lambda: monitor.process.cpu_seconds() - processor < 0.5, 2, what="rest") is None
 

@@ -6,6 +6,7 @@ import signal
 from pathlib import Path
 
 import pytest
+from support import proc
 from support.python_apps import WAIT, descendants, ended
 from support.waiting import eventually, stays
 
@@ -133,8 +134,7 @@ def test_4843_reconnecting_leaks_nothing(proj, proxy):
     def resources():
         assert proj.call("add", 1, 2) == 3
         pids = [worker.pid, *descendants(worker.pid)]
-        pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids)
-        return pages * 4096, sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in pids[1:])
+        return sum(map(proc.allocated, pids)), sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in pids[1:])
 
     def reconnect(times):
         for _ in range(times):

@@ -26,3 +26,8 @@ def children(pid):
 def memory(pid, field="VmRSS"):
     """A size from the process's status, in bytes."""
     return int(re.search(rf"^{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text(), re.M)[1]) * 1024
+
+
+def allocated(pid):
+    """The resident bytes that can leak. Pages of code do not count: the first use of an error path maps megabytes."""
+    return memory(pid, "RssAnon") + memory(pid, "RssShmem")
