@@ -181,6 +181,7 @@ package struct MonitorServer: Service {
                 throw listener.problem(error)
             }
             for one in [monitor] + monitor.branches {
+                await one.bulk.stop()
                 await one.deadLetters.stop()
                 await one.processes?.close()
             }

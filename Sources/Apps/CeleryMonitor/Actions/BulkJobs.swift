@@ -8,11 +8,18 @@ final class BulkJobs: Sendable {
     typealias Advance = @Sendable (_ done: Int) -> Bool
 
     private let last = Mutex<JobRow?>(nil)
+    private let running = Mutex<Task<Void, Never>?>(nil)
 
     /// The running job, or one of the last ten minutes.
     var current: JobRow? { last.withLock { $0 }.flatMap { $0.jobRuns || Format.now - $0.ended < 600 ? $0 : nil } }
 
     func cancel() { last.withLock { $0?.canCancel = false } }
+
+    /// Waits for the tasks in progress and the audit log, because a retry is recorded before it is sent.
+    func stop() async {
+        cancel()
+        await running.withLock { $0 }?.value
+    }
 
     /// - Returns: The outcome of a small action, or else that the job has begun.
     func run(
@@ -35,7 +42,7 @@ final class BulkJobs: Sendable {
                 cancelPath: "/actions/\(CancelBulkJob.name)"
             )
         }
-        Task {
+        let task = Task {
             var (outcome, isError) = ("", false)
             do {
                 outcome = try await work { done in
@@ -45,6 +52,7 @@ final class BulkJobs: Sendable {
                         return job?.canCancel == true
                     }
                 }
+                if current?.canCancel == false { outcome = "Cancelled. \(outcome)" }
             } catch {
                 (outcome, isError) = (
                     monitor.redaction.text("Stopped at \(current?.jobLine ?? ""): \(ActionRunner.text(error))"), true
@@ -60,6 +68,7 @@ final class BulkJobs: Sendable {
                 isError: isError
             )
         }
+        running.withLock { $0 = task }
         return "Started a job: \(title). The Tasks page shows its progress."
     }
 }
