@@ -40,6 +40,12 @@ struct EventBatch {
             byTask[event.id, default: []].append(event)
         }
         for id in order { try add(byTask[id] ?? [], to: id) }
+        try flush()
+        return accepted
+    }
+
+    /// Writes the texts, indexes and sums of the tasks that have changed.
+    mutating func flush() throws {
         // In ascending order, because FTS5 starts a new segment at each step back.
         for (number, old, new) in texts.sorted(by: { $0.number < $1.number }) {
             try TaskTexts.replace(old, by: new, number, keys: keys, db)
@@ -49,7 +55,6 @@ struct EventBatch {
         try outcomes.write(to: db)
         try WorkerTable.add(accepted.counts, to: db)
         try Facts.addTasks(states, db)
-        return accepted
     }
 
     private mutating func add(_ events: [TaskEventReading], to id: String) throws {
@@ -84,7 +89,7 @@ struct EventBatch {
         for moment in moments { try write(moment, number) }
     }
 
-    /// Changes a task without an event, at most once in a batch.
+    /// Changes a task without an event, at most once in a batch. Call `flush` after the last.
     mutating func change(_ id: String, _ body: (inout TaskRecord) -> Void) throws {
         let before = try Self.row(id, db)
         var row = before ?? TaskRow(number: nil, record: TaskRecord(id: id, timestamp: 0))

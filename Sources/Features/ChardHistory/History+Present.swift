@@ -136,7 +136,7 @@ extension History {
         _ = try await write("correcting tasks") { [self] db in
             var batch = EventBatch(db, for: self, now: clock.seconds)
             for (id, items) in items { try batch.change(id) { task in for item in items { apply(&task, item) } } }
-            _ = try batch.add([])
+            try batch.flush()
         }
     }
 

@@ -16,9 +16,10 @@ extension History {
     private static let (minRuns, minFactor) = (10.0, 2.0)
 
     /// By worker, for the last hour. Refreshed in the background every 15 seconds, so only the first caller waits.
-    package func slowWorkers(lately now: Double, among online: Set<String>) async throws -> [String: Slowness] {
+    package func slowWorkers(lately now: Double, among workers: [WorkerStatus]) async throws -> [String: Slowness] {
         try await slowness.recent(age: .seconds(15), atMost: .seconds(60)) { [self] in
-            try await slowWorkers(from: now - 3600) { online.contains($0) }
+            let present = Set(workers.filter { !$0.isOffline }.map(\.name))
+            return try await slowWorkers(from: now - 3600, counts: present.contains)
         }
     }
 

@@ -27,11 +27,7 @@ package struct OpenTasks {
             guard count > 0 else { continue }
             let most = state == "RETRY" ? most / 10 : most
             if count > Double(most) { isPartial = true }
-            let rows = try Row.fetchCursor(
-                db,
-                sql: Self.sql(state, rules),
-                arguments: [state, most]
-            )
+            let rows = try Row.fetchCursor(db, sql: Self.sql(state, rules), arguments: [state, most])
             while let row = try rows.next() {
                 var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
                 (task.queue, task.eta, task.isOrphaned, task.retries) = (row[2], row[3], row[4], row[5])

@@ -81,9 +81,9 @@ struct OutcomeBatch {
     /// `ValueError` for `ValueError('bad')`. Empty for other text, which may contain a task's data.
     private static func exceptionType(_ text: String?, _ isEncrypted: Bool) -> String {
         guard let text = text.map(RetryCause.unwrapped) else { return "" }
-        let type = text.prefix(100).prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." }
-        let next = text[type.endIndex...].first
-        return next == "(" || next == nil && (!isEncrypted || text == "None") ? String(type) : ""
+        let type = Traceback.leadingName(of: text)
+        let next = text.dropFirst(type.count).first
+        return next == "(" || next == nil && (!isEncrypted || text == "None") ? type : ""
     }
 
     func write(to db: Database) throws {

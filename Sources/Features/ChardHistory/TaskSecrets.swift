@@ -9,6 +9,8 @@ package final class TaskSecrets: Sendable {
     /// Custom events can nest their progress in the last two.
     private static let outputKeys =
         ["result", "exception", "traceback"] + TaskProgress.labelKeys + ["progress", "meta"]
+    /// Bytes of an event's output that are kept in memory until its task's arguments are known.
+    private static let maxWithheld = 16_384
 
     /// When `young` is full, it replaces `old`.
     private struct Generations {
@@ -53,14 +55,14 @@ package final class TaskSecrets: Sendable {
         let safe = events.filter {
             $0["type"] != "task-retried" || self[$0["uuid"]?.stringValue ?? ""]?.isEmpty == true
         }
-        return removed(from: safe, by: redaction, maxText: 16_384)
+        return removed(from: safe, by: redaction, maxText: Self.maxWithheld)
     }
 
     /// Removes all data from the event's output, if its task's arguments are unknown.
     package func withholding(_ event: CeleryMap) -> CeleryMap {
         guard let id = event["uuid"]?.stringValue, self[id] == nil else { return event }
         let size = TaskRecord.outputs.keys.reduce(0) { $0 + (event[$1]?.stringValue?.utf8.count ?? 0) }
-        if (1...16_384).contains(size) {
+        if (1...Self.maxWithheld).contains(size) {
             withheld.withLock {
                 if $0.count >= 2000 { $0.removeFirst(1000) }
                 $0.append(event)

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardTestHistory
 import ChardWeb
 import Foundation
 import OrderedCollections
@@ -26,11 +27,14 @@ import Testing
     }
 
     @Test(arguments: ["com.acme.Tasks#sum", "a&b=c", "a+b", "50%", "who?", "a/b", "x y", "ü"])
-    func namesComeBackAsTheyAre(_ name: String) throws {
+    func namesComeBackAsTheyAre(_ name: String) async throws {
         var task = TaskRecord(id: name, state: "SUCCESS", timestamp: 1)
         task.name = name
         let line = TaskLine(task, now: 1)
-        let query = Format.query([("name", name)]).dropFirst()
+        let site = try await OfflineMonitor()
+        try await site.hear([Fixture.event("succeeded", "a", at: Format.now, ["name": .string(name)])])
+        let page = try await site.show(TaskDetailPage.self, ["id": "a"])
+        let query = try #require(page.description.firstMatch(of: #/href="/tasks\?([^"]*)">All with this name/#)).1
         #expect(FormFields.decode(String(query)).map(\.value) == [name])
         #expect(FormFields.plain(line.path.dropFirst("/tasks/".count).utf8, plusIsSpace: false) == name)
     }

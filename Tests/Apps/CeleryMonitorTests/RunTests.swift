@@ -108,7 +108,7 @@ import Testing
         let received = Fixture.event("received", step, ["name": "reserve", "root_id": .string(key)])
         try await history.add([received, Fixture.event("succeeded", step)], now: Fixture.now)
         let row = try #require(try await history.workflowRow(key))
-        let summary = WorkflowSummary(row, states: row.states, [:])
+        let summary = WorkflowSummary(row, states: row.states, [:], try await OfflineMonitor().monitor.catalog)
         #expect(row.processIDs == [key] && summary.kind == "process" && summary.state.stateText == "unknown")
     }
 

@@ -214,7 +214,6 @@ def test_tasks_for_tomorrow_cost_nothing(worker, queue, vhost, management, tell)
                      options=["-l", "warning"], wait=False)
     name = vhost.rsplit("/", 1)[1]
     eventually(lambda: (management.queue(name, queue) or {}).get("consumers"), WAIT, what="the consumer")
-    # Not the resident size, which includes the code that the worker unmaps after its startup and then needs again.
     memory, cpu = proc.allocated(process.pid), process.cpu_seconds()
     connection = pika.BlockingConnection(pika.URLParameters(vhost))
     channel = connection.channel()

@@ -21,10 +21,6 @@ def test_a_retry_that_a_restart_interrupts_sends_each_task_once(new_monitor, ser
     monitor.eventually(f"/tasks.csv?{query}", lambda answer: len(answer.text.splitlines()) == COUNT + 1, 60)
     process.stop()
 
-    def outcomes():
-        entries = monitor.json("/api/v1/audit")["entries"]
-        return [entry["outcome"] for entry in entries if entry["subject"].startswith("Retry ")]
-
     front.change(latency=0.1)
     assert "Started a job" in monitor.act("tasks-retry", "/tasks", scope="all", confirm="retry", query=query)["message"]
     eventually(lambda: bare.ready(queue) >= 2, 60, what="the first retries")
@@ -33,7 +29,9 @@ def test_a_retry_that_a_restart_interrupts_sends_each_task_once(new_monitor, ser
 
     history = {"history": monitor.settings["history"]}
     monitor = new_monitor(history, queues=queues, env={"FLOWER_UNAUTHENTICATED_API": "true"})
-    assert outcomes() == [f"Cancelled. {len(first)} tasks were retried."]
+    entries = monitor.json("/api/v1/audit")["entries"]
+    outcomes = [entry["outcome"] for entry in entries if entry["subject"].startswith("Retry ")]
+    assert outcomes == [f"Cancelled. {len(first)} tasks were retried."]
     monitor.act("tasks-retry", "/tasks", scope="all", confirm="retry", query=query)
     eventually(lambda: bare.ready(queue) >= COUNT - len(first), 120, what="the other retries")
     monitor.stop()

@@ -113,10 +113,8 @@ struct TaskCensus: Sendable {
             (info["args"], info["kwargs"]) = (nil, nil)
         } else {
             info["uuid"] = .string(id)
-            info =
-                monitor.secrets.removed(from: [info], by: monitor.redaction, maxText: monitor.settings.history.maxText)[
-                    0
-                ]
+            let maxText = monitor.settings.history.maxText
+            info = monitor.secrets.removed(from: [info], by: monitor.redaction, maxText: maxText)[0]
         }
         var task = TaskRecord(
             held: .init(state: state, info: .map(info)),

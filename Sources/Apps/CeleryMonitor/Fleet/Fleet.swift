@@ -70,6 +70,11 @@ final class Fleet: Sendable {
         return state.withLock { state in state.members[name]?.status(at: state.heard(now)) }
     }
 
+    /// False without workers. The navigation asks on every request, so this builds no list.
+    var isAllCelery: Bool {
+        state.withLock { !$0.members.isEmpty && $0.members.values.allSatisfy { $0.status(at: 0).isCelery } }
+    }
+
     /// When each recent version of an app was deployed.
     var deploys: [String: Double] { state.withLock { $0.rollouts.deploys } }
 

@@ -80,7 +80,7 @@ struct OverviewPage: Page {
         // Workers that shut down or were lost long ago have been replaced.
         let workers = monitor.fleet.workers
             .filter { $0.isAlive || !$0.isOffline && now - $0.lastHeard < WorkerLostRule.memory }
-        let slow = try await monitor.history.slowWorkers(lately: now, among: Set(workers.map(\.name)))
+        let slow = try await monitor.history.slowWorkers(lately: now, among: workers)
         let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
         let troubled = workers.filter { !isDeaf && !busy.contains($0.name) }
             .filter { !$0.isAlive || slow[$0.name] != nil || $0.drift.magnitude > 5 }

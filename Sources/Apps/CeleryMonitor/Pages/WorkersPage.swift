@@ -80,8 +80,7 @@ struct WorkersPage: Page {
                 step: TimeRange.hour.step
             ).map { ($0.name, $0.bucket) }
         )
-        let present = Set(all.filter { !$0.isOffline }.map(\.name))
-        let slow = try await monitor.history.slowWorkers(lately: now, among: present)
+        let slow = try await monitor.history.slowWorkers(lately: now, among: all)
         let running = try await monitor.history.runningWork(now: now)
         let (busy, isDeaf) = (monitor.busySoloWorkers, monitor.cannotHearWorkers)
         let hasAppVersions = all.contains { $0.appVersion != nil }

@@ -47,13 +47,13 @@ struct WorkflowPage: Page {
         }
         outline.tasks += await bodies(of: outline.tasks, monitor, now)
         let processes = await monitor.summaries(of: row.processIDs)
-        var summary = WorkflowSummary(
+        let summary = WorkflowSummary(
             row,
             states: outline.tasks.reduce(into: [:]) { $0[$1.countedState, default: 0] += 1 },
             processes,
+            monitor.catalog,
             mayBeChord: monitor.mayBeChord(row, seeds: outline.tasks)
         )
-        summary.checkMembers(of: row, monitor.catalog)
         let steps = WorkflowSteps.of(outline, processes: processes, now: now) { monitor.state(of: $0, now: now) }
         let run = Run(
             crumbs: [RunLink(Section.workflows.title, "/workflows")],

@@ -111,8 +111,8 @@ struct WorkflowsPage: Page {
         seeds: [TaskRecord]
     ) -> Row {
         let states = row.states.filter { $0.value > 0 }
-        var summary = WorkflowSummary(row, states: states, processes, mayBeChord: monitor.mayBeChord(row, seeds: seeds))
-        summary.checkMembers(of: row, monitor.catalog)
+        let mayBeChord = monitor.mayBeChord(row, seeds: seeds)
+        let summary = WorkflowSummary(row, states: states, processes, monitor.catalog, mayBeChord: mayBeChord)
         let isProcess = row.processID != nil
         return Row(
             id: row.id,

@@ -13,17 +13,17 @@ struct WorkflowSummary: Sendable {
     /// Set if the whole workflow is one durable process.
     var processPath: String?
 
-    /// A chord cannot finish without one of its members, unless the broker delivers that again.
-    mutating func checkMembers(of row: WorkflowRow, _ catalog: TaskCatalog) {
-        guard let member = row.missingMember, state.phase != .failed else { return }
-        if let task = catalog.description(of: member), task.options["acks_late"] != true { state = .blocked }
-    }
-
     /// - Parameters:
     ///   - states: How many of its tasks are in each of Celery's states.
     ///   - processes: Those of `row.processIDs` that were found.
     ///   - mayBeChord: Whether it is unknown if it is really a chain.
-    init(_ row: WorkflowRow, states: [String: Int], _ processes: [String: ProcessSummary], mayBeChord: Bool = false) {
+    init(
+        _ row: WorkflowRow,
+        states: [String: Int],
+        _ processes: [String: ProcessSummary],
+        _ catalog: TaskCatalog,
+        mayBeChord: Bool = false
+    ) {
         let first = row.root.name ?? "unknown task"
         name = first + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? "")
         (kind, state) = (mayBeChord ? "chain or chord" : row.shape, RunState(states: states))
@@ -37,6 +37,9 @@ struct WorkflowSummary: Sendable {
         {
             state = ProcessFormat.state(open)
         }
+        // A chord cannot finish without one of its members, unless the broker delivers that again.
+        guard let member = row.missingMember, state.phase != .failed else { return }
+        if let task = catalog.description(of: member), task.options["acks_late"] != true { state = .blocked }
     }
 }
 

@@ -35,15 +35,13 @@ extension Monitor {
         case .workflows: history.hasWorkflows.load(ordering: .relaxed)
         case .deadLetters: broker.picture.queues.contains { $0.isDeadLetters && $0.ready > 0 }
         // Celery's workers ignore pauses and limits.
-        case .flow: (try? flow()) != nil && (!holds.current.isEmpty || !isAllCelery)
+        case .flow: (try? flow()) != nil && (!holds.current.isEmpty || !fleet.isAllCelery)
         case .shards: shards != nil
         // With Redis, the first schedule can be created on the page.
         case .schedules: celery.results?.client != nil || !celery.configuration.beat.entries.isEmpty
         default: true
         }
     }
-
-    private var isAllCelery: Bool { Set(fleet.workers.map(\.isCelery)) == [true] }
 
     /// Every Redis result backend could store sessions, so that alone does not count.
     private var usesSessions: Bool {

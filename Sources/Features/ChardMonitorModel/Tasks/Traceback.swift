@@ -10,10 +10,15 @@ package enum Traceback {
         "The above exception was the direct cause of the following exception:",
     ]
 
+    /// The dotted name with which a text begins.
+    package static func leadingName(of text: some StringProtocol) -> String {
+        String(text.prefix(100).prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." })
+    }
+
     /// `KeyError` of `KeyError('iban')`.
     package static func type(of exception: some StringProtocol, before end: Character = "(") -> String? {
-        let name = exception.prefix(100).prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." }
-        return name.isEmpty || exception.dropFirst(name.count).first ?? ":" != end ? nil : String(name)
+        let name = leadingName(of: exception)
+        return name.isEmpty || exception.dropFirst(name.count).first ?? ":" != end ? nil : name
     }
 
     /// The type of the exception that was being handled when the last one was raised.
