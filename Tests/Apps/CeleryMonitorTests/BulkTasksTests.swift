@@ -30,12 +30,25 @@ struct BulkTasksTests {
         #expect(try await found("state=queued").ids == ["queued"])
         _ = try await site.monitor.history.loseSight(outside: .init(), at: now + 1, gapEnd: now + 1)
         #expect(try await found("state=unknown").ids == ["queued"])
-        #expect(try await found("state=queued").ids == ["queued"], "it may still be there")
+        let queued = try await found("state=queued")
+        #expect(queued.ids.isEmpty && queued.skipped.text == " 1 skipped: \(BulkTasks.unknown)")
         try await site.monitor.history.add(
             many.dropFirst(5).map { ($0, Repetition(newID: "new", who: "ann", time: now)) }
         )
         let rest = try await found("state=failed")
         #expect(Set(rest.ids) == Set(many.prefix(5)) && rest.skipped.count == BulkTasks.most)
+    }
+
+    @Test func aTaskThatIsRetriedDuringTheActionIsSkipped() async throws {
+        let (site, now) = (try await OfflineMonitor(), Format.now)
+        let fields: CeleryMap = ["name": "n", "args": "()", "kwargs": "{}"]
+        try await site.hear([Fixture.event("failed", "a", at: now - 9, fields)])
+        var action = try TasksRetry(ActionForm([("scope", "all"), ("confirm", "retry"), ("query", "state=failed")]))
+        try await action.prepare(site.monitor)
+        try await site.monitor.history.add([("a", Repetition(newID: "b", who: "bob", time: now - 5))])
+        try await site.hear([Fixture.event("succeeded", "b", at: now, fields)])
+        let error = await #expect(throws: PageError.self) { try await action.run(site.monitor, as: ann) }
+        #expect(error?.text == "No tasks were retried. 1 skipped: \(RetryPlan.repeated)")
     }
 
     @Test(.timeLimit(.minutes(1))) func aLargeActionShowsItsProgressAndCanBeCancelled() async throws {

@@ -1,5 +1,6 @@
 import ChardHistory
 import ChardMonitorModel
+import ServiceLifecycle
 import Synchronization
 
 /// Runs large bulk actions in the background, one at a time, and keeps their progress for the Tasks page.
@@ -30,7 +31,11 @@ final class BulkJobs: Sendable {
         _ monitor: Monitor,
         _ work: @escaping @Sendable (Advance) async throws -> String
     ) async throws -> String {
-        guard ids.count > BulkTasks.most else { return try await work { _ in true } }
+        guard ids.count > BulkTasks.most else {
+            // The web server waits for this request before it stops.
+            let outcome = try await work { _ in !Task.isShuttingDownGracefully }
+            return Task.isShuttingDownGracefully ? "Cancelled. \(outcome)" : outcome
+        }
         let title = "\(verb) \(Format.number(ids.count, "task"))"
         try last.withLock { job in
             if job?.jobRuns == true {

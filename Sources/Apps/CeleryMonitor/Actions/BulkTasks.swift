@@ -7,6 +7,7 @@ import ChardMonitorModel
 struct BulkTasks: Sendable {
     /// Tasks that can be marked, and that one request handles itself. More go to `BulkJobs`.
     static let most = 1000
+    static let unknown = "It may still be queued, but may also have run. Find it under Unknown."
 
     /// Of a search they are found by `find`.
     private(set) var ids: [String]
@@ -50,9 +51,11 @@ struct BulkTasks: Sendable {
             let page = try await monitor.history.tasks(filter, after: next, limit: Self.most)
             let repeated = try await monitor.history.repetitions(of: page.tasks.map(\.id))
             for task in page.tasks {
-                // A task that has not been seen to start may still be queued.
-                let phases = [nil, rules.phase(of: task), task.isOrphaned && task.started == nil ? .queued : nil]
-                guard phases.contains(query.phase) else { continue }
+                guard query.phase == nil || rules.phase(of: task) == query.phase else {
+                    // It may still be queued, but the page has not counted it, and it may have run.
+                    if query.phase == .queued, task.isOrphaned, task.started == nil { skipped.add(Self.unknown) }
+                    continue
+                }
                 if let reason = objection(task, repeated[task.id] != nil) { skipped.add(reason) } else { ids.append(task.id) }
             }
             next = page.next
@@ -83,7 +86,7 @@ struct TasksRetry: Action {
     mutating func prepare(_ monitor: Monitor) async throws {
         try await tasks.find(in: monitor) { [includesRepeated] task, isRepeated in
             guard task.isEnded else { return RetryPlan.unfinished }
-            return isRepeated && !includesRepeated ? "Already retried. Select a task to retry it again." : nil
+            return isRepeated && !includesRepeated ? RetryPlan.repeated : nil
         }
     }
 
@@ -95,12 +98,16 @@ struct TasksRetry: Action {
 
     private func retry(_ monitor: Monitor, as identity: Identity, _ advance: BulkJobs.Advance) async throws -> String {
         var (retries, skipped, sent, steps) = (TaskRetries(monitor), tasks.skipped, 0, 0)
+        // Somebody may retry one of them meanwhile.
+        let isFirst = tasks.query != nil && !includesRepeated
         for (index, id) in tasks.ids.enumerated() {
             guard advance(index) else { break }
             // The workers are asked about a part at a time.
             if index % BulkTasks.most == 0 { retries = TaskRetries(monitor, ids: tasks.part(from: index)) }
             do {
-                if case .step = try await retries.retry(id, as: identity, orElse: choice) { steps += 1 }
+                if case .step = try await retries.retry(id, as: identity, orElse: choice, isFirst: isFirst) {
+                    steps += 1
+                }
                 sent += 1
             } catch PageError.badRequest(let text), PageError.notFound(let text) {
                 skipped.add(text)

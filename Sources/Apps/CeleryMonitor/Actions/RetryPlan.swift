@@ -17,6 +17,7 @@ enum RetryPlan: Sendable {
 
     static let unfinished = "It has not finished, so a retry could run it twice."
     static let underWay = "A retry of it is already under way."
+    static let repeated = "Already retried. Select a task to retry it again."
     static let unreported = "The monitor can only retry tasks for which it has received events."
     static let requeued = "Its message was requeued, so it runs again without a retry."
     static let sentAgain = "It may have sent its next attempt or a replacement, which runs without a retry."
@@ -154,16 +155,19 @@ struct TaskRetries: Sendable {
     /// - Parameters:
     ///   - queue: Where it must go.
     ///   - choice: Where it goes if its own queue is unknown.
+    ///   - isFirst: Whether to skip it if it has been retried before.
     /// - Throws: `PageError.badRequest` or `.notFound` with the reason why it was skipped.
     mutating func retry(
         _ id: String,
         as identity: Identity,
         queue: String? = nil,
         orElse choice: RetryQueue.Choice? = nil,
-        consent: Consent = Consent()
+        consent: Consent = Consent(),
+        isFirst: Bool = false
     ) async throws -> Outcome {
-        let (task, stored, _) = try await read(id)
+        let (task, stored, failure) = try await read(id)
         let earlier = try await monitor.history.repetitions(of: [id])[id] ?? []
+        if isFirst, !earlier.isEmpty { throw PageError.badRequest(RetryPlan.repeated) }
         switch await plan(for: task, stored: stored, earlier: earlier) {
         case .refused(let reason): throw PageError.badRequest(reason)
         case .step(let process, let step):
@@ -174,6 +178,10 @@ struct TaskRetries: Sendable {
         case .copy(_, let warning?, _) where !consent.isLost:
             throw PageError.badRequest("\(warning) To retry it anyway, confirm on its page (lost=yes in the API).")
         case .copy(var repetition, let warning, let risk):
+            // The event has only a text for display, which may differ from the stored arguments.
+            if let failure, monitor.celery.configuration.resultBackend.extended {
+                throw PageError.badRequest("Its arguments are in its stored result, which cannot be read: \(failure)")
+            }
             if task.state == "SUCCESS" || stored?.status == .success {
                 if consent.isLost { throw PageError.badRequest("It is no longer lost: it has succeeded.") }
                 if consent.acceptsRevoked, risk == nil {

@@ -31,9 +31,10 @@ struct TaskCensus: Sendable {
     }
 
     /// Celery's workers list waiting tasks with their whole arguments, which can exhaust their memory. Their
-    /// prefetch count includes the tasks with an ETA.
+    /// prefetch count includes the tasks with an ETA. A small process cannot hold large arguments, so it may list more.
     static func holdsTooMany(stats: CeleryMap) -> Bool {
-        let slots = min(max(stats["pool"]?["max-concurrency"]?.intValue ?? 0, 0), 100)
+        let isSmall = stats["rusage"]?["maxrss"]?.intValue ?? .max < 256 * 1024
+        let slots = isSmall ? min(max(stats["pool"]?["max-concurrency"]?.intValue ?? 0, 0), 100) : 0
         return stats["chard"] == nil && !(1...128 + 4 * slots).contains(stats["prefetch_count"]?.intValue ?? 0)
     }
 
