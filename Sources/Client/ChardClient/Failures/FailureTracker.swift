@@ -34,8 +34,12 @@ package final class FailureTracker: Sendable {
     ///   - what: The operation, for the log.
     ///   - error: Its description identifies the failure.
     ///   - isBypassed: Whether a fallback does the work meanwhile.
-    package func note(_ what: @autoclosure () -> String, _ error: any Error, isBypassed: Bool = false) {
-        let now = MonotonicTime.now
+    package func note(
+        _ what: @autoclosure () -> String,
+        _ error: any Error,
+        isBypassed: Bool = false,
+        at now: MonotonicTime = .now
+    ) {
         let text = "\(error)"
         let line = state.withLock { failures -> String? in
             if var failure = failures[text] {
@@ -83,12 +87,17 @@ package final class FailureTracker: Sendable {
     }
 
     /// An error that needs an operator counts at once, and others only if they persist.
-    package var verdict: ProcessHealth.Verdict {
-        let now = MonotonicTime.now
+    package var verdict: ProcessHealth.Verdict { verdict(at: .now) }
+
+    package func verdict(at now: MonotonicTime) -> ProcessHealth.Verdict {
         let present = state.withLock { failures in
             failures.values.filter { now.nanoseconds(since: $0.last) <= Self.expiry }
         }
-        let lasting = present.filter { $0.needsOperator || now.nanoseconds(since: $0.began) > Self.gracePeriod }
+        let lasting = present.filter { failure in
+            // A brief failure is remembered for longer than the grace period, although it has ended.
+            let isBrief = failure.last.nanoseconds(since: failure.began) < Self.gracePeriod / 2
+            return failure.needsOperator || !isBrief && now.nanoseconds(since: failure.began) > Self.gracePeriod
+        }
         let first = lasting.min {
             ($0.isBypassed ? 1 : 0, $0.began.nanoseconds) < ($1.isBypassed ? 1 : 0, $1.began.nanoseconds)
         }
