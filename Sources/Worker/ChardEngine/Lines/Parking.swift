@@ -12,7 +12,6 @@ final class Parking: EngineComponent {
     struct Message: Sendable {
         var run: TaskRun
         var line: FlowLine
-        var headers: CeleryMap
         /// What was last sent for it.
         var copy: BrokerMessage?
 
@@ -39,21 +38,10 @@ final class Parking: EngineComponent {
         (self.resources, self.flow, self.table) = (resources, flow, table)
     }
 
-    /// The line must count them as on their way already.
-    func park(_ runs: [TaskRun], in line: FlowLine) {
+    /// The line must count them as on their way already. It does not use the table, whose lock the caller holds.
+    func park(_ runs: some Collection<TaskRun>, in line: FlowLine) {
         broker.movingCount.add(runs.count, ordering: .relaxed)
-        for run in runs {
-            let (delivery, message) = (run.delivery, run.message)
-            var headers = run.waitingHeaders(clock)
-            headers[ParkedMessage.lineHeader] = .string(line.text)
-            headers[ParkedMessage.turnHeader] = .null
-            // Monitors would otherwise not see it until it starts.
-            if events.isEnabled, run.known.rules.sendsEvents, message.retries == 0, !message.isTold {
-                if !delivery.isAnnounced { events.received(message, from: delivery.lane.queue.name) }
-                headers[TaskMessage.toldHeader] = true
-            }
-            if flow.park(Message(run: run, line: line, headers: headers)) { startParking() }
-        }
+        for run in runs where flow.park(Message(run: run, line: line)) { startParking() }
     }
 
     /// Lets later messages be parked without waiting for this one. A second call does nothing.
@@ -138,9 +126,7 @@ final class Parking: EngineComponent {
         for (index, token) in await resources.tokens.tokens(ofMoved: all.map(\.run)).enumerated() {
             let (one, queue) = (all[index], all[index].delivery.lane.queue)
             await celery.note(one.run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
-            var copy =
-                try one.copy?.repeated
-                ?? one.run.copy(at: context, adding: one.headers, token: token, mayExpire: false)
+            var copy = try one.copy?.repeated ?? firstCopy(of: one, token: token)
             copy.routingKey = ParkedMessage.holdingQueue(assigned[one.key]?.holdingQueue ?? 0, of: queue.name)
             all[index].copy = copy
             copies.append((copy, queue))
@@ -155,6 +141,19 @@ final class Parking: EngineComponent {
         let refused = failures.filter { $0.error.kind == .denied && sorted[$0.index].mayStay }.map(\.index)
         keepInMemory(refused.map { all[$0] })
         return failed.subtracting(refused).sorted().map { all[$0] }
+    }
+
+    private func firstCopy(of one: Message, token: MessageToken?) throws -> BrokerMessage {
+        let (run, message) = (one.run, one.run.message)
+        var headers = run.waitingHeaders(clock)
+        headers[ParkedMessage.lineHeader] = .string(one.line.text)
+        headers[ParkedMessage.turnHeader] = .null
+        // Monitors would otherwise not see it until it starts.
+        if events.isEnabled, run.known.rules.sendsEvents, message.retries == 0, !message.isTold {
+            if !one.delivery.isAnnounced { events.received(message, from: one.delivery.lane.queue.name) }
+            headers[TaskMessage.toldHeader] = true
+        }
+        return try run.copy(at: context, adding: headers, token: token, mayExpire: false)
     }
 
     private func assignment(of key: LineKey) async throws -> Assignments.Value {

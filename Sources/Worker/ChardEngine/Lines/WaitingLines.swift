@@ -32,13 +32,14 @@ package final class WaitingLines: EngineComponent {
         )
         let end = clock.now.advanced(by: patience.time)
         let rank = table.scale(of: key).rank(run.delivery.batch, run.delivery.index)
-        let leaving = table.update(key) { line -> [TaskRun] in
+        let isHeld = table.update(key) { line in
             line.rank = rank.map { line.isWaiting ? max($0, line.rank ?? $0) : $0 }
             line.hold(run, until: end)
             let stays = !line.isParked && hasRoom && line.held.count <= patience.count
-            return stays || !mayPark ? [] : takeHeld(&line)
+            if !stays, mayPark { parkHeld(&line, key) }
+            return !line.held.isEmpty
         }
-        if leaving.isEmpty { setTimer(of: key, to: end) } else { parking.park(leaving, in: line) }
+        if isHeld { setTimer(of: key, to: end) }
     }
 
     /// For a message that was called, and that a gate wants to see again. It stays first, so that its line is not fetched
@@ -59,9 +60,10 @@ package final class WaitingLines: EngineComponent {
         lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(line.isRate && lane.dropsMessages)
     }
 
-    private func takeHeld(_ line: inout WaitingLine) -> [TaskRun] {
+    /// It runs under the table's lock. Otherwise a message that joins on another thread could be parked before these.
+    private func parkHeld(_ line: inout WaitingLine, _ key: LineKey) {
         line.parkingCount += line.held.count
-        return Array(exchange(&line.held, with: []))
+        parking.park(exchange(&line.held, with: []), in: key.line)
     }
 
     // MARK: Time
@@ -88,17 +90,16 @@ package final class WaitingLines: EngineComponent {
     private func look(at key: LineKey) {
         let (lane, now) = (pool.lanes[key.lane], clock.now)
         let mayPark = mayPark(key.line, lane)
-        let (leaving, spare, next) = table.update(key) { line in
+        let (spare, next) = table.update(key) { line in
             line.limit = .max
             line.unblock()
             // Its call waits behind a long task.
             let spare = line.spare.map(permits.slots.isFresh) == false ? line.spare.take() : nil
-            let leaving = mayPark && now >= line.heldUntil ? takeHeld(&line) : []
+            if mayPark, now >= line.heldUntil { parkHeld(&line, key) }
             let next = line.held.isEmpty ? nil : [line.notBefore, line.heldUntil].first { $0 > now }
-            return (leaving, spare, next)
+            return (spare, next)
         }
         if let spare { permits.slots.free(spare, lane) }
-        parking.park(leaving, in: key.line)
         if let next { setTimer(of: key, to: next) }
     }
 

@@ -86,7 +86,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
         hooks.withLock { $0 = Hooks(handle: handle, idle: idle) }
     }
 
-    /// Gives each delivery a ticket as a runner takes it: only here are they still in their order. `issue` must not call the pool.
+    /// Gives each delivery a ticket as it is taken out: only here are they still in their order. `issue` must not call the pool.
     func issueTickets(_ issue: @escaping @Sendable (_ lane: Int) -> Int?) {
         state.withLock { $0.issueTicket = issue }
     }
@@ -134,8 +134,19 @@ package final class RunnerPool: TaskExecutor, Sendable {
         state.withLock { $0.dispatch.takeUnscreened(limit, receivedBy: time) }
     }
 
-    func finishScreening(lane: Int, removing numbers: Set<Int>, decoded: [Int: TaskMessage]) -> Set<Int> {
-        state.withLock { $0.dispatch.finishScreening(lane: lane, removing: numbers, decoded: decoded) }
+    /// - Parameter inLines: Those of `numbers` that need a ticket, so that none that a runner takes later overtakes them.
+    func finishScreening(
+        lane: Int,
+        removing numbers: Set<Int>,
+        inLines: [Int],
+        decoded: [Int: TaskMessage]
+    ) -> (removed: Set<Int>, tickets: [Int: Int]) {
+        state.withLock { state in
+            let removed = state.dispatch.finishScreening(lane: lane, removing: numbers, decoded: decoded)
+            var tickets: [Int: Int] = [:]
+            for number in inLines where removed.contains(number) { tickets[number] = state.issueTicket?(lane) }
+            return (removed, tickets)
+        }
     }
 
     func excludeFromScreening(lane: Int) { state.withLock { $0.dispatch.excludeFromScreening(lane: lane) } }

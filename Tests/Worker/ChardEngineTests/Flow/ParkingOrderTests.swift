@@ -1,3 +1,7 @@
+import ChardAMQP
+import ChardIO
+import ChardTestWaiting
+import Synchronization
 import Testing
 
 @testable import ChardEngine
@@ -17,6 +21,32 @@ import Testing
         #expect(order.take(2) == ["slow", "quick"])
         #expect(order.take(2) == ["paused"])
         #expect(order.take(2).isEmpty)
+    }
+
+    @Test func aScreenedMessageIsNotOvertakenByOneThatGetsASlot() throws {
+        let pool = RunnerPool(lanes: [(priority: 5, slots: 1)], totalSlots: nil, maxRunners: 2, hasThreads: false)
+        defer { pool.stop() }
+        let order = Mutex(ParkingOrder<Int>())
+        let taken = Tally<Int?>()
+        pool.connect(handle: { entry, _, _, _ in taken.add(entry.ticket) }, idle: {})
+        pool.issueTickets { _ in order.withLock { $0.reserve() } }
+        let batch = DeliveryBatch(bytes: [], deliveries: [])
+        for index in 0..<3 { pool.push(PriorityDispatch.Entry(batch: batch, index: index, epoch: 1), lane: 0) }
+        #expect(pool.step())
+        let (_, _, candidates) = try #require(pool.takeUnscreened(1, receivedBy: .distantFuture))
+        let number = candidates[0].number
+        let screened = pool.finishScreening(lane: 0, removing: [number], inLines: [number], decoded: [:])
+        pool.finished(lane: 0)
+        #expect(pool.step())
+        let tickets = [taken.values[0], screened.tickets[number], taken.values[1]]
+        let parked = order.withLock { order in
+            [2, 0, 1].map { index in
+                order.add(index, at: tickets[index])
+                if let ticket = tickets[index] { order.release(ticket) }
+                return order.take(10)
+            }
+        }
+        #expect(parked == [[], [0], [1, 2]])
     }
 
     @Test func oneWhoHasGotASlotHoldsNobodyUp() {
