@@ -133,6 +133,7 @@ struct TenantMoveTests {
                 var kills = 0
                 var limit = 0.1
                 while try await program.run(moves, killedAfter: .seconds(limit)) != 0 {
+                    try #require(limit < 600, "the mover fails without being killed")
                     limit *= Self.growth
                     kills += 1
                 }

@@ -5,6 +5,7 @@ import Testing
 @testable import ChardChildProcesses
 
 /// Real processes: what they are given, how they end, and what they leave behind.
+@Suite(.timeLimit(.minutes(5)))
 struct ChildProcessTests {
     /// What a command wrote and how it ended.
     private struct Result: Sendable {

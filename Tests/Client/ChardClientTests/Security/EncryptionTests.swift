@@ -50,13 +50,14 @@ private func contains(_ bytes: [UInt8], _ text: String) -> Bool {
         #expect(try Ciphertext.decrypt(one[...]) == plain)
     }
 
-    @Test func theReportOfAnUnusableKeyFileMayUseTheKeys() async throws {
+    @Test(.timeLimit(.minutes(5))) func theReportOfAnUnusableKeyFileMayUseTheKeys() async throws {
         let keys = try Keys()
         let ring = try keys.ring
         let unknown = Array("chard:1:00000000:".utf8) + ring.encrypt(secret).dropFirst("chard:1:00000000:".count)
-        try "not a key".write(toFile: keys.path, atomically: true, encoding: .utf8)
         let (reports, report) = AsyncStream.makeStream(of: String.self)
+        // First, because a problem is reported only once, and any other test can make this ring read its file.
         ring.onProblem { [unowned ring] in report.yield(ring.encrypt($0)) }
+        try "not a key".write(toFile: keys.path, atomically: true, encoding: .utf8)
         // An unknown key makes every ring read its file again.
         #expect(throws: DecryptionError.self) { try Ciphertext.decrypt(unknown[...]) }
         let line = try #require(await reports.first { _ in true })

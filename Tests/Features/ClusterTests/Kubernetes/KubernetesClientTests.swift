@@ -7,6 +7,7 @@ import Testing
 
 @testable import Cluster
 
+@Suite(.timeLimit(.minutes(5)))
 struct KubernetesClientTests {
     private let api = StandInAPI()
 

@@ -7,6 +7,7 @@ import Testing
 @testable import ChardEngine
 
 /// What runners put in comes out once and in order, with the commands that store it.
+@Suite(.timeLimit(.minutes(5)))
 struct OutboxTests {
     private let commands = RedisResultCommands(keyPrefix: "", expires: .seconds(60))
 

@@ -10,6 +10,7 @@ import Testing
 @testable import ChardEngine
 
 /// A real child, of the example worker, without a broker: jobs, and every way to end one.
+@Suite(.timeLimit(.minutes(5)))
 struct PoolChildTests {
     private static let program = URL(fileURLWithPath: CommandLine.arguments[0]).deletingLastPathComponent()
         .appendingPathComponent("example-worker").path
