@@ -137,12 +137,20 @@ def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: 
         "failed: swift-build: One.swift:1:1: error: no such module", "0 passed, 1 failed"]
 
 
-def test_swift_tests_that_crash_end_the_step_although_their_server_lives_on(tmp_path: Path) -> None:
+@pytest.mark.parametrize("status, reason", [(139, "ended with status 139"), (124, "timed out in hangs()")])
+def test_swift_tests_that_crash_or_hang_end_the_step_although_their_server_lives_on(
+        tmp_path: Path, status: int, reason: str) -> None:
+    output = """◇ Test run started.
+◇ Test hangs() started.
+◇ Test ends(n:) started.
+◇ Test case passing 1 argument n → 1 to ends(n:) started.
+✔ Test ends(n:) with 1 test case passed after 0.001 seconds.
+The last line"""
     stand_ins = {
         "scripts/swift": "",
         "scripts/install": "",
         "scripts/services": "mkdir -p .run/test; touch .run/test/ENV; echo 12 >.run/test/servers",
-        ".build/debug/chardPackageTests.xctest": "sleep 300 & echo $! >server; echo 'Program crashed'; exit 139",
+        ".build/debug/chardPackageTests.xctest": f"sleep 300 & echo $! >server; echo '{output}'; exit {status}",
     }
     for name, text in stand_ins.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -156,8 +164,8 @@ def test_swift_tests_that_crash_end_the_step_although_their_server_lives_on(tmp_
                                env={"PATH": f"{tmp_path}/scripts:{os.environ['PATH']}", "HOME": str(tmp_path)})
     finally:
         os.kill(int((tmp_path / "server").read_text()), signal.SIGKILL)
-    assert "Program crashed" in ended.stdout
-    assert ended.stdout.splitlines()[-2:] == ["failed: swift: ended with status 139", "0 passed, 1 failed"]
+    assert "The last line" in ended.stdout
+    assert ended.stdout.splitlines()[-2:] == [f"failed: swift: {reason}", "0 passed, 1 failed"]
 
 
 def test_swift_tests_that_waited_for_their_turn_are_not_the_slowest(tmp_path: Path) -> None:
