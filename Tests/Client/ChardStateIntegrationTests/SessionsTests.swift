@@ -181,17 +181,21 @@ struct SessionsTests {
         }
     }
 
+    /// It has its own server, because a flush interrupts the broker sessions of other tests.
     @Test func aServerThatForgotTheScriptsIsGivenThem() async throws {
-        try await StateUnderTest.store { store async throws in
-            try await StateUnderTest.client { client async throws in
-                let prefix = StateUnderTest.name()
-                try await store.sessions.create("\(prefix)-0", .text("0"))
-                _ = try await client.send(RedisCommand("SCRIPT", "FLUSH"))
-                let many = (1..<50).map { (name: "\(prefix)-\($0)", data: [UInt8].text("\($0)")) }
-                #expect(try await store.sessions.createMany(many).isEmpty)
-                _ = try await client.send(RedisCommand("SCRIPT", "FLUSH"))
-                try await store.sessions.update("\(prefix)-0") { $0.data + .text("1") }
-                #expect(try await store.sessions.readMany((0..<50).map { "\(prefix)-\($0)" }).count == 50)
+        try await RedisServerProcess.run { server async throws in
+            try await StateUnderTest.store(server.url) {
+                $0.timeout = .seconds(15)
+            } _: { store async throws in
+                try await StateUnderTest.client(server.url) { client async throws in
+                    try await store.sessions.create("s-0", .text("0"))
+                    _ = try await client.send(RedisCommand("SCRIPT", "FLUSH"))
+                    let many = (1..<50).map { (name: "s-\($0)", data: [UInt8].text("\($0)")) }
+                    #expect(try await store.sessions.createMany(many).isEmpty)
+                    _ = try await client.send(RedisCommand("SCRIPT", "FLUSH"))
+                    try await store.sessions.update("s-0") { $0.data + .text("1") }
+                    #expect(try await store.sessions.readMany((0..<50).map { "s-\($0)" }).count == 50)
+                }
             }
         }
     }
