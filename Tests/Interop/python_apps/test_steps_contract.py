@@ -215,7 +215,7 @@ def test_a_checkpoint_waits_for_a_broken_connection_and_a_full_redis(site, queue
     eventually(lambda: on.effects, what="the task's start")
     if on.queue == "celery":
         # Celery's worker exits if a full Redis rejects its early acknowledgement.
-        id = on.ids[-1].encode()
+        id = on.ids[-1]
         eventually(lambda: not any(id in one for one in redis.hvals("staging:unacked")), what="the acknowledgement")
     # Redis holds the write back, so that its connection can be cut before the reply.
     redis.client_pause(60_000, all=False)
