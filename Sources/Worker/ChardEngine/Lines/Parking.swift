@@ -12,6 +12,8 @@ final class Parking: EngineComponent {
     struct Message: Sendable {
         var run: TaskRun
         var line: FlowLine
+        /// Whether monitors have been told of it.
+        var isTold = false
         /// What was last sent for it.
         var copy: BrokerMessage?
 
@@ -38,7 +40,7 @@ final class Parking: EngineComponent {
         (self.resources, self.flow, self.table) = (resources, flow, table)
     }
 
-    /// The line must count them as on their way already. It does not use the table, whose lock the caller holds.
+    /// The line must count them as on their way already. The caller holds the table's lock, so this only queues them.
     func park(_ runs: some Collection<TaskRun>, in line: FlowLine) {
         broker.movingCount.add(runs.count, ordering: .relaxed)
         for run in runs where flow.park(Message(run: run, line: line)) { startParking() }
@@ -81,7 +83,7 @@ final class Parking: EngineComponent {
     }
 
     private func park(_ all: [Message]) async {
-        var left = all.sorted {
+        var left = all.map(announced).sorted {
             ($0.key.lane, $0.delivery.frame.deliveryTag) < ($1.key.lane, $1.delivery.frame.deliveryTag)
         }
         var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
@@ -144,16 +146,20 @@ final class Parking: EngineComponent {
     }
 
     private func firstCopy(of one: Message, token: MessageToken?) throws -> BrokerMessage {
-        let (run, message) = (one.run, one.run.message)
-        var headers = run.waitingHeaders(clock)
+        var headers = one.run.waitingHeaders(clock)
         headers[ParkedMessage.lineHeader] = .string(one.line.text)
         headers[ParkedMessage.turnHeader] = .null
-        // Monitors would otherwise not see it until it starts.
-        if events.isEnabled, run.known.rules.sendsEvents, message.retries == 0, !message.isTold {
-            if !one.delivery.isAnnounced { events.received(message, from: one.delivery.lane.queue.name) }
-            headers[TaskMessage.toldHeader] = true
-        }
-        return try run.copy(at: context, adding: headers, token: token, mayExpire: false)
+        if one.isTold { headers[TaskMessage.toldHeader] = true }
+        return try one.run.copy(at: context, adding: headers, token: token, mayExpire: false)
+    }
+
+    /// Monitors would otherwise not see it until it starts.
+    private func announced(_ one: Message) -> Message {
+        let message = one.run.message
+        var one = one
+        one.isTold = events.isEnabled && one.run.known.rules.sendsEvents && message.retries == 0 && !message.isTold
+        if one.isTold, !one.delivery.isAnnounced { events.received(message, from: one.delivery.lane.queue.name) }
+        return one
     }
 
     private func assignment(of key: LineKey) async throws -> Assignments.Value {

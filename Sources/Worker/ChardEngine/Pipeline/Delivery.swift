@@ -16,7 +16,7 @@ package struct Delivery: Sendable {
     /// Whether monitors have been told that it is here.
     let isAnnounced: Bool
     /// Its place among those that may have to wait for their turn; see `ParkingOrder`.
-    var ticket: Int?
+    let ticket: Int?
     let receivedAt: MonotonicTime?
     /// The lease that takes the broker's place, where the task has one.
     package let hold: LeaseHold?

@@ -32,12 +32,22 @@ extension Intake {
 
     /// Nil if the message cannot be decoded, or names no task of this worker. A slot deals with those.
     func slotlessRun(of entry: PriorityDispatch.Entry, lane: Int) -> TaskRun? {
-        var delivery = Delivery(entry, lane: parts.pool.lanes[lane])
-        delivery.hasSlot = false
+        let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
         guard let message = entry.message ?? (try? context.decode(delivery)),
             let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         else { return nil }
-        let holds = parts.flow.holds(of: delivery, message, known)
+        return slotlessRun(of: entry, lane: lane, message, known, parts.flow.holds(of: delivery, message, known))
+    }
+
+    func slotlessRun(
+        of entry: PriorityDispatch.Entry,
+        lane: Int,
+        _ message: TaskMessage,
+        _ known: KnownTask,
+        _ holds: Holds?
+    ) -> TaskRun {
+        var delivery = Delivery(entry, lane: parts.pool.lanes[lane])
+        delivery.hasSlot = false
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
         run.state.withLock { $0.passed = entry.passed }
         return run
@@ -73,6 +83,7 @@ extension Intake {
 
     private func putBack(_ runs: [TaskRun]) {
         for run in runs {
+            parts.lines.parking.releasePlace(of: run.delivery)
             guard !parts.broker.isDraining.load(ordering: .relaxed) else {
                 parts.broker.giveBack(run.delivery)
                 continue

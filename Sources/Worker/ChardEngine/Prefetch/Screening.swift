@@ -103,22 +103,25 @@ package final class Screening: EngineComponent {
             }
         }
         self.staying.withLock { [staying] in $0[lane] = staying }
-        let (removed, tickets) = pool.runners.finishScreening(
+        let removed = pool.runners.finishScreening(
             lane: lane,
             removing: Set(leaving.map(\.number)),
-            inLines: leaving.filter { $0.line != nil }.map(\.number),
+            ordered: leaving.filter(\.isOrdered).map(\.number),
             decoded: messages
         )
         hasFound.store(!removed.isEmpty, ordering: .relaxed)
         readAhead.noteParked(
-            leaving.count { $0.line?.isLimit == true && removed.contains($0.number) },
+            leaving.count { $0.line?.isLimit == true && removed[$0.number] != nil },
             in: pool.lanes[lane]
         )
-        for one in leaving where removed.contains(one.number) {
+        for one in leaving {
+            // The entry may have been announced since it was screened, and has its ticket now.
+            guard let entry = removed[one.number] else { continue }
+            let run = intake.slotlessRun(of: entry, lane: lane, one.run.message, one.run.known, one.run.holds)
             if one.isOrdered {
-                await intake.handleWithoutSlot(tickets[one.number].map(one.run.withTicket) ?? one.run, line: one.line)
+                await intake.handleWithoutSlot(run, line: one.line)
             } else {
-                broker.inBackground(clock) { await self.intake.handleWithoutSlot(one.run, line: nil) }
+                broker.inBackground(clock) { await self.intake.handleWithoutSlot(run, line: nil) }
             }
         }
     }
@@ -150,17 +153,5 @@ package final class Screening: EngineComponent {
         if lines.table.read(LineKey(lane: run.delivery.lane.index, line: line), \.isParked) == true { return true }
         guard count >= room, let received = (first ?? run).delivery.receivedAt else { return false }
         return clock.now >= received.advanced(by: Self.patience)
-    }
-}
-
-extension TaskRun {
-    /// For a run that has passed no gate yet.
-    fileprivate func withTicket(_ ticket: Int) -> TaskRun {
-        var delivery = delivery
-        delivery.ticket = ticket
-        let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
-        let passed = state.withLock(\.passed)
-        run.state.withLock { $0.passed = passed }
-        return run
     }
 }

@@ -37,7 +37,7 @@ package struct PriorityDispatch {
         /// Whether it waited already when somebody looked.
         var wasSeen = false
         var passed = GateRecord()
-        /// What it was given when a runner took it; see `RunnerPool.issueTickets`.
+        /// What it was given when it was taken out; see `RunnerPool.issueTickets`.
         var ticket: Int?
         /// Grows within its lane.
         fileprivate var number = 0
@@ -328,14 +328,14 @@ package struct PriorityDispatch {
     }
 
     /// Removes the entries with these numbers, unless they have started. Returns those that it has removed.
-    mutating func finishScreening(lane: Int, removing numbers: Set<Int>, decoded: [Int: TaskMessage]) -> Set<Int> {
+    mutating func finishScreening(lane: Int, removing numbers: Set<Int>, decoded: [Int: TaskMessage]) -> [Int: Entry] {
         lanes[lane].inScreening = 0
-        guard let first = (Array(numbers) + decoded.keys).min() else { return [] }
+        guard let first = (Array(numbers) + decoded.keys).min() else { return [:] }
         let range = min(lanes[lane].place(of: first), lanes[lane].screened)..<lanes[lane].screened
-        var (kept, removed) = ([Entry](), Set<Int>())
+        var (kept, removed) = ([Entry](), [Int: Entry]())
         for var entry in lanes[lane].waiting[range] {
             entry.message = entry.message ?? decoded[entry.number]
-            if numbers.contains(entry.number) { removed.insert(entry.number) } else { kept.append(entry) }
+            if numbers.contains(entry.number) { removed[entry.number] = entry } else { kept.append(entry) }
         }
         lanes[lane].waiting.replaceSubrange(range, with: kept)
         lanes[lane].screened -= removed.count

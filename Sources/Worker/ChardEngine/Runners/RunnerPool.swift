@@ -134,18 +134,17 @@ package final class RunnerPool: TaskExecutor, Sendable {
         state.withLock { $0.dispatch.takeUnscreened(limit, receivedBy: time) }
     }
 
-    /// - Parameter inLines: Those of `numbers` that need a ticket, so that none that a runner takes later overtakes them.
+    /// - Parameter ordered: Those of `numbers` that need a ticket, so that none that a runner takes later overtakes them.
     func finishScreening(
         lane: Int,
         removing numbers: Set<Int>,
-        inLines: [Int],
+        ordered: [Int],
         decoded: [Int: TaskMessage]
-    ) -> (removed: Set<Int>, tickets: [Int: Int]) {
+    ) -> [Int: PriorityDispatch.Entry] {
         state.withLock { state in
-            let removed = state.dispatch.finishScreening(lane: lane, removing: numbers, decoded: decoded)
-            var tickets: [Int: Int] = [:]
-            for number in inLines where removed.contains(number) { tickets[number] = state.issueTicket?(lane) }
-            return (removed, tickets)
+            var removed = state.dispatch.finishScreening(lane: lane, removing: numbers, decoded: decoded)
+            for number in ordered { removed[number]?.ticket = state.issueTicket?(lane) }
+            return removed
         }
     }
 

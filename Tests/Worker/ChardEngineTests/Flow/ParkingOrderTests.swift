@@ -35,10 +35,12 @@ import Testing
         #expect(pool.step())
         let (_, _, candidates) = try #require(pool.takeUnscreened(1, receivedBy: .distantFuture))
         let number = candidates[0].number
-        let screened = pool.finishScreening(lane: 0, removing: [number], inLines: [number], decoded: [:])
+        for _ in 0..<2 { pool.announceWaiting(limit: 10) { _, _ in } }
+        let screened = pool.finishScreening(lane: 0, removing: [number], ordered: [number], decoded: [:])[number]
+        #expect(screened?.isAnnounced == true, "or it would be announced again when it is parked")
         pool.finished(lane: 0)
         #expect(pool.step())
-        let tickets = [taken.values[0], screened.tickets[number], taken.values[1]]
+        let tickets = [taken.values[0], screened?.ticket, taken.values[1]]
         let parked = order.withLock { order in
             [2, 0, 1].map { index in
                 order.add(index, at: tickets[index])
