@@ -1,4 +1,5 @@
 import ChardIO
+import ChardTestSettings
 import Logging
 import Testing
 
@@ -10,7 +11,7 @@ struct FailureTrackerTests {
     /// - Parameter attempts: The seconds at which it failed.
     @Test(arguments: [([0], 11, true), ([0, 1, 3], 11, true), ([0, 1, 3, 6], 9, true), ([0, 1, 3, 6], 11, false)])
     func onlyALastingFailureFailsTheHealthCheck(attempts: [Int], second: Int, isFine: Bool) {
-        let tracker = FailureTracker(logger: Logger(label: "") { _ in SwiftLogNoOpLogHandler() })
+        let tracker = FailureTracker(logger: .silent)
         let start = MonotonicTime.now
         for attempt in attempts { tracker.note("storing", Outage(), at: start.advanced(by: .seconds(attempt))) }
         #expect((tracker.verdict(at: start.advanced(by: .seconds(second))) == .fine) == isFine)
