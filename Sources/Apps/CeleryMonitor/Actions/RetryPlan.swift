@@ -112,7 +112,14 @@ struct TaskRetries: Sendable {
     }
 
     /// Asks no workers. `retry` does that.
-    mutating func plan(for task: TaskRecord, stored: ResultMeta?, earlier: [Repetition]) async -> RetryPlan {
+    ///
+    /// - Parameter failure: Why its stored result cannot be read.
+    mutating func plan(
+        for task: TaskRecord,
+        stored: ResultMeta?,
+        earlier: [Repetition],
+        failure: String? = nil
+    ) async -> RetryPlan {
         let moments: [TaskMoment]
         do { moments = try await monitor.history.moments(task.id) } catch { return .refused(ActionRunner.text(error)) }
         let own = await stage(task.id, task, stored)
@@ -129,6 +136,10 @@ struct TaskRetries: Sendable {
         }
         let retry = await stage(ofRetry: earlier.last, of: task)
         guard retry.isOver else { return .refused(RetryPlan.underWay) }
+        // The event has only a text for display, which may differ from the stored arguments.
+        if let failure, monitor.celery.configuration.resultBackend.extended {
+            return .refused("Its arguments are in its stored result, which cannot be read: \(failure)")
+        }
         let risk = own == .revoked ? RetryPlan.revoked : retry == .revoked ? RetryPlan.revokedRetry : nil
         do {
             let repetition = try TaskRepetition(task, stored: stored, moments: moments)
@@ -168,7 +179,7 @@ struct TaskRetries: Sendable {
         let (task, stored, failure) = try await read(id)
         let earlier = try await monitor.history.repetitions(of: [id])[id] ?? []
         if isFirst, !earlier.isEmpty { throw PageError.badRequest(RetryPlan.repeated) }
-        switch await plan(for: task, stored: stored, earlier: earlier) {
+        switch await plan(for: task, stored: stored, earlier: earlier, failure: failure) {
         case .refused(let reason): throw PageError.badRequest(reason)
         case .step(let process, let step):
             try await steps.retry(process, by: identity.name)
@@ -178,10 +189,6 @@ struct TaskRetries: Sendable {
         case .copy(_, let warning?, _) where !consent.isLost:
             throw PageError.badRequest("\(warning) To retry it anyway, confirm on its page (lost=yes in the API).")
         case .copy(var repetition, let warning, let risk):
-            // The event has only a text for display, which may differ from the stored arguments.
-            if let failure, monitor.celery.configuration.resultBackend.extended {
-                throw PageError.badRequest("Its arguments are in its stored result, which cannot be read: \(failure)")
-            }
             if task.state == "SUCCESS" || stored?.status == .success {
                 if consent.isLost { throw PageError.badRequest("It is no longer lost: it has succeeded.") }
                 if consent.acceptsRevoked, risk == nil {
