@@ -78,10 +78,14 @@ struct MonitorCommand: AsyncParsableCommand {
         let membership = Task { [health = server.health] in
             for await url in listening.stream { companion?.begin(health, answeringAt: url) }
         }
+        // A service without a name is described by reflection, field by field, which is slow.
         var group = ServiceGroupConfiguration(
-            services: [server] + (companion.map { [Withdrawal(companion: $0)] } ?? []),
+            services: [.init(service: server, serviceName: "monitor")],
             logger: celery.logger
         )
+        if let companion {
+            group.services.append(.init(service: Withdrawal(companion: companion), serviceName: "withdrawal"))
+        }
         // For requests that wait for workers.
         group.maximumGracefulShutdownDuration = .seconds(5)
         let services = ServiceGroup(configuration: group)
