@@ -17,10 +17,11 @@ extension CollectionDefinition {
         tolerance = metric == .cosine ? 1e-5 : 0
 
         let defaults = ["ef_construction": 100, "ef_search": 100, "max_neighbors": 16]
-        let specialties = [
+        let changed = defaults.filter { name, value in (configuration["hnsw"][name].int ?? value) != value }
+        let specialties: [[String]] = [
             metadata.members.map(\.name.text).filter { $0 != "hnsw:space" }.map { "metadata.\($0)" },
             configuration["embedding_function"]["name"] == .null ? [] : ["embedding_function"],
-            defaults.filter { configuration["hnsw"][$0.key].int ?? $0.value != $0.value }.map { "hnsw.\($0.key)" },
+            changed.keys.map { "hnsw.\($0)" },
             schema["keys"].members.map(\.name.text).filter { !$0.hasPrefix("#") }.map { "schema.keys.\($0)" },
         ]
         specialty = specialties.joined().min()

@@ -43,13 +43,12 @@ extension CollectionDefinition {
 
         let usual: Set = ["size", "distance", "on_disk", "memory"]
         let defaults = ["m": 16, "ef_construct": 100]
-        let specialties = [
+        let changed = defaults.filter { name, value in (request["hnsw_config"][name].int ?? value) != value }
+        let specialties: [[String]] = [
             isUnnamed ? vectors.members.map(\.name.text).filter { !usual.contains($0) } : ["named vectors"],
             ["Cosine", "Euclid", "Dot"].contains(distance) ? [] : ["distance"],
             ["sparse_vectors", "quantization_config", "metadata"].filter { !request[$0].members.isEmpty },
-            defaults.filter { request["hnsw_config"][$0.key].int ?? $0.value != $0.value }.map {
-                "hnsw_config.\($0.key)"
-            },
+            changed.keys.map { "hnsw_config.\($0)" },
             // Workers create indexes on metadata keys when they need them.
             indexes.map(\.name.text).filter { !$0.hasPrefix("metadata.") }.map { "indexes.\($0)" },
             aliases.map { "aliases.\($0)" },
