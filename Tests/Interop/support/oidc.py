@@ -1,5 +1,6 @@
 """A small OpenID Connect provider: discovery, keys, authorization code with PKCE, RS256. It really checks what it is sent."""
 import base64
+import functools
 import hashlib
 import hmac
 import json
@@ -51,6 +52,12 @@ class Key:
         return f"{text}.{b64(signature)}"
 
 
+@functools.cache
+def first_key():
+    """All providers share it, because an RSA key takes up to a second to generate."""
+    return Key("first")
+
+
 def head(header, claims):
     return f"{b64(json.dumps(header).encode())}.{b64(json.dumps(claims).encode())}"
 
@@ -74,7 +81,7 @@ class Provider:
     client_id, client_secret = "chard", "provider-secret"
 
     def __init__(self):
-        self.keys, self.claims, self.codes, self.key_requests = [Key("first")], {}, {}, 0
+        self.keys, self.claims, self.codes, self.key_requests = [first_key()], {}, {}, 0
         self.spoil, self.signer = lambda claims: claims, None
         self.info, self.tokens, self.info_requests = None, set(), 0
         provider = self
