@@ -182,7 +182,8 @@ def test_the_plugin_accepts_a_suite_that_mocks_celery(stub, tmp_path):
     assert_passes(f"import sys\nfrom unittest import mock\n{stub}\ndef test_a(): pass\n", tmp_path)
 
 
-def test_pytest_does_not_compile_the_package_again(tmp_path):
+@pytest.mark.parametrize("start", ["import pytest", "import chard_worker, pytest"])
+def test_pytest_does_not_compile_the_package_again(start, tmp_path):
     source = """
 from importlib.machinery import SourceFileLoader
 from chard_worker._settings import routes
@@ -192,13 +193,13 @@ def test_a():
     import chard_worker.settings.routes as by_old_path
     assert isinstance(environment.__loader__, SourceFileLoader) and by_old_path is routes
 """
-    assert_passes(source, tmp_path)
+    assert_passes(source, tmp_path, ("-c", f"{start}; raise SystemExit(pytest.main())"))
 
 
-def assert_passes(source, tmp_path):
+def assert_passes(source, tmp_path, program=("-m", "pytest")):
     (tmp_path / "test_a.py").write_text(source)
     (tmp_path / "conftest.py").write_text('pytest_plugins = ["chard_worker.testing"]\n')
-    command = [sys.executable, "-m", "pytest", "-q", "-W", "error", "-p", "chard_worker.testing.plugin"]
+    command = [sys.executable, *program, "-q", "-W", "error", "-p", "chard_worker.testing.plugin"]
     environment = {"PYTHONPATH": str(ROOT / "python"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr

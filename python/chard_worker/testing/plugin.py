@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 
+from .. import _moved
+
 pytest_plugins = ["chard_worker.testing"]
 
 
@@ -19,6 +21,6 @@ class _OwnModules:
         return PathFinder.find_spec(name, path, target) if name.startswith("chard_worker.") else None
 
 
-# Directly before pytest's hook, so that the finder of moved modules stays first.
-if _hook := next((finder for finder in sys.meta_path if hasattr(finder, "mark_rewrite")), None):
-    sys.meta_path.insert(sys.meta_path.index(_hook), _OwnModules)
+sys.meta_path.insert(0, _OwnModules)
+# Again, because its finder must be the first.
+_moved.install()
