@@ -468,10 +468,10 @@ def test_the_log_and_health_report_a_permission_that_timers_lack(vhost, worker, 
         eventually(lambda: connection.execute("SELECT to_regclass('chard.processes')").fetchone()[0], WAIT,
                    what="the schema")
         eventually(lambda: health()[0] == 200, WAIT, what="a healthy worker")
-        # An error is logged once, by the first loop that gets it. So the other loop with updates keeps its column.
+        # An error is logged once, by the first loop that gets it. So the other loops keep their columns.
         with connection.transaction():
             connection.execute(f"REVOKE UPDATE ON chard.processes FROM {owner}")
-            connection.execute(f"GRANT UPDATE (poll_at) ON chard.processes TO {owner}")
+            connection.execute(f"GRANT UPDATE (poll_at, keys) ON chard.processes TO {owner}")
     process.wait_for_log(re.compile(r"ERROR.*running the timers of durable processes: .*permission denied"), WAIT)
     eventually(lambda: health()[0] == 503, WAIT, what="a failing health check")
     assert "permission denied for table processes" in health()[1]
