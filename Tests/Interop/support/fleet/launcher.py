@@ -107,7 +107,8 @@ def serve(address):
 
 
 def become(request):
-    os.setsid()
+    # Not a session: Linux shares CPU time equally between sessions, so the fleets would starve the tests beside them.
+    os.setpgid(0, 0)
     os.chdir(Path(request["log"]).parent)
     with open(os.devnull) as nothing, open(request["log"], "a") as log:
         for source, target in (nothing, 0), (log, 1), (log, 2):
