@@ -53,7 +53,7 @@ def test_sigkill_twenty_times_while_20000_tasks_run(services, worker, queue, bar
         else:
             load.send(bare.channel, count // kills)
             target = dice.randrange(1, count // kills)
-            eventually(lambda: bare.ready(queue) <= target, WAIT, every=0.001)
+            eventually(lambda: bare.ready(queue) <= target, WAIT, every=0.01)
             process.kill()
         process = worker(queue, prefetch=200, concurrency=8)
     again = load.all_succeed(redis, 180)
