@@ -279,13 +279,4 @@ public final class Worker: Service {
         }
         return isIdle()
     }
-
-    private func waitUntil(_ limit: Duration, _ condition: () -> Bool) async -> Bool {
-        let end = ContinuousClock.now + limit
-        while !condition() {
-            guard ContinuousClock.now < end else { return false }
-            try? await Task.sleep(for: .milliseconds(2))
-        }
-        return true
-    }
 }

@@ -23,6 +23,8 @@ extension WorkerCore {
                 return lane.wasCancelledByPause.store(true, ordering: .relaxed)
             }
             await broker.waitForRequests()
+            // Messages that are being parked now would arrive in their holding queues afterwards, and stay there.
+            _ = await waitUntil(.seconds(10)) { broker.movingCount.load(ordering: .acquiring) == 0 }
             await flow.waitingTasks.run(in: [lane])
         }
     }
