@@ -3,7 +3,6 @@ import http.server
 import os
 import re
 import shutil
-import socket
 import ssl
 import subprocess
 import sys
@@ -18,6 +17,7 @@ from engines import images
 from interop_fixtures import CHARD, clean_environment
 from package_under_test import RELEASES, Container, engine_with, linux_wheel
 from support.monitor import LISTENING, Client
+from support.ports import own_port
 from support.process import WorkerProcess
 from support.services import ROOT
 from support.waiting import eventually
@@ -212,8 +212,7 @@ def test_the_dockerfile_of_the_manual_runs_a_django_app(engine, tmp_path, shop, 
     recipe = re.search(r"^```dockerfile\n(.*?)^```", (ROOT / "deploy" / "README.md").read_text("utf-8"), re.M | re.S)[1]
     (tmp_path / "Dockerfile").write_text(recipe.replace('"proj"', '"shop"'))
     images.docker_build(engine, "shop", tmp_path / "Dockerfile", tmp_path)
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        health = {"CHARD_HEALTH_ADDRESS": "127.0.0.1", "CHARD_HEALTH_PORT": free.getsockname()[1]}
+    health = {"CHARD_HEALTH_ADDRESS": "127.0.0.1", "CHARD_HEALTH_PORT": own_port()}
     variables = [f"--env={key}={value}" for key, value in {**shop.environment, **health}.items()]
     container = Container(engine, tmp_path, "shop", "--read-only", "--tmpfs", "/tmp", *variables, command=())
     try:

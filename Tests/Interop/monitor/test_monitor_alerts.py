@@ -31,7 +31,7 @@ class Told:
     """Where a monitor's webhook and Slack post to."""
 
     def __init__(self):
-        self.endpoint = Endpoint()
+        self.endpoint = Endpoint(own_port())
         self.webhook = self.endpoint.on("/hook", (200, {}))
         self.slack = self.endpoint.on("/services/T0/B0/very-secret", (200, "ok"))
 

@@ -10,6 +10,7 @@ import pytest
 from conftest import CHARD
 from support.kill_proxy import KillProxies
 from support.load import SEED
+from support.ports import own_port
 from support.services import ROOT
 from support.vector_stores import Chroma
 from support.waiting import eventually
@@ -42,8 +43,7 @@ def new_store(services, tmp_path):
     def make(engine):
         if engine == "chroma":
             return Chroma(services.store("chroma1")).url
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            port = free.getsockname()[1]
+        port = own_port()
         words = [SERVERS / "qdrant_facade.py", str(port), tmp_path / str(port), SERVERS / "qdrant-openapi.json"]
         processes.append(subprocess.Popen([PYTHON, *words], stdout=subprocess.DEVNULL))
 

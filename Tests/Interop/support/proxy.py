@@ -5,6 +5,7 @@ import sys
 import urllib.request
 from urllib.parse import urlsplit
 
+from .ports import own_port
 from .services import ROOT
 
 
@@ -13,9 +14,10 @@ class FaultProxy:
 
     def __init__(self, target):
         parts = urlsplit(target)
+        # A reserved port, because the proxy closes it while it refuses connections.
         self.process = subprocess.Popen(
             [sys.executable, str(ROOT / "scripts" / "fault_proxy.py"), "--until-eof",
-             f"x={parts.hostname}:{parts.port}"],
+             f"x={own_port()}:{parts.hostname}:{parts.port}"],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         told = json.loads(self.process.stdout.readline())
         self.control = told["control"] + "/x"
