@@ -285,7 +285,7 @@ let tests: Layers = [
         OrderedCollections
         """,
         "ChardRabbitMQManagementTests": """
-        ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings NIOCore NIOPosix
+        ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings ChardTestServers NIOCore NIOPosix
         """,
         "ChardRabbitMQTests": "CeleryProtocol ChardAMQP ChardClient ChardConfig ChardRabbitMQ ChardSettings",
     ],

@@ -1,5 +1,6 @@
 import ChardRabbitMQManagement
 import ChardSettings
+import ChardTestServers
 import Foundation
 import NIOCore
 import NIOPosix
@@ -11,9 +12,9 @@ import Testing
 struct RabbitMQManagementFailureTests {
     @Test("Nobody listens")
     func refused() async throws {
-        let server = try await SilentServer()
-        try await server.close()
-        let url = ManagementURL(host: "127.0.0.1", port: server.port, password: "SECRET")
+        let closed = try ClosedPort()
+        defer { withExtendedLifetime(closed) {} }
+        let url = ManagementURL(host: "127.0.0.1", port: Int(closed.number), password: "SECRET")
         let error = await #expect(throws: ManagementError.self) {
             try await RabbitMQManagement(url: url, timeout: .seconds(5)).overview()
         }

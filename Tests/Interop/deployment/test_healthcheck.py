@@ -16,7 +16,7 @@ class Container:
 
     def __init__(self, folder: Path) -> None:
         self.ready, self.seen = folder / "ready", folder / "ready.servers"
-        self.server = socket.create_server(("127.0.0.1", 0))
+        self.server = socket.create_server(("127.0.0.1", own_port()))
         command = ["sh", "-c", "sh -c 'echo started; read line'; exit $?"]
         pipe = subprocess.PIPE
         self.init = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True)

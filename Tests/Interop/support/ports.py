@@ -2,6 +2,7 @@
 import random
 import socket
 
+PORTS = range(30000, 32768)
 CLAIMS: list[socket.socket] = []
 
 
@@ -10,8 +11,7 @@ def own_port(host: str = "127.0.0.1") -> int:
 
     The range is above the ports of `scripts/services`, and below the kernel's ephemeral ports.
     """
-    while True:
-        port = random.randrange(30000, 32768)
+    for port in random.sample(PORTS, len(PORTS)):
         # Only one process can bind an abstract socket's name, and the kernel frees it when that process exits.
         claim = socket.socket(socket.AF_UNIX)
         try:
@@ -25,3 +25,4 @@ def own_port(host: str = "127.0.0.1") -> int:
             continue
         CLAIMS.append(claim)
         return port
+    raise OSError(f"no port from {PORTS[0]} to {PORTS[-1]} is free on {host}: end other test runs")
