@@ -183,8 +183,8 @@ let tests: Layers = [
         "CeleryMonitorTests": """
         CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardBroker ChardClient
         ChardCompression ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
-        ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardWeb GRDB HTTPTypes Hummingbird
-        Logging Mustache OrderedCollections
+        ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardTestServers ChardWeb GRDB
+        HTTPTypes Hummingbird Logging Mustache OrderedCollections
         """,
         "ChardCLITests": "ChardCLI ArgumentParser",
         "ChardGatewayTests": """

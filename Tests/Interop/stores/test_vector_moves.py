@@ -2,12 +2,12 @@
 
 import json
 import random
-import socket
 import subprocess
 import uuid
 
 import pytest
 from conftest import CHARD
+from servers.ports import listening
 from support.kill_proxy import KillProxies
 from support.load import SEED
 from support.ports import own_port
@@ -46,12 +46,7 @@ def new_store(services, tmp_path):
         port = own_port()
         words = [SERVERS / "qdrant_facade.py", str(port), tmp_path / str(port), SERVERS / "qdrant-openapi.json"]
         processes.append(subprocess.Popen([PYTHON, *words], stdout=subprocess.DEVNULL))
-
-        def listens():
-            with socket.socket() as probe:
-                return probe.connect_ex(("127.0.0.1", port)) == 0
-
-        eventually(listens, what="Qdrant")
+        eventually(lambda: listening(port), what="Qdrant")
         return f"qdrant://127.0.0.1:{port}"
 
     yield make

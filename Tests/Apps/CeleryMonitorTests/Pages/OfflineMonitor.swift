@@ -2,6 +2,7 @@ import CeleryProtocol
 import CeleryWorker
 import ChardAMQP
 import ChardHistory
+import ChardTestServers
 import Foundation
 import Logging
 import Testing
@@ -22,35 +23,19 @@ final class OfflineMonitor {
 
     let monitor: Monitor
     private let templates: Templates
-    /// Stands in for the broker. It is bound but never listens, so every connection is refused at once.
-    private let brokerSocket = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+    /// Stands in for the broker. Every connection is refused at once.
+    private let brokerPort: ClosedPort
 
     init() async throws {
+        brokerPort = try ClosedPort()
         var configuration = WorkerConfiguration()
-        configuration.broker.urls = [try BrokerURL("amqp://127.0.0.1:\(try Self.bind(brokerSocket))")]
+        configuration.broker.urls = [try BrokerURL("amqp://127.0.0.1:\(brokerPort.number)")]
         configuration.resultBackend.url = nil
         let settings = Self.settings
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let celery = Celery(configuration: configuration, logger: logger)
         monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }.monitor
         templates = try await Self.sharedTemplates.value
-    }
-
-    deinit { close(brokerSocket) }
-
-    /// Returns the port.
-    private static func bind(_ socket: Int32) throws -> UInt16 {
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian
-        var size = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let isBound = withUnsafeMutablePointer(to: &address) {
-            $0.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                Glibc.bind(socket, $0, size) == 0 && getsockname(socket, $0, &size) == 0
-            }
-        }
-        try #require(isBound)
-        return UInt16(bigEndian: address.sin_port)
     }
 
     func hear(_ events: [CeleryMap]) async throws {
