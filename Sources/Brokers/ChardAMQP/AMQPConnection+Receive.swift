@@ -14,6 +14,7 @@ extension AMQPConnection {
     /// interval.
     /// - Returns: The deliveries that are whole now, in order, and what else the broker said.
     package func receive() throws(AMQPError) -> (batch: DeliveryBatch?, events: [AMQPEvent]) {
+        if let closeReason { throw closeReason }
         repeat {
             var frame = amqp_frame_t()
             var nothing = timeval(tv_sec: 0, tv_usec: 0)
@@ -29,7 +30,7 @@ extension AMQPConnection {
     }
 
     /// Whether something has been read already, which no `poll` on the socket would show.
-    package var hasInput: Bool { hasFrames || receiver.hasEvents }
+    package var hasInput: Bool { hasFrames || receiver.hasEvents || closeReason != nil }
 
     private var hasFrames: Bool { amqp_frames_enqueued(state) != 0 || amqp_data_in_buffer(state) != 0 }
 
@@ -78,9 +79,9 @@ extension AMQPConnection {
         case UInt32(AMQP_CHANNEL_CLOSE_METHOD):
             try channelClosed(method, channel: channel)
         case UInt32(AMQP_CONNECTION_CLOSE_METHOD):
-            var answer = amqp_connection_close_ok_t()
-            amqp_send_method(state, 0, UInt32(AMQP_CONNECTION_CLOSE_OK_METHOD), &answer)
-            throw AMQPConnection.serverError(method, attempt: "consuming at \(url)")
+            let error = AMQPConnection.serverError(method, attempt: "consuming at \(url)")
+            confirmClose(because: error)
+            throw error
         default:
             break
         }

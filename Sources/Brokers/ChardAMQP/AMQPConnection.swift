@@ -26,6 +26,8 @@ package final class AMQPConnection {
     private(set) var isOpen = true
     /// Channels that were open once and are no longer.
     private var closedChannels: Set<UInt16> = []
+    /// Why the broker has closed the connection, if it has.
+    private(set) var closeReason: AMQPError?
     /// Whether calls that change consumers wait for their replies.
     package var awaitsConsumers = true
 
@@ -81,20 +83,31 @@ package final class AMQPConnection {
     /// Closes a channel; an error means that the connection is going, which the next read will say.
     package func closeChannel(_ channel: UInt16) {
         guard closedChannels.insert(channel).inserted else { return }
-        buffers.noteRead(channel)
-        _ = amqp_channel_close(state, channel, AMQP_REPLY_SUCCESS)
+        // The reply may be the broker's own close, of the channel or of the connection.
+        try? check(amqp_channel_close(state, channel, AMQP_REPLY_SUCCESS), channel, "closing channel \(channel)")
     }
 
     /// Turns the state after a call that the broker answers into an error, if it is one.
     ///
     /// A channel that the broker closed is closed on our side too, so that its number can be opened again.
     func check(_ channel: UInt16, _ attempt: @autoclosure () -> String) throws(AMQPError) {
+        try check(amqp_get_rpc_reply(state), channel, attempt())
+    }
+
+    private func check(_ reply: amqp_rpc_reply_t, _ channel: UInt16, _ attempt: @autoclosure () -> String) throws(AMQPError) {
         buffers.noteRead(channel)
-        let reply = amqp_get_rpc_reply(state)
         guard reply.reply_type != AMQP_RESPONSE_NORMAL else { return }
         let error = AMQPConnection.error(reply, attempt: "\(attempt()) at \(url)")
         if case .channelClosed = error.code { try confirmClose(of: channel) }
+        if case .connectionLost(let code) = error.code, code != 0 { confirmClose(because: error) }
         throw error
+    }
+
+    /// Answers the broker's `connection.close`. Otherwise RabbitMQ keeps the socket open and silent for 30 s.
+    func confirmClose(because error: AMQPError) {
+        closeReason = error
+        var answer = amqp_connection_close_ok_t()
+        amqp_send_method(state, 0, UInt32(AMQP_CONNECTION_CLOSE_OK_METHOD), &answer)
     }
 
     /// Answers the broker's `channel.close` (AMQP 0-9-1 §1.5.2.6).

@@ -29,6 +29,26 @@ struct AMQPConnectionTests {
         #expect(error?.code == .accessRefused)
     }
 
+    /// The broker sends nothing more, and keeps the socket open for 30 s.
+    @Test func aConnectionThatIsClosedWhileAChannelClosesIsLostAtOnce() throws {
+        let connection = try AMQPConnection(BrokerUnderTest.url, options: AMQPOptions())
+        try connection.openChannel(1)
+        try connection.ping(channel: 2)
+        connection.closeChannel(1)
+        #expect(connection.hasInput)
+        #expect(#expect(throws: AMQPError.self) { try connection.receive() }?.code == .connectionLost(504))
+    }
+
+    @Test func aChannelThatBothSidesCloseAtOnceOpensAgain() throws {
+        let connection = try AMQPConnection(BrokerUnderTest.url, options: AMQPOptions())
+        defer { connection.close() }
+        try connection.openChannel(1)
+        try connection.reject(1, requeue: true, channel: 1)
+        connection.closeChannel(1)
+        try connection.openChannel(1)
+        try connection.limitPrefetch(1, channel: 1)
+    }
+
     /// More messages than the prefetch window, so that they only come if the acknowledgements arrive.
     @Test func acknowledgementsKeepMessagesComing() async throws {
         try await roundTrip((0..<500).map { "\($0)" }, TestConsumer(queue, BrokerUnderTest.url))
