@@ -16,8 +16,9 @@ extension AMQPConnection {
         until deadline: @autoclosure () -> MonotonicTime,
         _ attempt: @autoclosure () -> String
     ) throws(AMQPError) -> Bool {
-        // librabbitmq closes the socket by itself when heartbeats stop.
-        if tlsWriter != nil, !isOpen || amqp_get_sockfd(state) < 0 {
+        if let closeReason { throw closeReason }
+        // librabbitmq closes the socket by itself when heartbeats stop, and another file may then get its number.
+        if !isOpen || amqp_get_sockfd(state) < 0 {
             throw AMQPError(.connectionLost(0), attempt: "\(attempt()) at \(url)", reason: "the connection is closed")
         }
         var sent = 0

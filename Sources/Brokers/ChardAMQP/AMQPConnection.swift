@@ -26,7 +26,7 @@ package final class AMQPConnection {
     private(set) var isOpen = true
     /// Channels that were open once and are no longer.
     private var closedChannels: Set<UInt16> = []
-    /// Why the broker has closed the connection, if it has.
+    /// Why the connection has ended, if a call has seen that. Its caller may have ignored the error.
     private(set) var closeReason: AMQPError?
     /// Whether calls that change consumers wait for their replies.
     package var awaitsConsumers = true
@@ -75,6 +75,7 @@ package final class AMQPConnection {
     var frameMax: Int { Int(amqp_get_frame_max(state)) }
 
     package func openChannel(_ channel: UInt16) throws(AMQPError) {
+        if let closeReason { throw closeReason }
         _ = amqp_channel_open(state, channel)
         closedChannels.remove(channel)
         try check(channel, "opening channel \(channel)")
@@ -100,6 +101,7 @@ package final class AMQPConnection {
         let error = AMQPConnection.error(reply, attempt: "\(attempt()) at \(url)")
         if case .channelClosed = error.code { try confirmClose(of: channel) }
         if case .connectionLost(let code) = error.code, code != 0 { confirmClose(because: error) }
+        if error.endsConnection { closeReason = closeReason ?? error }
         throw error
     }
 

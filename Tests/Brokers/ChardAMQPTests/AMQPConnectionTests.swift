@@ -39,6 +39,23 @@ struct AMQPConnectionTests {
         #expect(#expect(throws: AMQPError.self) { try connection.receive() }?.code == .connectionLost(504))
     }
 
+    /// librabbitmq closes the socket after a timeout.
+    @Test func nothingIsSentAfterAChannelHasFailedToCloseInTime() throws {
+        var options = AMQPOptions()
+        options.answerTimeout = .milliseconds(10)
+        let connection = try AMQPConnection(BrokerUnderTest.url, options: options)
+        // The broker waits for the rest of this frame.
+        let frameStart: [UInt8] = [1, 0, 1, 0, 0, 4, 0]
+        #expect(try connection.sendDirectly(frameStart, until: .distantFuture, "sending"))
+        connection.closeChannel(1)
+        let errors = [
+            #expect(throws: AMQPError.self) { try connection.sendDirectly([0], until: .distantFuture, "sending") },
+            #expect(throws: AMQPError.self) { try connection.openChannel(2) },
+            #expect(throws: AMQPError.self) { try connection.receive() },
+        ]
+        #expect(errors.map { $0?.code } == [.timedOut, .timedOut, .timedOut])
+    }
+
     @Test func aChannelThatBothSidesCloseAtOnceOpensAgain() throws {
         let connection = try AMQPConnection(BrokerUnderTest.url, options: AMQPOptions())
         defer { connection.close() }
