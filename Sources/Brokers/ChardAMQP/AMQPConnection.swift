@@ -26,7 +26,7 @@ package final class AMQPConnection {
     private(set) var isOpen = true
     /// Channels that were open once and are no longer.
     private var closedChannels: Set<UInt16> = []
-    /// Why the connection has ended, if a call has seen that. Its caller may have ignored the error.
+    /// Why the connection has ended, if the broker has closed it or a reply has failed. The caller may have ignored that.
     private(set) var closeReason: AMQPError?
     /// Whether calls that change consumers wait for their replies.
     package var awaitsConsumers = true
@@ -101,7 +101,10 @@ package final class AMQPConnection {
         let error = AMQPConnection.error(reply, attempt: "\(attempt()) at \(url)")
         if case .channelClosed = error.code { try confirmClose(of: channel) }
         if case .connectionLost(let code) = error.code, code != 0 { confirmClose(because: error) }
-        if error.endsConnection { closeReason = closeReason ?? error }
+        // Later calls have not timed out themselves, and their queues must not be blamed.
+        if error.endsConnection, closeReason == nil {
+            closeReason = AMQPError(.connectionLost(0), attempt: error.attempt, reason: error.reason)
+        }
         throw error
     }
 

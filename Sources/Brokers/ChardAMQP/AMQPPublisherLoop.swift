@@ -207,6 +207,8 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             return
         }
         try connection.flushPublishes()
+        // The watch must not get a descriptor that is closed.
+        if let reason = connection.closeReason { throw reason }
         do throws(AMQPError) {
             try writeWatch.during(connection.descriptor, until: publish.deadline) { () throws(AMQPError) in
                 try connection.publish(

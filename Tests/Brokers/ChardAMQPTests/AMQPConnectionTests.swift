@@ -53,7 +53,7 @@ struct AMQPConnectionTests {
             #expect(throws: AMQPError.self) { try connection.openChannel(2) },
             #expect(throws: AMQPError.self) { try connection.receive() },
         ]
-        #expect(errors.map { $0?.code } == [.timedOut, .timedOut, .timedOut])
+        #expect(errors.allSatisfy { $0?.code == .connectionLost(0) && $0?.reason.contains("in time") == true })
     }
 
     @Test func aChannelThatBothSidesCloseAtOnceOpensAgain() throws {
