@@ -17,6 +17,8 @@ struct TimedTask: CeleryTask {
     var retries = 0
     /// Only for keys.
     var x: CeleryValue?
+    /// More work, in milliseconds.
+    var milliseconds: Int?
 }
 
 /// Has no rules.
@@ -107,6 +109,7 @@ final class TimedWorld {
         celery.register(TimedTask.self) { [clock, record] task, context in
             record.starts.withLock { $0.append(clock.elapsed) }
             if let label = task.x?.stringValue { record.labels.withLock { $0.append(label) } }
+            if let time = task.milliseconds { try await clock.sleep(for: .milliseconds(time)) }
             if context.retries < task.retries { throw context.retry() }
             do {
                 if task.work > 0 { try await clock.sleep(for: .seconds(task.work)) }

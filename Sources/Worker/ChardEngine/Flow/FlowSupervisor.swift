@@ -161,11 +161,12 @@ package final class FlowSupervisor: EngineComponent {
         let held = holds.current
         // If the run has ended meanwhile, the renewal has brought back what was released.
         defer {
-            let now = holds.current
-            runs.release.release(
-                Holds.State(slot: now.slot == nil ? held.slot : nil, watch: now.watch == nil ? held.watch : nil),
-                lane
-            )
+            // Another task may have the slot by now.
+            if var slot = held.slot, slot.fate.isFreed.load(ordering: .acquiring) {
+                slot.wasUsed = true
+                parts.slots.free(slot, lane)
+            }
+            if holds.current.watch == nil { runs.release.release(Holds.State(watch: held.watch), lane) }
         }
         if let slot = held.slot { try await store.keep(slot.token, slot.line) }
         if let watch = held.watch { try await store.watch(watch, in: lane.queue.name) }

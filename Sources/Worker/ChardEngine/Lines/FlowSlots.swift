@@ -66,6 +66,7 @@ final class FlowSlots: EngineComponent {
     }
 
     func free(_ slot: Holds.Slot, _ lane: Lane) {
+        slot.fate.isFreed.store(true, ordering: .releasing)
         broker.inBackground(clock) { [self] in
             var holdingQueue: Int?
             do {

@@ -10,6 +10,13 @@ final class Holds: Sendable {
             var limit: Int
         }
 
+        final class Fate: Sendable {
+            /// False while it passes from task to task.
+            let isFreed = Atomic(false)
+        }
+
+        /// Shared by all copies.
+        let fate = Fate()
         var token: String
         var line: FlowLine
         /// Nil if another worker has taken it.
