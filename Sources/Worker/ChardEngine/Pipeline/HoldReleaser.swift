@@ -49,7 +49,7 @@ final class HoldReleaser: EngineComponent {
         if delivery.hasSlot { pool.runners.finished(lane: delivery.lane.index) }
     }
 
-    /// Also for holds that a late renewal has brought back.
+    /// Also for a watch that a late renewal has brought back. A slot must come here only once, because it may be passed on.
     func release(_ held: Holds.State, _ lane: Lane) {
         for var slot in [held.turn, held.slot].compactMap(\.self) {
             slot.wasUsed = true
