@@ -53,6 +53,7 @@ queues:
     soft_time_limit: 30                         # the task is cancelled and can clean up
     time_limit: 60                              # the task fails even if it is still running
     retry: {max_retries: 2, backoff: [1, 2]}
+    fair: {key: tenant_id}                      # under a backlog, tenants share the run time equally
 
   # Health probes must run even when other queues are busy. A stale probe is useless, so probes are not retried.
   health:
@@ -75,6 +76,7 @@ queues:
     prefetch: 256
     soft_time_limit: 5m
     time_limit: 10m
+    fair: {key: tenant_id}                      # weights: {7: 3} would give tenant 7 three times as much
 
   # Long tasks: low concurrency and no extra prefetch, so that idle workers can start the queued tasks.
   training:
@@ -91,6 +93,7 @@ queues:
 tasks: {}
 #  data.processing.checksum: {rate_limit: 100/s, time_limit: 30}
 #  data.processing.fetch: {rate_limit: 10/s, rate_limit_scope: cluster}     # shared by all workers
+#  crm.push: {throttle: {name: crm, key: account, rate: [10/s, 5000/h]}}     # for each account
 #  ai.training.*: {blocking: true}              # blocking code runs on a dedicated thread
 #  ai.training.fit: {leased: true}              # runs for hours, under a lease in Redis instead of unacknowledged
 #  ai.training.fit: {pool: processes}           # a child process isolates crashes, and a time limit can kill it

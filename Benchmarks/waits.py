@@ -125,6 +125,49 @@ def small_behind_big(trial: Trial, scale: float, task: str, big_customers: int) 
     return Result(trial.wait_ms("small", 0.5), "ms median wait", details)
 
 
+def fair_wait(trial: Trial, scale: float, task: str) -> Result:
+    """20 customers send one task each behind another's 20,000, and 20 more do so 20 s later. Every task takes 20 ms."""
+    for _ in range(scaled(20_000, scale)):
+        trial.send(task, "big", seconds=0.02)
+    for number in range(20):
+        trial.send(task, f"early{number}", seconds=0.02)
+    trial.start_workers()
+    trial.begin()
+    for number in range(20):
+        sleep_until(trial.began + 20 * scale + number / 20)
+        trial.send(task, f"late{number}", seconds=0.02, due=time.time())
+    seconds = trial.finish()
+    details = f"sent later: {trial.wait_ms('late', 0.99):,.0f} ms, {len(trial.ids) / seconds:,.1f} tasks/s"
+    return Result(trial.wait_ms("early", 0.99), "ms p99 wait", details)
+
+
+def fair_shares(trial: Trial, scale: float) -> Result:
+    """Two customers have tasks of 10 ms and of 200 ms. It counts from the third second until one has no more."""
+    for key, seconds, count in ("long", 0.2, 150), ("short", 0.01, 3000):
+        for _ in range(scaled(count, scale)):
+            trial.send("fair", key, seconds=seconds)
+    trial.start_workers(count=2, slots=2)
+    trial.begin()
+    trial.finish()
+    end = min(trial.starts(key)[-1].time for key in ("long", "short"))
+    long, short = (sum(trial.began + 2 <= one.time <= end for one in trial.starts(key)) for key in ("long", "short"))
+    return Result(100 * short / max(1, short + 20 * long), "% for the short tasks", f"{short:,} and {long:,} starts")
+
+
+def throttle_with_crash(trial: Trial, scale: float) -> Result:
+    """Three workers share a throttle of 100/s for ten periods. One is killed after four."""
+    for _ in range(1200 + scaled(300, scale)):
+        trial.send("throttled", "backlog", seconds=0.005)
+    trial.start_workers(count=3)
+    trial.begin()
+    sleep_until(trial.began + 4)
+    trial.kill_worker()
+    sleep_until(trial.began + 13)
+    times = [start.time for start in trial.starts()]
+    most = max(bisect.bisect_left(times, at + 1) - index for index, at in enumerate(times))
+    return Result(100 * 10 / (times[1100] - times[100]), "% used", f"at most {most} in a second")
+
+
 def no_ops(trial: Trial, scale: float, task: str, count: int, key: Callable[[int], int] = lambda n: n) -> Result:
     """`key` maps a task's position in the queue to its key."""
     keys = [str(key(number)) for number in range(scaled(count, scale))]
@@ -147,6 +190,15 @@ ROWS = {
         partial(small_behind_big, task="two_per_key", big_customers=4),
         needs_chard=True,
     ),
+    "unfair-wait": Row("small customers behind 20,000 tasks, without fairness", partial(fair_wait, task="plain")),
+    "fair-wait": Row("the same with fairness", partial(fair_wait, task="fair"), needs_chard=True),
+    "fair-shares": Row("the run time of customers with short and with long tasks", fair_shares, needs_chard=True),
+    "throttle-with-crash": Row("a throttle on three workers, one killed", throttle_with_crash, needs_chard=True),
+    "many-keys": Row(
+        "no-op tasks with fairness and a throttle, each with its own key",
+        partial(no_ops, task="fair_and_throttled", count=10_000),
+        needs_chard=True,
+    ),
     "no-op": Row("no-op tasks without a limit", partial(no_ops, task="plain", count=1500)),
     "limit-few-keys": Row(
         "no-op tasks with a concurrency limit of 1 on three keys",
@@ -164,7 +216,7 @@ ROWS = {
 
 def run(row: Row, program: Command, rabbitmq: str | None, scale: float) -> list[str]:
     """Returns the measured cells of one line."""
-    with new_trial(program, rabbitmq, timeout=120 * max(1, scale)) as trial:
+    with new_trial(program, rabbitmq, timeout=180 * max(1, scale)) as trial:
         result = row.measure(trial, scale)
         costs = trial.costs()
         trial.check_results()

@@ -29,6 +29,9 @@ def work(key: str, seconds: float, due: float | None) -> None:
 
 app.task(name="plain")(work)
 app.task(name="rate_limited", rate_limit="50/s")(work)
+app.task(name="fair", chard={"fair": {"key": "key"}})(work)
+app.task(name="throttled", chard={"throttle": {"rate": "100/s"}})(work)
+app.task(name="fair_and_throttled", chard={"fair": "key", "throttle": {"key": "key", "rate": "1000/s"}})(work)
 app.task(name="unique", chard={"unique": {"key": "key"}})(work)
 app.task(name="one_per_key", chard={"concurrency": {"limit": 1, "key": "key"}})(work)
 app.task(name="two_per_key", chard={"concurrency": {"limit": 2, "key": "key"}})(work)

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import signal
 import tempfile
 import time
 import uuid
@@ -77,6 +78,11 @@ class Trial:
 
     def release(self, number: int) -> None:
         self._hold(number).unlink()
+
+    def kill_worker(self) -> None:
+        """Its costs are lost."""
+        os.killpg(self.pids[-1], signal.SIGKILL)
+        self.pids = self.pids[:-1]
 
     def finish(self) -> float:
         """Waits for every result. Returns the seconds since `begin`."""

@@ -12,6 +12,7 @@ __all__ = [
     "InDoubt",
     "Lifespan",
     "Options",
+    "Throttled",
     "checkpoint",
     "checkpoint_async",
     "last_checkpoint",
@@ -23,6 +24,7 @@ __all__ = [
 ]
 
 if TYPE_CHECKING:
+    from ._common.throttled import Throttled
     from ._runtime.lifespans import Lifespan, lifespan
     from ._runtime.shared_tasks import shared_task
     from .features import (
@@ -48,6 +50,7 @@ else:
         module = {
             "Lifespan": "._runtime.lifespans",
             "Options": ".options",
+            "Throttled": "._common.throttled",
             "lifespan": "._runtime.lifespans",
             "shared_task": "._runtime.shared_tasks",
         }.get(name, ".features")

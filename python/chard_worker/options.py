@@ -3,13 +3,13 @@
     @app.task(chard=Options(concurrency={"limit": 2, "key": "customer_id"}, leased=True))
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from typing import Literal, TypedDict
 
 from celery import Celery
 
-__all__ = ["Concurrency", "Debounce", "InvalidOptions", "Options", "Unique", "check_app"]
+__all__ = ["Concurrency", "Debounce", "Fair", "InvalidOptions", "Options", "Throttle", "Unique", "check_app"]
 
 #: Seconds, a timedelta, or a string such as "30s" or "10m".
 Duration = float | timedelta | str
@@ -25,6 +25,30 @@ class Concurrency(_Limit, total=False):
     """At most `limit` of these tasks run at once across all workers, for each value of `key`."""
 
     key: Key
+    name: str
+    """Tasks with the same name share the limit."""
+
+
+class Throttle(TypedDict, total=False):
+    """Limits the starts across all workers, for each value of `key`."""
+
+    rate: str | Sequence[str]
+    """Such as "10/s", or ["10/s", "5000/h"]."""
+    key: Key
+    name: str
+    """Tasks with the same name share the budget."""
+    cost: int | str
+    """What one start uses: a number, or the name of an argument."""
+
+
+class _FairKey(TypedDict):
+    key: Key
+
+
+class Fair(_FairKey, total=False):
+    """Shares the queue's run time between the values of `key`, equally or by their `weights`."""
+
+    weights: Mapping[str, float] | Mapping[int, float]
 
 
 # `while`, `for` and `async` are reserved words, so a class cannot declare them.
@@ -58,6 +82,10 @@ class Options(_Async, total=False):
     """Drops a task if a duplicate is waiting or running. With True, duplicates have identical arguments."""
     debounce: Duration | Debounce | None
     """Runs only the last task of a burst, after this quiet period."""
+    throttle: str | Sequence[str] | Throttle | None
+    """How many of these tasks may start in a span of time across all workers."""
+    fair: Key | Fair | None
+    """The argument that identifies a customer, so that none can slow down the others."""
     leased: bool
     """For long tasks: a lease in Redis replaces the unacknowledged message."""
     max_deliveries: int
@@ -87,6 +115,7 @@ def check_app(app: Celery) -> None:
     try:
         _, entries = tasks.translate(app, Report(for_file=False))
         option_rules.check_values(entries)
+        option_rules.check_shared(entries)
         for name, entry in entries.items():
             option_rules.check_keys(name, app.tasks[name], entry)
     except Unsupported as error:

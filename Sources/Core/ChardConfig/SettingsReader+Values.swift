@@ -1,6 +1,6 @@
 extension SettingsReader {
     /// The value, unless nothing stands behind the key: then what is inherited holds.
-    func given(_ key: ConfigKey) -> Value? {
+    package func given(_ key: ConfigKey) -> Value? {
         guard let value = value(key), !value.isNull else { return nil }
         return value
     }

@@ -388,11 +388,12 @@ extension ConfigKeys {
         )
         public static let perQueue = [
             routes, routingKey, priority, concurrency, prefetch, delivery, maxDeliveries, softTimeLimit, timeLimit,
-            retry, rejectOnWorkerLost,
+            retry, rejectOnWorkerLost, fair,
             deadLetter, type, exchangeType, maxPriority, arguments, replication, messageTTL, maxLength,
             durable, autoDelete, bindings,
         ]
-        public static let defaults = [queue] + perQueue.filter { ![routes, routingKey, durable, autoDelete, bindings].contains($0) }
+        public static let defaults =
+            [queue] + perQueue.filter { ![routes, routingKey, durable, autoDelete, bindings].contains($0) }
     }
 
     public enum Retry {

@@ -15,9 +15,10 @@ package enum SettingsOverview {
 
     /// Has one entry in each map of user-chosen names, and the keys without which a reader skips the others.
     static let example = """
-        defaults: {}
-        queues: {Q: {bindings: [{exchange: a}]}}
-        tasks: {T: {command: [a], concurrency: {limit: 1}, unique: {key: a}, debounce: {wait: 1}}}
+        defaults: {fair: &fair {key: a, weights: {V: 1}}}
+        queues: {Q: {bindings: [{exchange: a}], fair: *fair}}
+        tasks:
+          T: {command: [a], concurrency: {limit: 1}, unique: {key: a}, debounce: {wait: 1}, throttle: {key: a}, fair: *fair}
         partitions: {}
         beat: {entries: {E: {schedule: {solar: {}}}}}
         consul: {upstreams: {S: 1}}

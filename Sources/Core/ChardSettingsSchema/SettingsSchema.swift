@@ -8,7 +8,9 @@ package struct SettingsSchema {
     /// The alternatives to ``SettingsOverview/example``, for settings that have more than one form.
     private static let variants = [
         """
-        tasks: {T: {http: "http://a", concurrency: 1, unique: true, debounce: 1}}
+        tasks: {T: {http: "http://a", concurrency: 1, unique: true, debounce: 1, throttle: 1/s, fair: a}}
+        defaults: {fair: a}
+        queues: {Q: {fair: a}}
         beat: {entries: {E: {schedule: 1}}}
         """,
         "beat: {entries: {E: {schedule: {every: 1}}}}",

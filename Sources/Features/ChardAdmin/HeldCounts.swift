@@ -11,25 +11,38 @@ package struct HeldCounts: Sendable {
         package var count: Int { queues.values.reduce(0, &+) }
     }
 
-    /// Tasks of one name and key that wait for a concurrency slot, or for their rate limit.
+    /// Tasks of one key that wait for a limit, or for their turn.
     package struct Line: Sendable {
+        /// Empty for tasks of any name.
         package var task: String
         package var key: String
         package var queue: String
         package var running: Int
         package var count: Int
-        package var isRateLimited = false
+        package var reason = FlowControl.Line.Reason.slot
+        package var reasonText = ""
     }
 
     package struct Counts: Sendable, Hashable {
         /// Includes the ready messages of a queue that is paused as a whole.
         package var paused = 0
         package var waitingForSlot = 0
+        /// For a rate limit or a throttle.
         package var waitingForRate = 0
+        /// Parked for fairness, or for a throttle that has room. The monitor counts them as ready messages of their queue.
+        package var waitingForWorker = 0
         /// They have a slot, or their pause has ended, and they only need a worker.
         package var released = 0
 
         package var waitingForLimit: Int { waitingForSlot &+ waitingForRate }
+
+        fileprivate mutating func add(_ count: Int, waitingFor reason: FlowControl.Line.Reason) {
+            switch reason {
+            case .slot: waitingForSlot &+= count
+            case .rate, .throttle: waitingForRate &+= count
+            case .worker: waitingForWorker &+= count
+            }
+        }
     }
 
     /// Lines that are read for each queue. Each costs a request to Redis.
@@ -70,11 +83,10 @@ package struct HeldCounts: Sendable {
                 let count = depths[line.holdingQueue] ?? 0
                 if let task = line.task {
                     var own = Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
-                    own.isRateLimited = line.isRateLimited
+                    (own.reason, own.reasonText) = (line.reason, line.reasonText)
                     // Such a line stays open for a while, or for good without Redis.
-                    if count > 0 || !own.isRateLimited { self.lines.append(own) }
-                    if isNew, own.isRateLimited { counts.waitingForRate &+= count }
-                    if isNew, !own.isRateLimited { counts.waitingForSlot &+= count }
+                    if count > 0 || own.reason == .slot { self.lines.append(own) }
+                    if isNew { counts.add(count, waitingFor: own.reason) }
                 } else if isNew, held[line.key] != nil {
                     held[line.key]?[queue] = count
                     counts.paused &+= count
@@ -82,9 +94,11 @@ package struct HeldCounts: Sendable {
                     counts.released &+= count
                 }
             }
+            // The lines that were not read are counted like most of those that were.
+            let usual = Dictionary(grouping: lines, by: \.reason).max { $0.value.count < $1.value.count }?.key ?? .slot
             for number in 0..<(lines.count < Self.mostLines ? 0 : HoldLimits.holdingQueues) {
                 let holdingQueue = ParkedMessage.holdingQueue(number, of: queue)
-                if depths[holdingQueue] == nil { counts.waitingForSlot &+= try await depth(holdingQueue) }
+                if depths[holdingQueue] == nil { counts.add(try await depth(holdingQueue), waitingFor: usual) }
                 counted.insert(holdingQueue)
             }
             counts.released &+= try await depth(ParkedMessage.turns(of: queue))

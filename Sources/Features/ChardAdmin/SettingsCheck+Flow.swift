@@ -8,6 +8,7 @@ extension SettingsCheck {
             let parts = [
                 (counts.paused, "paused"), (counts.waitingForSlot, "waiting for a slot"),
                 (counts.waitingForRate, "waiting for a rate limit"),
+                (counts.waitingForWorker, "waiting for their turn"),
                 (counts.released, "released and waiting for a worker"),
             ].filter { $0.0 > 0 }.map { "\($0) \($1)" }.joined(separator: ", ")
             let place = findings.firstIndex { $0.subject == subject }

@@ -47,7 +47,7 @@ package struct PhaseRules: Sendable {
     /// - Parameter now: Seconds since 1970.
     package init(_ held: HeldCounts = HeldCounts(), now: Double) {
         pauses = held.pauses.map { ($0.pause, $0.pause.task.map { GlobPattern($0) }) }
-        lines = Set(held.lines.map { Line(task: $0.task, queue: $0.queue) })
+        lines = Set(held.lines.filter { $0.reason != .worker }.map { Line(task: $0.task, queue: $0.queue) })
         self.now = now
     }
 

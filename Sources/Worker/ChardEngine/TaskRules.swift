@@ -57,7 +57,7 @@ package struct TaskRules: Sendable {
         if isLeased { delivery = .atLeastOnce }
         rateLimit = settings?.rateLimit.map(\.value) ?? task.rateLimit
         rateLimitScope = settings?.rateLimitScope ?? task.rateLimitScope ?? rateLimitScope
-        let rules = FlowRules(task, settings?.flow)
+        let rules = FlowRules(task, settings?.flow, queue: queue.fair)
         // Each worker has its own copy of a task for every worker.
         flow = rules.isEmpty || queue.broadcast != nil ? nil : rules
     }

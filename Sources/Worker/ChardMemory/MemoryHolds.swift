@@ -20,6 +20,7 @@ package struct MemoryHolds: HoldStore {
         /// The lines in which slots were freed, for a caller that stands in for the workers.
         var freed: [(line: FlowLine, queue: String)] = []
         var quietUntil = 0
+        var throttles: [KeyedLine.Scope: MemoryThrottle] = [:]
         var locks: [String: (owner: String, until: Int)] = [:]
         var claims: [String: StoredClaim] = [:]
         var bursts: [String: MemoryBurst] = [:]

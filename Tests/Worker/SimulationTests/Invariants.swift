@@ -58,6 +58,11 @@ struct Invariants {
         if let limit = rules.limit, others.count(where: \.isActive) >= limit {
             problems.append("task \(call.number) exceeds the limit")
         }
+        // The requests between a charge and its start take time here.
+        let recent = ledger.runs.filter { $0.call.key == call.key && $0.start > run.start - 800 }
+        if rules.isThrottled, recent.count(where: { scenario.rules[$0.call.kind].isThrottled }) > 2 {
+            problems.append("task \(call.number) exceeds the throttle")
+        }
         let repeats = others.count { $0.call.number == call.number && $0.attempt == run.attempt }
         if !redelivers, repeats >= sends(of: call) + call.requeues + call.crashes {
             problems.append("task \(call.number) runs twice")

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardEngine
 import ChardTestClock
 import Testing
@@ -121,6 +122,26 @@ struct LineTimingTests {
         }
         #expect(labels.count == 81)
         #expect(try #require(labels.firstIndex(of: "small")) <= 4)
+    }
+
+    @Test func prefetchedTasksKeepTheirOrderThroughAPause() async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try TimedWorld(slots: 1)
+            world.send(plain: PlainTask(work: 10))
+            for number in 0..<3 { world.send(TimedTask(x: .string("\(number)"))) }
+            world.run(until: 500)
+            world.perform { try await FlowControl($0).pause(Pause(task: TimedTask.name)) }
+            world.run(until: 3000)
+            for number in 3..<6 { world.send(TimedTask(x: .string("\(number)"))) }
+            world.run(until: 12_000)
+            world.perform { celery in
+                let flow = try FlowControl(celery)
+                for pause in try await flow.pauses() { try await flow.resume(pause.id) }
+            }
+            world.run(until: 15_000)
+            return world.labels
+        }
+        #expect(labels == ["plain", "0", "1", "2", "3", "4", "5"])
     }
 
     @Test func tasksWithBothLimitsKeepBoth() async throws {

@@ -13,6 +13,8 @@ struct Scenario: Sendable {
         var isAtMostOnce = false
         var isPython = false
         var isLeased = false
+        var isThrottled = false
+        var isFair = false
     }
 
     /// One task. Tasks of the same kind and key are duplicates.
@@ -82,7 +84,7 @@ struct Scenario: Sendable {
     static let maxDeliveries = 6
 
     let focus: Focus
-    let rules: [Rules]
+    private(set) var rules: [Rules]
     let workers: Int
     let slots: Int
     let queueCount: Int
@@ -130,6 +132,7 @@ struct Scenario: Sendable {
             events.append((dice.next() % (time + 400), event))
         }
         events.sort { $0.time < $1.time }
+        for kind in rules.indices { (rules[kind].isThrottled, rules[kind].isFair) = (dice.chance(12), dice.chance(20)) }
     }
 
     private mutating func call(_ dice: Dice) -> Call {
@@ -233,6 +236,8 @@ struct Scenario: Sendable {
             }
             task.flow.debounce = rules.debounce.map { .on(Debounce(.milliseconds($0), key: "key")) }
             if rules.isRateLimited { task.rateLimit = RateLimit("5/s" as String).map { .on($0) } }
+            if rules.isThrottled { task.flow.throttle = .on(Throttle("2/s", name: "both", key: "key")) }
+            if rules.isFair { task.flow.fair = .on(Fairness(key: "key")) }
             task.delivery = rules.isAtMostOnce ? .atMostOnce : .atLeastOnce
             (task.leased, task.rejectOnWorkerLost) = (rules.isLeased, true)
             return task

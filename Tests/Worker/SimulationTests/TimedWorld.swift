@@ -17,8 +17,11 @@ struct TimedTask: CeleryTask {
     var retries = 0
     /// Only for keys.
     var x: CeleryValue?
+    var cost: CeleryValue?
     /// More work, in milliseconds.
     var milliseconds: Int?
+    /// Its first attempt throws `Throttled` with this many seconds.
+    var throttledFor: Int?
 }
 
 /// Has no rules.
@@ -68,12 +71,14 @@ final class TimedWorld {
 
     /// - Parameters:
     ///   - slots: Of each worker. Nil for the default.
+    ///   - fair: The queue's rule.
     ///   - hasRedis: Whether workers have a store for flow control.
     ///   - latency: If given, it chooses 1 or 30 ms for each request of a worker, and for each reply.
     ///   - hasLeases: Whether early acknowledgements must be confirmed, which the test then does.
     init(
         slots: Int? = nil,
         maxPriority: Int? = nil,
+        fair: Fairness? = nil,
         hasRedis: Bool = true,
         latency: Dice? = nil,
         hasLeases: Bool = false,
@@ -83,7 +88,7 @@ final class TimedWorld {
         var (task, queue, configuration) = (
             TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
         )
-        (queue.retry.jitter, queue.maxPriority) = (false, maxPriority)
+        (queue.retry.jitter, queue.maxPriority, queue.fair) = (false, maxPriority, fair)
         queue.concurrency = slots ?? queue.concurrency
         change(&task, &configuration)
         configuration.catalogue = QueueCatalogue(queues: [queue], tasks: [task], defaultQueue: queue)
@@ -109,6 +114,7 @@ final class TimedWorld {
         celery.register(TimedTask.self) { [clock, record] task, context in
             record.starts.withLock { $0.append(clock.elapsed) }
             if let label = task.x?.stringValue { record.labels.withLock { $0.append(label) } }
+            if let time = task.throttledFor, context.run.message.retries == 0 { throw Throttled(.seconds(time)) }
             if let time = task.milliseconds { try await clock.sleep(for: .milliseconds(time)) }
             if context.retries < task.retries { throw context.retry() }
             do {

@@ -48,6 +48,10 @@ struct WaitingInvariants {
         {
             return false
         }
+        let charged = ledger.runs.filter { scenario.rules[$0.call.kind].isThrottled && $0.call.key == call.key }
+        if rules.isThrottled, charged.count(where: { (time - 1050...time + Self.step).contains($0.start) }) >= 2 {
+            return false
+        }
         let added = scenario.events.count { if case .addWorker = $0.event { Double($0.time) < time } else { false } }
         return (0..<scenario.workers + added).contains { worker in
             let isThrottled = ledger.runs.contains { run in

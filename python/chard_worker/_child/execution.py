@@ -31,7 +31,8 @@ from kombu.utils.encoding import safe_repr
 
 from .. import signing
 from .._common.job import Job, current_job
-from .._patches import chords, full_server, outages, owner, raised_classes, retry_state, shortcuts
+from .._common.throttled import Throttled
+from .._patches import chords, full_server, outages, owner, raised_classes, retry_state, shortcuts, waits
 from .._protocol import channel
 from .._protocol.channel import End
 from . import gateway_ends, handover, ignored_steps, monitor_log, publishing
@@ -65,6 +66,7 @@ class Executor:
         retry_state.install(app.backend)
         full_server.install(app.backend)
         shortcuts.install()
+        waits.install()
 
     def run(self, job: Job) -> End:
         order, job.thread = job.order, threading.get_ident()
@@ -82,6 +84,8 @@ class Executor:
         job.request = request = message.request(self._hostname)
         job.has_next_step = bool(request.get("chain"))
         owner.task_starts(request)
+        if waits.HEADER in request:
+            waits.hide(request)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:
@@ -141,6 +145,9 @@ class Executor:
         kind, cause = _KINDS.get(info.state, channel.FAILED), info.retval
         if kind == channel.IGNORED:
             ignored_steps.report(task, request, cause)
+        if kind == channel.RETRIED and isinstance(cause, Throttled):
+            milliseconds = int(cause.seconds * 1000)
+            return End(channel.THROTTLED, recorded.answer, repr(cause), value.traceback, delay=milliseconds)
         if kind == channel.RETRIED:
             return End(kind, recorded.answer, safe_repr(cause.exc), value.traceback, delay=_seconds_until(cause.when))
         # Without late acknowledgement Celery drops a rejected message. Chard keeps it as a dead letter.

@@ -183,6 +183,7 @@ _PUBLISH = "publish through the worker"
 
 _TRACER = (
     Entry("celery:Task.signature_from_request", "keep a task's tenant in its retries", "self request"),
+    Entry("celery.app.trace:TraceInfo.handle_retry", "send a throttled task again", "self task req", uses="retval"),
     Entry("celery.app.trace:get_actual_ignore_result", "store the ends of the gateway's tasks", since=(5, 7)),
     Entry("celery.app.trace:build_tracer", "run tasks", "name task loader hostname", keywords="app"),
     Entry(

@@ -28,7 +28,7 @@ SOFT_LIMIT, STOP, RECYCLE = 1, 2, 3
 #: An interruption with this bit has the number of a signal in its other bits.
 SIGNAL = 128
 MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT, BACKEND_IS_BROKER, REPORTS_START, MAY_REPEAT = 1, 2, 4, 8, 16, 32, 64
-SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED = range(1, 10)
+SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED, THROTTLED = range(1, 11)
 ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
 
 #: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.

@@ -13,7 +13,7 @@ import click
 from celery import Task, current_app, signals
 
 from .._common.job import current_job
-from .._patches import owner, raised_classes
+from .._patches import owner, raised_classes, waits
 from . import startup_context
 from .direct_pool import DirectPool
 
@@ -77,6 +77,7 @@ def _install(app: Any, runs_async: bool) -> bool:
     signals.task_postrun.connect(_task_ends)
     owner.install()
     raised_classes.install()
+    waits.install()
     if not runs_async or not any(map(async_tasks.is_needed, app.tasks.values())):
         return False
     _async_tasks.update(name for name, task in app.tasks.items() if task_kinds.is_async(task))
@@ -91,6 +92,7 @@ def _task_starts(task: Any, **_: object) -> None:
     if task.request.is_eager:
         return
     owner.task_starts(task.request)
+    waits.hide(task.request)
     current_job.set(DirectPool(task, task.request).job)
     if (event_loop := _loaded("event_loop")) and event_loop.is_shared() and task.name not in _async_tasks:
         _is_paused = event_loop.pause()
@@ -130,6 +132,7 @@ def _prepare_eager_tasks() -> None:
 
     @functools.wraps(original)
     def apply(self: Any, *args: Any, **options: Any) -> Any:
+        waits.install()
         # A worker and the test fixture prepare their tasks themselves.
         if current_job.get() is None and (self.app.finalized or self.app.autofinalize):
             from . import async_tasks

@@ -23,6 +23,10 @@ class Reader:
                 hint = f'did you mean "{near}"?' if (near := nearest(key, known)) else f"known: {', '.join(known)}"
                 self.problem(key, f"unknown key; {hint}")
 
+    @property
+    def is_empty(self) -> bool:
+        return not self._values
+
     def problem(self, key: str, message: str) -> None:
         self._problems.append(f"{self._path}.{key}: {message}")
 
@@ -43,12 +47,25 @@ class Reader:
             return None
         return None if value is None else text_of(value)
 
-    def values(self, key: str) -> None:
+    def values(self, key: str) -> list[str]:
         items = self._values.get(key)
         if not isinstance(items, list):
-            self.text(key)
-        elif any(one is None or isinstance(one, dict | list) for one in items):
+            return [] if (text := self.text(key)) is None else [text]
+        texts = [text_of(one) for one in items if not (one is None or isinstance(one, dict | list))]
+        if len(texts) < len(items):
             self.problem(key, "every item must be a single value")
+        return texts
+
+    def numbers(self, key: str, low: float, high: float) -> None:
+        """A map from names of the user's choice."""
+        items = self._values.get(key)
+        if items is not None and not isinstance(items, dict):
+            self.problem(key, "must be a map of settings")
+            return
+        section = Reader(items or {}, f"{self._path}.{key}", list(items or ()), self._problems)
+        for name in items or ():
+            if (text := section.text(name)) is not None and not low <= (plain_number(text.strip()) or -1) <= high:
+                section.problem(name, f"must be a number from {low} to {high}, not {quoted(text)}")
 
     def flag(self, key: str) -> bool | None:
         if (text := self.text(key)) is None:
@@ -79,16 +96,22 @@ class Reader:
         """In seconds."""
         if (text := self.text(key)) is None or or_none and is_none(text):
             return None
-        unit = next(one for one in _UNITS if text.strip().endswith(one))
-        count = plain_number(text.strip().removesuffix(unit))
-        if count is None or abs(count * _UNITS[unit]) >= 1e12:
+        if (seconds := seconds_of(text.strip())) is None:
             expected = "a duration: seconds, or a number with ms, s, m, h or d such as 30s"
-        elif low <= (seconds := math.floor(count * _UNITS[unit] * 1000 + 0.5) / 1000) <= high:
+        elif low <= seconds <= high:
             return seconds
         else:
             expected = f"from {unit_text(low)} to {unit_text(high)}"
         self.problem(key, f"must be {expected}{', or none' if or_none else ''}, not {quoted(text)}")
         return None
+
+
+def seconds_of(text: str) -> float | None:
+    unit = next(one for one in _UNITS if text.endswith(one))
+    count = plain_number(text.removesuffix(unit))
+    if count is None or abs(count * _UNITS[unit]) >= 1e12:
+        return None
+    return math.floor(count * _UNITS[unit] * 1000 + 0.5) / 1000
 
 
 def text_of(value: object) -> str:

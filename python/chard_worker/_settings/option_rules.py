@@ -1,23 +1,28 @@
 """The rules for the task option `chard`, so that a test finds a mistake without the executable.
 
-`TaskSettings` and `FlowKeyCheck` are the counterparts in Swift. The fixture `task_options.json` keeps both the same.
+`TaskSettings`, `FlowKeyCheck` and `SharedRuleCheck` are the counterparts in Swift. The fixture `task_options.json`
+keeps both the same.
 """
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
 from .._common import parameters
-from .option_reader import Reader, is_none, nearest, plain_number, quoted, text_of, unit_text
+from .option_reader import Reader, is_none, nearest, plain_number, quoted, seconds_of, text_of, unit_text
 from .report import Unsupported
 from .values import DAY
 
 KEYS = (
     "rate_limit", "rate_limit_scope", "time_limit", "soft_time_limit", "delivery", "max_deliveries", "ignore_result",
-    "reject_on_worker_lost", "leased", "concurrency", "unique", "debounce",
+    "reject_on_worker_lost", "leased", "concurrency", "unique", "debounce", "throttle", "fair",
 )  # fmt: skip
 _OWNER_HEADERS = ("tenant_id", "chard_client")
 _WAITS = (0.05, 7 * DAY)
 _TIME_LIMITS = (0.001, 30 * DAY)
+_MOST_COUNT = 10**12
+_RATE_FORM = "a rate such as 10/s, 5000/h or 150/15m, with a whole number and a period of 100ms to 31d"
+_FAIR_ADVICE = "name the argument that identifies a customer, e.g. key: customer_id"
 
 
 def check_values(entries: Mapping[str, Mapping[str, Any]]) -> None:
@@ -26,8 +31,11 @@ def check_values(entries: Mapping[str, Mapping[str, Any]]) -> None:
     for name, entry in entries.items():
         task = Reader(entry, f"tasks.{name}", KEYS, problems)
         _execution(task)
-        for rule, check in ("concurrency", _concurrency), ("unique", _unique), ("debounce", _debounce):
-            if isinstance(entry.get(rule), dict) or not _is_off(task.text(rule)):
+        for rule, check in _RULES.items():
+            # Only these two can be a list.
+            if rule in ("throttle", "fair") and isinstance(entry.get(rule), list):
+                check(task)
+            elif isinstance(entry.get(rule), dict) or not _is_off(task.text(rule)):
                 check(task)
     if problems:
         raise Unsupported("\n".join(f"the Celery app: {problem}" for problem in dict.fromkeys(problems)))
@@ -35,7 +43,12 @@ def check_values(entries: Mapping[str, Mapping[str, Any]]) -> None:
 
 def check_keys(name: str, task: Any, entry: Mapping[str, Any]) -> None:
     """Rejects a key that no call can have. A worker does this in Swift, because queues.yaml may replace the rule."""
-    keys = [(rule, key) for rule in ("concurrency", "unique", "debounce") for key in _keys(entry.get(rule))]
+    fair, throttle = entry.get("fair"), entry.get("throttle")
+    if not isinstance(fair, dict | None) and not _is_off(text_of(fair)):
+        entry = {**entry, "fair": {"key": fair}}
+    keys = [(rule, key) for rule in _RULES for key in _keys(entry.get(rule))]
+    if isinstance(throttle, dict) and isinstance(cost := throttle.get("cost"), str) and plain_number(cost) is None:
+        keys.append(("cost", cost))
     found = parameters.of_task(task) if keys else []
     names = [one.name for one in parameters.positional(found)]
     if not names or len(names) < len(found):
@@ -48,6 +61,34 @@ def check_keys(name: str, task: Any, entry: Mapping[str, Any]) -> None:
         raise Unsupported(
             f'the {rule} key "{key}" of task {name} is not one of its parameters ({", ".join(names)}); {hint}'
         )
+
+
+def check_shared(entries: Mapping[str, Mapping[str, Any]]) -> None:
+    """Rejects tasks that share a rule by its name, but do not agree on it."""
+    first: dict[str, tuple[str, str]] = {}
+    for name, entry in sorted(entries.items()):
+        for rule, form in _shared_forms(name, entry):
+            other, expected = first.setdefault(rule, (name, form))
+            if form != expected:
+                raise Unsupported(
+                    f"the tasks {other} and {name} share the {rule}, but one has {expected} and the other {form}; "
+                    "make them equal, or use two names"
+                )
+
+
+def _shared_forms(task: str, entry: Mapping[str, Any]) -> list[tuple[str, str]]:
+    def with_keys(limit: object, rule: object) -> str:
+        return f"{limit} with {len(_keys(rule))} key{'' if len(_keys(rule)) == 1 else 's'}"
+
+    forms, throttle, limit = [], entry.get("throttle"), entry.get("concurrency")
+    if throttle and not _is_off(text_of(throttle)):
+        rule = throttle if isinstance(throttle, dict) else {"rate": throttle}
+        rates = sorted(_rates(Reader(rule, "", list(rule), []), "rate").items())
+        texts = [f"{count}/{re.sub(r'^1(?=[a-z]$)', '', unit_text(period))}" for period, count in rates]
+        forms.append((f'throttle "{rule.get("name") or task}"', with_keys(f"[{', '.join(texts)}]", rule)))
+    if isinstance(limit, dict) and limit.get("name"):
+        forms.append((f'concurrency limit "{limit["name"]}"', with_keys(int(limit["limit"]), limit)))
+    return forms
 
 
 def _keys(rule: object) -> list[str]:
@@ -78,12 +119,58 @@ def _execution(task: Reader) -> None:
 
 
 def _concurrency(task: Reader) -> None:
-    rule = task.section("concurrency", "limit", "key")
+    rule = task.section("concurrency", "limit", "key", "name")
     if rule is None:
         task.integer("concurrency", 1, 1_000_000)
     elif rule.requires("limit", "set the number of tasks that can run at once, e.g. limit: 3"):
         if rule.integer("limit", 1, 1_000_000):
             rule.values("key")
+            _name(rule)
+
+
+def _name(rule: Reader) -> None:
+    if (name := rule.text("name")) is not None and not re.fullmatch(r"[A-Za-z0-9._-]{1,100}", name):
+        rule.problem("name", f"must be 1 to 100 letters, digits, dots, hyphens or underscores, not {quoted(name)}")
+
+
+def _throttle(task: Reader) -> None:
+    rule = task.section("throttle", "rate", "key", "name", "cost")
+    if rule is None:
+        _rates(task, "throttle")
+        return
+    _name(rule)
+    rule.values("key")
+    most = min(_rates(rule, "rate").values(), default=_MOST_COUNT)
+    if (cost := rule.text("cost")) is not None and plain_number(cost.strip()) is not None:
+        if not re.fullmatch(r"[+-]?[0-9]+", cost.strip()) or not 0 <= int(cost) <= most:
+            text = f"must be the name of an argument, or a whole number from 0 to {most}, not {quoted(cost)}"
+            rule.problem("cost", text)
+
+
+def _rates(reader: Reader, key: str) -> dict[float, int]:
+    """The counts by their periods, in seconds."""
+    rates: dict[float, int] = {}
+    for text in reader.values(key):
+        parts = re.fullmatch(r"\s*(\+?[0-9]{1,19})\s*/\s*(\S*?)([a-z]+)\s*", text)
+        period = parts and seconds_of((parts[2] or "1") + parts[3])
+        if not parts or not period or not 0.1 <= period <= 31 * DAY or not 1 <= int(parts[1]) <= _MOST_COUNT:
+            reader.problem(key, f"must be {_RATE_FORM}, not {quoted(text)}")
+            continue
+        if period in rates:
+            reader.problem(key, f"has two rates with the period of {quoted(text)}; remove one")
+        rates[period] = int(parts[1])
+    return rates
+
+
+def _fair(task: Reader) -> None:
+    rule = task.section("fair", "key", "weights")
+    if rule is None:
+        if task.values("fair") in ([], ["true"]):
+            task.problem("fair", f"needs a key; {_FAIR_ADVICE}")
+        return
+    if not rule.values("key") and not rule.is_empty:
+        rule.problem("key", f"is missing; {_FAIR_ADVICE}")
+    rule.numbers("weights", 0.001, 1000.0)
 
 
 def _unique(task: Reader) -> None:
@@ -104,3 +191,6 @@ def _debounce(task: Reader) -> None:
         rule.values("key")
         if (rule.duration("at_most", *_WAITS) or wait) < wait:
             rule.problem("at_most", "must not be shorter than wait")
+
+
+_RULES = {"concurrency": _concurrency, "unique": _unique, "debounce": _debounce, "throttle": _throttle, "fair": _fair}

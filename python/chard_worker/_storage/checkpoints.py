@@ -6,6 +6,7 @@ from uuid import uuid4
 
 from .._common import redis_scripts as scripts
 from .._common.errors import ChardError, Superseded
+from .._patches import waits
 from ..encryption import keys
 from .store import Store
 from .values import compress, decompress
@@ -26,7 +27,8 @@ class Checkpoints:
         self._writes = TaskWrites.of(request)
         # They order this run's writes, because one that has timed out may still arrive after the next.
         self._writer, self._serials = str(uuid4()), itertools.count(1)
-        attempt = min(request.get("replaced_task_nesting") or 0, 9000) * 1_000_000 + min(request.retries, 999_999)
+        nesting = request.get("replaced_task_nesting") or 0
+        attempt = min(nesting, 9000) * 1_000_000 + min(waits.attempt(request), 999_999)
         with store.connection.use(self._key) as redis:
             stored = int(redis.hget(self._key, "fence") or 0)
         # Celery does not count starts. A fence above Chard's next count would stop that start, and one below the

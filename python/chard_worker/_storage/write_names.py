@@ -10,6 +10,7 @@ from collections import Counter
 from typing import Any, NamedTuple
 from uuid import uuid4
 
+from .._patches import waits
 from .access import Operation
 
 _UUID = re.compile(r"[0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
@@ -31,7 +32,7 @@ class TaskWrites:
     def __init__(self, request: Any) -> None:
         nesting = request.get("replaced_task_nesting") or 0
         arguments = f"{request.get('argsrepr') or ''} {request.get('kwargsrepr') or ''}"
-        self._writer = f"{request.id} {request.retries} {request.get('task')} {nesting} {arguments}"
+        self._writer = f"{request.id} {waits.attempt(request)} {request.get('task')} {nesting} {arguments}"
         # A Chard worker marks its copy of a message that may have been started.
         is_repeat = (request.delivery_info or {}).get("redelivered") or request.get("x-chard-again")
         self.delivery = "repeat" if is_repeat or request.get("x-chard-lease") else "first"

@@ -36,8 +36,10 @@ struct FlowPage: Page {
     struct LineRow: Sendable {
         var lineKey: String
         var taskName: String
-        var tasksPath: String
+        /// Nil for a line with tasks of any name.
+        var tasksPath: String?
         var key: String
+        var reason: String
         var queueName: String
         var queuePath: String
         var running: String
@@ -88,14 +90,14 @@ struct FlowPage: Page {
             lines: held.lines.prefix(Self.mostLines).enumerated().map { place, line in
                 LineRow(
                     lineKey: "\(line.queue) \(line.task) \(line.key.contains(Redaction.mark) ? "\(place)" : line.key)"
-                        + (line.isRateLimited ? " rate" : ""),
+                        + (line.reason == .slot ? "" : " \(line.reason)"),
                     taskName: line.task,
-                    tasksPath: TaskNamePage.link(line.task),
-                    key: line.isRateLimited
-                        ? "(rate limit\(line.key.isEmpty ? "" : ", due"))" : line.key.isEmpty ? "(all)" : line.key,
+                    tasksPath: line.task.isEmpty ? nil : TaskNamePage.link(line.task),
+                    key: line.key.isEmpty ? "(all)" : line.key == "due" ? "(due)" : line.key,
+                    reason: line.reasonText,
                     queueName: line.queue,
                     queuePath: "/queues/\(Format.path(line.queue))",
-                    running: line.isRateLimited ? "–" : Format.count(line.running),
+                    running: line.reason == .slot ? Format.count(line.running) : "–",
                     waiting: Format.count(line.count)
                 )
             },
@@ -115,10 +117,18 @@ extension FlowPage.DeclaredRow {
             return names.isEmpty ? "" : " \(word) \(names.joined(separator: ", "))"
         }
         func time(_ value: CeleryValue?) -> String? { Format.duration(value?.doubleValue) }
+        func name(_ rule: CeleryValue) -> String { rule["name"]?.stringValue.map { ", shared as \($0)" } ?? "" }
         var parts: [String] = []
         if let rule = task.flow["concurrency"], let limit = rule["limit"]?.intValue {
-            parts.append("concurrency \(Format.count(limit))\(key(rule, "per"))")
+            parts.append("concurrency \(Format.count(limit))\(key(rule, "per"))\(name(rule))")
         }
+        if let rule = task.flow["throttle"] {
+            let rates = (rule["rate"]?.arrayValue ?? []).compactMap(\.stringValue).joined(separator: " and ")
+            let cost = rule["cost"]?.stringValue ?? rule["cost"]?.intValue.flatMap { $0 == 1 ? nil : Format.count($0) }
+            let words = ["throttle", rates].filter { !$0.isEmpty }.joined(separator: " ")
+            parts.append("\(words)\(key(rule, "per"))\(cost.map { ", cost \($0)" } ?? "")\(name(rule))")
+        }
+        if let rule = task.flow["fair"] { parts.append("fair\(key(rule, "by"))") }
         if let rule = task.flow["unique"] {
             let stage = rule["while"]?.stringValue ?? ""
             let span =

@@ -116,7 +116,7 @@ struct TaskNamePage: Page {
             let subject = Format.number(celery, "is a Celery worker, which ignores", "are Celery workers, which ignore")
             sentences.append("\(subject) pauses and concurrency limits.")
         }
-        let parked = held.lines.filter { $0.task == name }.reduce(0) { $0 + $1.count }
+        let parked = held.lines.filter { $0.task == name && $0.reason != .worker }.reduce(0) { $0 + $1.count }
         if parked > 0 { sentences.append("\(Format.number(parked, "task is", "tasks are")) waiting for a limit.") }
         return sentences.joined(separator: " ")
     }

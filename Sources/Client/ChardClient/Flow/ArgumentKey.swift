@@ -75,6 +75,16 @@ package struct FlowArguments: Sendable {
         names.map { Self.key($0, Self.text(stated($0) ?? self[$0] ?? .null)) }.joined(separator: ",")
     }
 
+    /// Like `key`, but no value has a comma, so that the values can be read without the names.
+    package func sharedKey(_ names: [String]) -> String {
+        names.map { "\($0)=\(Self.withoutCommas(Self.text(stated($0) ?? self[$0] ?? .null)))" }.joined(separator: ",")
+    }
+
+    /// A value as `sharedKey` has it.
+    package static func withoutCommas(_ value: String) -> String {
+        value.utf8.contains(UInt8(ascii: ",")) ? hashed(value) : short(value)
+    }
+
     private func stated(_ header: String) -> CeleryValue? { inherited.contains(header) ? .none : owner[header] }
 
     static func key(_ name: String, _ value: String) -> String { "\(name)=\(short(value))" }
@@ -167,7 +177,11 @@ package struct FlowArguments: Sendable {
 
     private static func short(_ text: String) -> String {
         let isPlain = text.utf8.count <= longest && !text.unicodeScalars.contains { $0.value < 32 }
-        return isPlain ? text : "#" + Digest.hex(Digest.sha256(Array(text.utf8))).prefix(32)
+        return isPlain ? text : hashed(text)
+    }
+
+    private static func hashed(_ text: String) -> String {
+        "#" + Digest.hex(Digest.sha256(Array(text.utf8))).prefix(32)
     }
 }
 

@@ -53,6 +53,15 @@ extension FlowControl {
         try await store.release("\(claim.task)\t\(claim.key)", claim.stored) == .swapped
     }
 
+    /// Ends the pauses that `Throttled` has set for the keys of a task's parked messages. Returns their number.
+    package func resumeThrottles(of task: String) async throws -> Int {
+        let scopes = Set(try await lines(limit: .max) { $0.keyed?.task == task }.compactMap(\.pause?.scope))
+        for scope in scopes { try await store.pauseThrottle(scope, for: nil) }
+        // Any change of an entry makes the workers ask again.
+        if !scopes.isEmpty { try await store.setEntry(TaskID.make(), named: "throttles") }
+        return scopes.count
+    }
+
     /// Deletes the parked tasks of a queue, and releases the claims of the tasks that were waiting in it. Call it after
     /// purging the queue itself.
     ///

@@ -1,8 +1,9 @@
 import CeleryProtocol
 import ChardIO
+import OrderedCollections
 
-/// Sets pauses and the rules `concurrency`, `unique` and `debounce` at run time. They apply to all workers that share the Redis,
-/// and survive restarts.
+/// Sets pauses and the rules `concurrency`, `unique`, `debounce`, `throttle` and `fair` at run time. They apply to all workers
+/// that share the Redis, and survive restarts.
 public struct FlowControl: Sendable {
     /// The runtime rules of a task, or of all tasks that match a pattern.
     public struct Rule: Sendable, Hashable {
@@ -11,21 +12,48 @@ public struct FlowControl: Sendable {
         public var definition: String
     }
 
-    /// Tasks that wait for the same concurrency limit and key, rate limit or pause.
+    /// The tasks of one `FlowLine`.
     package struct Line: Sendable {
+        /// What they wait for, unless they are paused.
+        package enum Reason: String, Sendable {
+            case slot, rate, throttle
+            /// Only for a free worker, in their turn. They are a backlog like the messages in their queue.
+            case worker
+
+            fileprivate var text: String {
+                switch self {
+                case .slot: "concurrency limit"
+                case .rate: "rate limit"
+                case .throttle: "throttle"
+                case .worker: "its turn"
+                }
+            }
+        }
+
         package var queue: String
         /// Their holding queue.
         package var holdingQueue: String
-        /// Nil for a pause.
+        /// Nil for a pause, and empty if the line has tasks of any name.
         package var task: String?
         /// Arguments and values, or the id of the pause.
         package var key: String
         package var running: Int
-        package var isRateLimited = false
+        package var reason = Reason.slot
+        /// The key of a throttle that `Throttled` has paused, and for how much longer.
+        var pause: (scope: KeyedLine.Scope, time: Duration)?
+
+        /// Why its tasks wait, for people.
+        package var reasonText: String {
+            guard let seconds = pause.map({ $0.time.components.seconds + 1 }) else { return reason.text }
+            let unit: Int64 = seconds > 2 * 86_400 ? 86_400 : seconds > 7200 ? 3600 : seconds > 120 ? 60 : 1
+            return "throttle, paused for \(Duration.seconds((seconds + unit / 2) / unit * unit).settingText)"
+        }
+
+        package var isRateLimited: Bool { reason == .rate || reason == .throttle }
 
         static func rate(of task: String, isDue: Bool, queue: String, holdingQueue: String) -> Line {
             let key = isDue ? "due" : ""
-            return Line(queue: queue, holdingQueue: holdingQueue, task: task, key: key, running: 0, isRateLimited: true)
+            return Line(queue: queue, holdingQueue: holdingQueue, task: task, key: key, running: 0, reason: .rate)
         }
     }
 
@@ -86,7 +114,9 @@ public struct FlowControl: Sendable {
     /// - Throws: `ConfigurationError` with all problems, and errors of Redis.
     public func set(_ task: String, to definition: String) async throws {
         guard !(try FlowOverrides.settings(definition, of: task)).isEmpty else {
-            throw CeleryError.notRunning("the rules of \(task) must include concurrency, unique or debounce")
+            throw CeleryError.notRunning(
+                "the rules of \(task) must include concurrency, unique, debounce, throttle or fair"
+            )
         }
         try await set(definition, FlowOverrides.taskPrefix + task)
     }
@@ -113,7 +143,7 @@ public struct FlowControl: Sendable {
     // MARK: Parked tasks
 
     /// At most `limit` lines of each queue.
-    package func lines(limit: Int = 500) async throws -> [Line] {
+    package func lines(limit: Int = 500, where isWanted: (FlowLine) -> Bool = { _ in true }) async throws -> [Line] {
         var all: [Line] = []
         for queue in Set(celery.configuration.catalogue.queues.map(\.name) + (try await store.queuesWithParkedTasks()))
             .sorted()
@@ -122,7 +152,7 @@ public struct FlowControl: Sendable {
             repeat {
                 lines += try await store.lines(of: queue, from: &cursor, count: min(limit, 500))
             } while cursor != 0 && lines.count < limit
-            for (line, holdingQueue) in lines.prefix(limit) {
+            for (line, holdingQueue) in lines.prefix(limit) where isWanted(line) {
                 let place = ParkedMessage.holdingQueue(holdingQueue, of: queue)
                 switch line {
                 case .limit(let task, let key):
@@ -130,11 +160,38 @@ public struct FlowControl: Sendable {
                     all.append(Line(queue: queue, holdingQueue: place, task: task, key: key, running: running))
                 case .rate(let task, let isDue):
                     all.append(.rate(of: task, isDue: isDue, queue: queue, holdingQueue: place))
+                case .keyed(let keyed): all.append(try await describe(keyed, in: queue, holdingQueue: place))
                 case .pause(let id): all.append(Line(queue: queue, holdingQueue: place, task: nil, key: id, running: 0))
                 case .stray: break
                 }
             }
         }
         return all
+    }
+
+    /// The holding queues whose tasks more workers would help.
+    package func backlogs() async throws -> Set<String> {
+        let keyed = try await lines(limit: HoldLimits.holdingQueues) { $0.keyed != nil }
+        return Set(keyed.filter { $0.reason == .worker }.map(\.holdingQueue))
+    }
+
+    private func describe(_ keyed: KeyedLine, in queue: String, holdingQueue: String) async throws -> Line {
+        let keys = [keyed.fair, keyed.throttle?.key, keyed.limit?.key].compactMap(\.self).filter { !$0.isEmpty }
+        let key = OrderedSet(keys).joined(separator: ",")
+        var line = Line(
+            queue: queue,
+            holdingQueue: holdingQueue,
+            task: keyed.task ?? "",
+            key: key,
+            running: 0,
+            reason: .worker
+        )
+        if let slots = keyed.slots { line.running = try await store.taken(slots) }
+        if line.running > 0 { line.reason = .slot }
+        if let scope = keyed.throttle, let time = try await store.throttling(of: scope) {
+            (line.reason, line.pause) = (.throttle, time > .zero ? (scope, time) : nil)
+        }
+        if keyed.task != nil, keyed.limit == nil, keyed.throttle == nil { line.reason = .rate }
+        return line
     }
 }

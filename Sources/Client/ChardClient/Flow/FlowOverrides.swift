@@ -65,7 +65,18 @@ package struct FlowOverrides: Sendable {
     package func rules(of task: String, _ configured: FlowRules?) -> FlowRules {
         var all = configured ?? FlowRules(TaskOptions(), nil)
         if let live = rules.first(where: { $0.pattern.matches(task) }) { all.apply(live.settings) }
+        // Tasks that share a rule must agree on its limit.
+        if let set = all.throttle?.name.flatMap(throttle(named:)) { all.throttle?.rates = set.rates }
+        if let set = all.concurrency?.name.flatMap(concurrency(named:)) { all.concurrency?.limit = set.limit }
         return all
+    }
+
+    private func throttle(named name: String) -> Throttle? {
+        rules.lazy.compactMap { $0.settings.throttle?.value }.first { $0.name == name }
+    }
+
+    private func concurrency(named name: String) -> ConcurrencyLimit? {
+        rules.lazy.compactMap { $0.settings.concurrency?.value }.first { $0.name == name }
     }
 
     /// The pause that applies to a task now.

@@ -2,7 +2,9 @@ import ChardRedis
 
 /// The Redis scripts of flow control. All keys are in one cluster slot.
 enum FlowScripts {
-    static let all = [take, keep, holdingQueue, parked, left, closed, lock, unlock] + DuplicateScripts.all
+    static let all =
+        [take, keep, holdingQueue, parked, left, closed, lock, unlock] + DuplicateScripts.all
+        + FlowStore.throttleScripts
 
     static let clock = SharedScripts["clock"].source
 

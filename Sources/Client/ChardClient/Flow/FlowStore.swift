@@ -81,7 +81,7 @@ struct FlowStore: HoldStore {
         let reply = try await client.evaluate(
             FlowScripts.holdingQueue,
             keys: lineKeys(queue) + [made(queue), queuesKey],
-            arguments: [line.text, line.mostHoldingQueues, queue, line.isLimit ? 1 : 0]
+            arguments: [line.text, line.mostHoldingQueues, queue, line.isPerKey ? 1 : 0]
         )
         guard let holdingQueue = reply.text.flatMap(Int.init) else {
             throw RedisError.protocolError(endpoint: "\(client.url)", reason: "the reply has no holding queue number")

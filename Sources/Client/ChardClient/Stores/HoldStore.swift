@@ -1,7 +1,7 @@
-/// What all workers agree on for flow control: slots, holding queues, claims, bursts and pauses.
+/// What all workers agree on for flow control: slots, budgets, holding queues, claims, bursts and pauses.
 ///
 /// Each method is one atomic step. Everything that a worker holds here expires unless the worker renews it (G9).
-package protocol HoldStore: LineStore {
+package protocol HoldStore: LineStore, ThrottleStore {
     // MARK: Pauses and rules set at run time
 
     func entries() async throws -> [String: String]
@@ -100,7 +100,7 @@ package enum HoldLimits {
     package static let lease = Duration.seconds(10)
     /// Holding queues per queue. Further lines share them.
     package static let holdingQueues = 1100
-    /// Concurrency limits share theirs earlier, so that rate limits and pauses get their own.
+    /// Lines with a key share theirs earlier, so that rate limits and pauses get their own.
     package static let holdingQueuesOfLimits = 1000
     /// How long a line stays open after an arrival, and after a sign that a worker holds one of its messages.
     package static let (openAfterArrival, openWhileHeld) = (Duration.seconds(1), Duration.seconds(30))

@@ -3,12 +3,19 @@ public struct ConcurrencyLimit: Sendable, Hashable {
     public var limit: Int
     /// The limit applies separately to each value of these arguments. If empty, all tasks share it.
     public var key: [String]
+    /// Tasks with the same name share the limit. If nil, it is this task's own.
+    public var name: String?
 
     /// - Parameters:
     ///   - limit: The number of tasks, at least 1.
     ///   - key: Names of arguments, as `customer_id` or `order.customer`, or their positions.
     public init(_ limit: Int, key: String...) {
         (self.limit, self.key) = (max(1, limit), key)
+    }
+
+    /// A limit that all tasks with this `name` share.
+    public init(_ limit: Int, name: String, key: String...) {
+        (self.limit, self.name, self.key) = (max(1, limit), name, key)
     }
 
     init?(reading reader: SettingsReader, below key: ConfigKey) {
@@ -23,6 +30,7 @@ public struct ConcurrencyLimit: Sendable, Hashable {
             guard let limit = section.integer(keys.limit, in: 1...1_000_000) else { return nil }
             self.init(limit)
             self.key = section.values(keys.key)?.map(\.text) ?? []
+            name = section.ruleName(keys.name)
         case .value:
             guard let limit = reader.integer(key, in: 1...1_000_000) else { return nil }
             self.init(limit)

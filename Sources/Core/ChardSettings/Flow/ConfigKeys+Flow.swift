@@ -1,7 +1,7 @@
 extension ConfigKeys.Task {
     public static let concurrency = ConfigKey(
         "concurrency",
-        "Concurrency limit across all workers, enforced with Redis: a number, or a map with `limit` and `key`. "
+        "Concurrency limit across all workers, enforced with Redis: a number, or a map with `limit`, `key` and `name`. "
             + "Default: none."
     )
     public static let unique = ConfigKey(
@@ -14,7 +14,18 @@ extension ConfigKeys.Task {
         "Runs only the last task of a burst, after a quiet period: a duration, or a map with `wait`, `key` and "
             + "`at_most`. Default: none."
     )
-    package static let flow = [concurrency, unique, debounce]
+    public static let throttle = ConfigKey(
+        "throttle",
+        "Limits starts across all workers: a rate, or a map with `rate`, `key`, `name` and `cost`. Default: none."
+    )
+    package static let flow = [concurrency, unique, debounce, throttle, ConfigKeys.Queue.fair]
+}
+
+extension ConfigKeys.Queue {
+    public static let fair = ConfigKey(
+        "fair",
+        "Shares the queue's run time between customers: an argument, or a map with `key` and `weights`. Default: none."
+    )
 }
 
 extension ConfigKeys {
@@ -28,7 +39,26 @@ extension ConfigKeys {
             "The arguments whose values each get their own limit: positions, or names such as customer_id or "
                 + "order.customer. Default: one limit for all calls."
         )
-        public static let all = [limit, key]
+        public static let name = ConfigKey("name", "Tasks with the same name share the limit. Default: none.")
+        public static let all = [limit, key, name]
+    }
+
+    public enum TaskThrottle {
+        public static let rate = ConfigKey("rate", "One or more rates, such as [10/s, 5000/h, 150/15m].")
+        public static let key = ConfigKey("key", "The arguments whose values each get their own budget.")
+        public static let name = ConfigKey("name", "Tasks with the same name share the budget. Default: the task's.")
+        public static let cost = ConfigKey("cost", "What one start uses: a number, or an argument's name. Default: 1.")
+        public static let all = [rate, key, name, cost]
+    }
+
+    public enum Fair {
+        public static let key = ConfigKey("key", "The arguments that identify a customer, or the header tenant_id.")
+        public static let weights = ConfigKey(
+            "weights",
+            "Relative shares by the key's value, 0.001 to 1000. Default: 1.",
+            isScalar: false
+        )
+        public static let all = [key, weights]
     }
 
     public enum TaskUnique {

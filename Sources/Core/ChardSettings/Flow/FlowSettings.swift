@@ -1,10 +1,12 @@
 import Yams
 
-/// One layer's flow control settings for a task: `concurrency`, `unique` and `debounce`. Each is nil if it is not set.
+/// One layer's flow control settings for a task. Each is nil if it is not set.
 public struct FlowSettings: Sendable, Hashable {
     public var concurrency: OptionalSetting<ConcurrencyLimit>?
     public var unique: OptionalSetting<Uniqueness>?
     public var debounce: OptionalSetting<Debounce>?
+    public var throttle: OptionalSetting<Throttle>?
+    public var fair: OptionalSetting<Fairness>?
 
     public init() {}
 
@@ -13,16 +15,24 @@ public struct FlowSettings: Sendable, Hashable {
         concurrency = Self.setting(reader, keys.concurrency) { ConcurrencyLimit(reading: reader, below: $0) }
         unique = Self.setting(reader, keys.unique) { Uniqueness(reading: reader, below: $0) }
         debounce = Self.setting(reader, keys.debounce) { Debounce(reading: reader, below: $0) }
+        throttle = Self.setting(reader, keys.throttle, mayBeList: true) { Throttle(reading: reader, below: $0) }
+        fair = Self.fair(reader)
+    }
+
+    static func fair(_ reader: SettingsReader) -> OptionalSetting<Fairness>? {
+        setting(reader, ConfigKeys.Queue.fair, mayBeList: true) { Fairness(reading: reader, below: $0) }
     }
 
     /// `none` and `false` turn off what a lower layer sets.
     private static func setting<Value>(
         _ reader: SettingsReader,
         _ key: ConfigKey,
+        mayBeList: Bool = false,
         _ read: (ConfigKey) -> Value?
     ) -> OptionalSetting<Value>? {
         reader.accept(key, .noneWord, .falseWord)
-        if !reader.isMap(key), let value = reader.value(key), value.isNone || value.text == "false" { return .off }
+        let isSingle = !reader.isMap(key) && !(mayBeList && reader.node(key)?.node.sequence != nil)
+        if isSingle, let value = reader.value(key), value.isNone || value.text == "false" { return .off }
         return read(key).map { .on($0) }
     }
 
@@ -34,9 +44,20 @@ package struct FlowRules: Sendable, Hashable {
     package var concurrency: ConcurrencyLimit?
     package var unique: Uniqueness?
     package var debounce: Debounce?
+    package var throttle: Throttle?
+    package var fair: Fairness?
 
-    package init(_ task: TaskOptions, _ settings: FlowSettings?) {
+    package static let nameForm = "1 to 100 letters, digits, dots, hyphens or underscores"
+
+    package static func isName(_ text: String) -> Bool {
+        (1...100).contains(text.utf8.count)
+            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) }
+    }
+
+    /// - Parameter queue: The queue's fairness, which the task's own replaces.
+    package init(_ task: TaskOptions, _ settings: FlowSettings?, queue: Fairness? = nil) {
         (concurrency, unique, debounce) = (task.concurrency, task.unique, task.debounce)
+        (throttle, fair) = (task.throttle, task.fair ?? queue)
         if let settings { apply(settings) }
     }
 
@@ -44,9 +65,14 @@ package struct FlowRules: Sendable, Hashable {
         if let concurrency = settings.concurrency { self.concurrency = concurrency.value }
         if let unique = settings.unique { self.unique = unique.value }
         if let debounce = settings.debounce { self.debounce = debounce.value }
+        if let throttle = settings.throttle { self.throttle = throttle.value }
+        if let fair = settings.fair { self.fair = fair.value }
     }
 
-    package var isEmpty: Bool { concurrency == nil && unique == nil && debounce == nil }
+    package var isEmpty: Bool { concurrency == nil && unique == nil && debounce == nil && !isKeyed }
+
+    /// Whether its tasks wait in a `KeyedLine`.
+    package var isKeyed: Bool { throttle != nil || fair != nil || concurrency?.name != nil }
 }
 
 extension SettingsReader {

@@ -158,8 +158,8 @@ package struct AppSettings: Sendable {
         guard backend.url == nil else { return }
         for task in tasks where task.options.leased || !FlowRules(task.options, nil).isEmpty {
             context.problem(
-                "concurrency, unique, debounce and leased need Redis; set result_backend.url in queues.yaml (the app "
-                    + "keeps its own backend)",
+                "concurrency, unique, debounce, throttle, fair and leased need Redis; set result_backend.url in "
+                    + "queues.yaml (the app keeps its own backend)",
                 key: "tasks.\(task.name)",
                 line: nil,
                 source: Self.source

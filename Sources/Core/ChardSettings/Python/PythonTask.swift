@@ -7,6 +7,8 @@ package struct PythonTask: Sendable {
     package let options: TaskOptions
     /// The task's own `max_deliveries`.
     package let maxDeliveries: Int?
+    /// Whether it turns its queue's fairness off.
+    package var disablesFairness = false
     /// The parameters that can be passed by position.
     package let parameters: [String]
     package let isVariadic: Bool
@@ -36,6 +38,7 @@ package struct PythonTask: Sendable {
                 name: name,
                 options: TaskOptions(settings),
                 maxDeliveries: settings.maxDeliveries,
+                disablesFairness: settings.flow.fair == .off,
                 parameters: task["parameters"]?.arrayValue?.compactMap(\.stringValue) ?? [],
                 isVariadic: task["variadic"]?.boolValue ?? true,
                 acceptsOtherArguments: task["other_arguments"]?.boolValue ?? true,
@@ -72,7 +75,9 @@ extension TaskOptions {
             leased: settings.leased ?? false,
             concurrency: settings.flow.concurrency?.value,
             unique: settings.flow.unique?.value,
-            debounce: settings.flow.debounce?.value
+            debounce: settings.flow.debounce?.value,
+            throttle: settings.flow.throttle?.value,
+            fair: settings.flow.fair?.value
         )
     }
 }

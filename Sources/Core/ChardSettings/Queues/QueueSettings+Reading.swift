@@ -46,6 +46,7 @@ extension QueueSettings {
         rejectOnWorkerLost = reader.flag(Keys.rejectOnWorkerLost) ?? rejectOnWorkerLost
         let retrySection = reader.section(Keys.retry, known: ConfigKeys.Retry.all)
         retry = retry.applying(RetrySettings.Overrides(reading: retrySection))
+        if let setting = FlowSettings.fair(reader) { fair = setting.value }
         readTimeLimits(reader)
         readKind(reader)
         let ttlRange: ClosedRange<Duration> = .milliseconds(1) ... .seconds(365 * 86400)

@@ -42,6 +42,8 @@ public struct QueueSettings: Sendable, Hashable {
     public var softTimeLimit: Duration?
     public var timeLimit: Duration?
     public var retry = RetrySettings()
+    /// For the tasks that have no rule of their own.
+    public var fair: Fairness?
     /// Whether what can't be run goes to ``deadLetterQueue``.
     public var deadLetter = true
     public var kind = Kind.classic

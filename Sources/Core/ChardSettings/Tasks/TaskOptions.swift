@@ -26,12 +26,16 @@ public struct TaskOptions: Sendable {
     /// Whether its message does not stay unacknowledged while it runs, but is kept in Redis under a lease that the
     /// worker renews: for tasks of hours, which RabbitMQ's `consumer_timeout` (30 minutes) would cut. Needs Redis.
     public var leased: Bool
-    /// How many run at once over all workers. Needs Redis, as do the next two.
+    /// How many run at once over all workers. Needs Redis, as do the next four.
     public var concurrency: ConcurrencyLimit?
     /// Whether one of several equal tasks is enough.
     public var unique: Uniqueness?
     /// Whether only the last of a burst runs.
     public var debounce: Debounce?
+    /// How many start in a span of time over all workers, for each key.
+    public var throttle: Throttle?
+    /// Between whom its queue's run time is shared.
+    public var fair: Fairness?
 
     public init(
         queue: String? = nil,
@@ -48,7 +52,9 @@ public struct TaskOptions: Sendable {
         leased: Bool = false,
         concurrency: ConcurrencyLimit? = nil,
         unique: Uniqueness? = nil,
-        debounce: Debounce? = nil
+        debounce: Debounce? = nil,
+        throttle: Throttle? = nil,
+        fair: Fairness? = nil
     ) {
         self.queue = queue
         self.delivery = delivery
@@ -63,5 +69,6 @@ public struct TaskOptions: Sendable {
         self.rejectOnWorkerLost = rejectOnWorkerLost
         self.leased = leased
         (self.concurrency, self.unique, self.debounce) = (concurrency, unique, debounce)
+        (self.throttle, self.fair) = (throttle, fair)
     }
 }

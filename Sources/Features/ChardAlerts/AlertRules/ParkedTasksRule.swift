@@ -12,7 +12,7 @@ enum ParkedTasksRule: AlertRule {
     static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasQueues, inputs.held.time > 0, inputs.held.problem == nil else { return nil }
         return inputs.held.queues.sorted { $0.key < $1.key }.compactMap { queue, counts in
-            guard let longest = inputs.held.lines.first(where: { $0.queue == queue && !$0.isRateLimited }) else {
+            guard let longest = inputs.held.lines.first(where: { $0.queue == queue && $0.reason == .slot }) else {
                 return nil
             }
             let count = counts.waitingForSlot

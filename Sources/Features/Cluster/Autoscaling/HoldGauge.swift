@@ -1,14 +1,16 @@
 import CeleryWorker
 
-/// Excludes the tasks that more replicas cannot help with: those of a paused queue, and parked ones.
+/// Excludes the tasks that more replicas cannot help with: those of a paused queue, and those parked for a limit.
 enum HoldGauge {
     /// - Parameters:
     ///   - all: The queues of the virtual host, by name.
     ///   - paused: The queues that are paused as a whole.
+    ///   - backlogs: The holding queues whose tasks wait only for a worker.
     static func add(
         _ names: [String],
         of all: [String: QueueMetrics],
         paused: Set<String>,
+        backlogs: Set<String> = [],
         to sample: inout ServiceSample
     ) {
         var uncounted: String?
@@ -25,14 +27,14 @@ enum HoldGauge {
             // Without Redis, the holding queues of rate limits have digests for numbers.
             let prefix = "\(ParkedMessage.holdingQueuePrefix)\(name)."
             let others = all.keys.filter { $0.hasPrefix(prefix) && Int($0.dropFirst(prefix.count)) != nil }
-            let (held, turns) = (
-                Set(rooms).union(others).reduce(0) { $0 + ready($1) }, ready(ParkedMessage.turns(of: name))
-            )
+            let holding = Set(rooms).union(others)
+            let held = holding.subtracting(backlogs).reduce(0) { $0 + ready($1) }
+            let turns = holding.intersection(backlogs).reduce(ready(ParkedMessage.turns(of: name))) { $0 + ready($1) }
             if paused.contains(name) {
                 stopped += ready(name) + held + turns
             } else {
                 parked += held
-                // These have a slot and only need a worker.
+                // These only need a worker.
                 sample.queueLength? += turns
             }
         }

@@ -24,6 +24,8 @@ struct ServiceSurvey: Sendable {
     /// The queues that are paused as a whole; the last known ones while Redis is unavailable.
     private var paused: Set<String> = []
     private var knowsPauses = false
+    /// The holding queues of fairness, kept in the same way.
+    private var backlogs: Set<String> = []
 
     init(_ celery: Celery, _ settings: AutoscaleSettings, _ platform: any ScalingPlatform) {
         self.celery = celery
@@ -40,6 +42,10 @@ struct ServiceSurvey: Sendable {
         async let pauses = try? withTimeout(.seconds(2), "reading pauses") { [celery] in
             try await FlowControl(celery).pauses()
         }
+        async let lines = try? withTimeout(.seconds(2), "reading parked tasks") { [celery] in
+            try await FlowControl(celery).backlogs()
+        }
+        backlogs = await lines ?? backlogs
         if let pauses = await pauses {
             (paused, knowsPauses) = (Set(pauses.filter(\.isOfWholeQueue).compactMap(\.queue)), true)
         }
@@ -57,7 +63,7 @@ struct ServiceSurvey: Sendable {
             if let all = metrics {
                 let flowing = service.queues.filter { !paused.contains($0) }
                 self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
-                HoldGauge.add(service.queues, of: all, paused: paused, to: &sample)
+                HoldGauge.add(service.queues, of: all, paused: paused, backlogs: backlogs, to: &sample)
                 HoldGauge.addFetched(service.queues, of: all, to: &sample)
                 if !knowsPauses { sample.paused = nil }
             } else {

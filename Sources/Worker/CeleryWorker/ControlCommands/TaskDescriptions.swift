@@ -42,8 +42,19 @@ extension FlowRules {
     fileprivate var longForm: CeleryMap {
         var map: CeleryMap = [:]
         if let concurrency {
-            map["concurrency"] = ["limit": .int(concurrency.limit), "key": .strings(concurrency.key)]
+            var form: CeleryMap = ["limit": .int(concurrency.limit), "key": .strings(concurrency.key)]
+            form["name"] = concurrency.name.map { .string($0) }
+            map["concurrency"] = .map(form)
         }
+        if let throttle {
+            var form: CeleryMap = ["rate": .strings(throttle.rates.map(\.description)), "key": .strings(throttle.key)]
+            form["name"] = throttle.name.map { .string($0) }
+            if case .fixed(let cost) = throttle.cost { form["cost"] = .int(cost) }
+            if let name = throttle.cost.argument { form["cost"] = .string(name) }
+            map["throttle"] = .map(form)
+        }
+        // The weights name customers.
+        if let fair { map["fair"] = ["key": .strings(fair.key)] }
         if let unique {
             map["unique"] = [
                 "key": .strings(unique.key), "while": .string(unique.stage.rawValue),

@@ -12,9 +12,11 @@ struct FlowComponents: Sendable {
         let table = LineTable(resources.pool, makesCalls: resources.embedding?.hasOneMessage != true)
         state = FlowState(context.celery)
         keys = FlowKeys(context, python: resources.pythonHost)
-        slots = FlowSlots(resources, state, table)
+        let waiters = LineWaiters(resources, table)
+        slots = FlowSlots(resources, state, table, waiters)
         parking = Parking(resources, state, table)
-        let permits = Permits(flow: state, table: table, slots: slots, rates: rates, clock: context.clock)
+        let keyed = KeyedPermits(resources: resources, flow: state, slots: slots, rates: rates, waiters: waiters)
+        let permits = Permits(flow: state, table: table, slots: slots, rates: rates, keyed: keyed, clock: context.clock)
         lines = WaitingLines(resources, table, parking, permits)
         followers = DuplicateResults(context, state, python: resources.pythonHost)
     }

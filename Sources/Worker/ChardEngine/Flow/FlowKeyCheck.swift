@@ -2,12 +2,17 @@
 package enum FlowKeyCheck {
     /// A rule under a pattern may match tasks without the argument; those are reported when they arrive.
     package static func check(_ registry: TaskRegistry, _ catalogue: QueueCatalogue) throws(CeleryError) {
-        for task in registry.all.sorted(by: { $0.name < $1.name }) where task.hasOnlyNamedParameters {
+        let tasks = registry.all.sorted { $0.name < $1.name }
+        try SharedRuleCheck.check(
+            tasks.map { ($0.name, FlowRules($0.options, catalogue.settings(forTask: $0.name)?.flow)) }
+        )
+        for task in tasks where task.hasOnlyNamedParameters {
             let settings = catalogue.settings(forTask: task.name).flatMap { $0.pattern.isExact ? $0.flow : nil }
             let rules = FlowRules(task.options, settings)
             let keys = [
                 ("concurrency", rules.concurrency?.key), ("unique", rules.unique?.key),
-                ("debounce", rules.debounce?.key),
+                ("debounce", rules.debounce?.key), ("throttle", rules.throttle?.key), ("fair", rules.fair?.key),
+                ("cost", rules.throttle?.cost.argument.map { [$0] }),
             ]
             for (rule, names) in keys {
                 guard let name = names?.first(where: { !isParameter($0, of: task.parameterNames) }) else { continue }
@@ -18,6 +23,16 @@ package enum FlowKeyCheck {
                 )
             }
         }
+    }
+
+    /// A queue's rule is for tasks of all kinds, and this worker may have only some. So this is no error.
+    static func warning(ofFairnessIn lane: Lane) -> String? {
+        let parameters = Set(lane.tasks.values.flatMap(\.task.parameterNames)).sorted()
+        guard let name = lane.queue.fair?.key.first(where: { !isParameter($0, of: parameters) }) else { return nil }
+        let hint = Suggestion.nearest(to: name, among: parameters).map { "; did you mean \"\($0)\"?" } ?? ""
+        return
+            "the fair key \"\(name)\" of queue \(lane.queue.title) is no parameter of any task, so all tasks without it "
+            + "count as one customer\(hint)"
     }
 
     private static func isParameter(_ key: String, of parameters: [String]) -> Bool {

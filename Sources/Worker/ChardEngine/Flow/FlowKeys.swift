@@ -33,10 +33,39 @@ final class FlowKeys: WorkerComponent {
 
     /// Tasks without the key's arguments share one line.
     func line(of run: TaskRun, _ rule: ConcurrencyLimit) async throws -> FlowLine {
+        if rule.name != nil, let rules = run.holds?.rules,
+            let slots = try await keyedLine(of: run, rules, hasRateLimit: false).slots
+        {
+            return slots
+        }
         guard !rule.key.isEmpty else { return .limit(task: run.message.task, key: "") }
         let arguments = try await arguments(of: run)
         warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
         return .limit(task: run.message.task, key: arguments.key(rule.key))
+    }
+
+    /// - Parameter hasRateLimit: Whether the task has one now.
+    func keyedLine(of run: TaskRun, _ rules: FlowRules, hasRateLimit: Bool) async throws -> KeyedLine {
+        let (task, arguments) = (run.message.task, try await arguments(of: run))
+        var line = KeyedLine()
+        if let rule = rules.concurrency {
+            warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
+            let key = rule.name == nil ? arguments.key(rule.key) : arguments.sharedKey(rule.key)
+            line.limit = KeyedLine.Scope(name: rule.name ?? "", key: key)
+        }
+        if let rule = rules.throttle {
+            warnIfMissing(rule.key, arguments, run, rule: "throttle", effect: "such tasks share one budget")
+            line.throttle = KeyedLine.Scope(name: rule.name ?? task, key: arguments.sharedKey(rule.key))
+        }
+        if let rule = rules.fair {
+            // A queue's rule is for tasks of all kinds.
+            let names = rule == run.delivery.lane.queue.fair ? [] : rule.key
+            warnIfMissing(names, arguments, run, rule: "fair", effect: "such tasks count as one customer")
+            line.fair = arguments.sharedKey(rule.key)
+        }
+        line.task = hasRateLimit || line.limit != nil || line.throttle != nil ? task : nil
+        line.isDue = run.message.eta != nil
+        return line
     }
 
     /// Nil for a task that is a duplicate of nothing.

@@ -39,6 +39,8 @@ final class FlowState: Sendable {
     private let state = Mutex(State())
     /// Whether any pause or runtime rule is set.
     private let hasOverrides = Atomic<Bool>(false)
+    /// Set when they have changed, until the prefetched messages are screened again.
+    let hasNewOverrides = Atomic<Bool>(false)
 
     init(_ celery: Celery) {
         (store, index) = (celery.holdStore, BrokerLineIndex(celery))
@@ -68,6 +70,7 @@ final class FlowState: Sendable {
         let overrides = FlowOverrides(texts)
         state.withLock { ($0.texts, $0.overrides) = (texts, overrides) }
         hasOverrides.store(!overrides.isEmpty, ordering: .relaxed)
+        hasNewOverrides.store(true, ordering: .releasing)
         return true
     }
 

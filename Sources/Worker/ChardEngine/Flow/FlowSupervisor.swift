@@ -39,6 +39,7 @@ package final class FlowSupervisor: EngineComponent {
         guard state.store != nil else { return warnOfMissingFlow() }
         keepOrderIfNeeded()
         warnOfDroppedUpdates()
+        for text in pool.consumed.compactMap(FlowKeyCheck.warning) { logger.warning("\(text)") }
         _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {
             try await self.followPauses()
         }
@@ -97,7 +98,8 @@ package final class FlowSupervisor: EngineComponent {
         guard !names.isEmpty, celery.stores == nil else { return }
         logger.warning(
             """
-            concurrency, unique and debounce need Redis as the result backend; without it they are not enforced for \
+            concurrency, unique, debounce, throttle and fair need Redis as the result backend; without it they are not \
+            enforced for \
             \(names.joined(separator: ", "))
             """
         )
@@ -122,7 +124,8 @@ package final class FlowSupervisor: EngineComponent {
         if hasChanged {
             keepOrderIfNeeded()
             logger.notice("\(overrides.summary)")
-            parts.lines.lookAtAll()
+            parts.lines.lookAtAll(hasChanged: true)
+            broker.waker.wake()
         }
         for lane in pool.lanes.all {
             let isPaused = overrides.isPaused(queue: lane.queue.title, at: now)

@@ -39,7 +39,7 @@ final class Gates: Sendable {
             self.replay + [
                 attempt, admission, lastAttempt, server, pause, debounce,
                 UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
-                LineGate(lines: flow.lines, keys: keys),
+                LineGate(lines: flow.lines, keys: keys), KeyedGate(lines: flow.lines, keys: keys),
                 CrashWatchGate(flow: state),
             ]
         start = [

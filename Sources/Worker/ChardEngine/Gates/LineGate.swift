@@ -10,7 +10,9 @@ struct LineGate: Gate {
     private var rates: RateLimits { lines.permits.rates }
 
     @inline(__always)
-    func applies(to run: TaskRun) -> Bool { run.holds?.rules.concurrency != nil || rates.limit(of: run.known) != nil }
+    func applies(to run: TaskRun) -> Bool {
+        run.holds?.rules.isKeyed != true && (run.holds?.rules.concurrency != nil || rates.limit(of: run.known) != nil)
+    }
 
     func check(_ run: TaskRun) async throws -> Verdict {
         let (lane, turn, rule) = (run.delivery.lane, run.delivery.turn, run.holds?.rules.concurrency)

@@ -3,7 +3,7 @@ import ChardIO
 import OrderedCollections
 import Synchronization
 
-// A task waits for an unavailable server by a retry that does not count against its limit. The message's `retries` still
+// A task waits for an unavailable server or after `Throttled` by a retry that does not count against its limit. The message's `retries` still
 // grows, because receipts, leases and checkpoints tell attempts apart by it.
 
 /// Knows the servers that tasks can wait for.
@@ -33,12 +33,11 @@ extension TaskMessage {
 }
 
 extension TaskRun {
-    /// Makes the next attempt a wait for this server.
-    func waitNext(for server: String) {
-        let headers: CeleryMap = [
-            TaskMessage.waitsHeader: .int(message.waits &+ 1), TaskMessage.serverHeader: .string(server),
-        ]
-        state.withLock { $0.retryHeaders.merge(headers) { $1 } }
+    /// Makes the next attempt a wait, for a server or a throttle.
+    func waitNext(for server: String? = nil) {
+        var headers: CeleryMap = [TaskMessage.waitsHeader: .int(message.waits &+ 1)]
+        headers[TaskMessage.serverHeader] = server.map { .string($0) }
+        state.withLock { [headers] in $0.retryHeaders.merge(headers) { $1 } }
     }
 }
 

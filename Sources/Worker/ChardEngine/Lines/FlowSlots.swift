@@ -10,9 +10,15 @@ final class FlowSlots: EngineComponent {
     let resources: EngineResources
     private let flow: FlowState
     private let table: LineTable
+    private let waiters: LineWaiters
 
-    init(_ resources: EngineResources, _ flow: FlowState, _ table: LineTable) {
-        (self.resources, self.flow, self.table) = (resources, flow, table)
+    init(_ resources: EngineResources, _ flow: FlowState, _ table: LineTable, _ waiters: LineWaiters) {
+        (self.resources, self.flow, self.table, self.waiters) = (resources, flow, table, waiters)
+    }
+
+    /// The slots that this worker has.
+    func tokens(of line: FlowLine, in lane: Lane) -> Set<String> {
+        table.read(LineKey(lane: lane.index, line: line), \.slots) ?? []
     }
 
     /// The limit that applies now; nil if the task has none any more.
@@ -82,6 +88,7 @@ final class FlowSlots: EngineComponent {
                 if !isKnownEmpty, !lane.isPartition { line.holdingQueue = line.holdingQueue ?? holdingQueue }
                 if line.slots.remove(slot.token) != nil, slot.wasUsed { line.unblock() }
             }
+            waiters.wake(slot.line, isFreed: true)
         }
     }
 

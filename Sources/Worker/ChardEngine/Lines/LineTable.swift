@@ -6,6 +6,7 @@ final class LineTable: Sendable {
     private let lines = Mutex<[LineKey: WaitingLine]>([:])
     private let pool: WorkerPool
     private let count = Atomic(0)
+    private let made = Atomic(0)
     private let parkedCount = Atomic(0)
     /// Until then, lines wait in memory, because a holding queue could not be had. In nanoseconds.
     private let parksAgainAt = Atomic<Int64>(.min)
@@ -18,7 +19,7 @@ final class LineTable: Sendable {
     var isEmpty: Bool { count.load(ordering: .relaxed) == 0 }
     var hasParked: Bool { parkedCount.load(ordering: .relaxed) > 0 }
     var keys: [LineKey] {
-        isEmpty ? [] : lines.withLock { $0.keys }.sorted { ($0.lane, $0.line.text) < ($1.lane, $1.line.text) }
+        isEmpty ? [] : lines.withLock { $0.map { ($0.value.number, $0.key) } }.sorted { $0.0 < $1.0 }.map(\.1)
     }
 
     var mayPark: Bool { pool.clock.now.nanoseconds >= parksAgainAt.load(ordering: .relaxed) }
@@ -37,7 +38,7 @@ final class LineTable: Sendable {
     func update<Value: Sendable>(_ key: LineKey, _ change: (inout WaitingLine) -> Value) -> Value {
         let now = pool.clock.now
         let (value, turn) = lines.withLock { lines in
-            var line = lines.removeValue(forKey: key) ?? WaitingLine()
+            var line = lines.removeValue(forKey: key) ?? WaitingLine(number: made.add(1, ordering: .relaxed).newValue)
             let (wasParked, held) = (line.isParked, line.held.count)
             let (value, calls) = (change(&line), makesCalls && line.beginCall(at: now))
             if line.isParked != wasParked { parkedCount.add(wasParked ? -1 : 1, ordering: .relaxed) }

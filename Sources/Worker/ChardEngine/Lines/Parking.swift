@@ -54,7 +54,8 @@ final class Parking: EngineComponent {
 
     /// Starts tracking the order of arrival if a gate may take long to park a message. Other workers avoid that cost.
     func keepOrderIfNeeded() {
-        let hasLimit = pool.lanes.all.contains { $0.tasks.values.contains { $0.rules.flow?.concurrency != nil } }
+        let rules = pool.lanes.all.lazy.flatMap(\.tasks.values).compactMap(\.rules.flow)
+        let hasLimit = rules.contains { $0.concurrency != nil || $0.throttle != nil }
         guard hasLimit || !flow.overrides.isEmpty else { return }
         // A partition's message may wait at a gate for long, and is alone in its lane.
         pool.runners.issueTickets { [flow, lanes = pool.lanes] in lanes[$0].isPartition ? nil : flow.reservePlace() }

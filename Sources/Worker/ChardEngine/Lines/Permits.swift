@@ -9,6 +9,7 @@ struct Permits: Sendable {
         case granted
         /// Nil if the time is unknown. The line is then called when a slot of it is freed here, and once a second.
         case blocked(Duration?)
+        case refused(KeyedPermits.Obstacle)
     }
 
     /// How many messages of a line may wait in memory, and for how long.
@@ -21,6 +22,7 @@ struct Permits: Sendable {
     let table: LineTable
     let slots: FlowSlots
     let rates: RateLimits
+    let keyed: KeyedPermits
     let clock: any EngineClock
 
     /// Records what it acquires in the turn.
@@ -34,6 +36,10 @@ struct Permits: Sendable {
             let due = LineKey(lane: lane.index, line: .rate(task: task, isDue: true))
             if !isDue, table.read(due, \.hasMessages) == true { return .blocked(nil) }
             return await takeToken(of: task, turn, lane, since)
+        case .keyed(let line):
+            let cost = line.throttle == nil ? nil : table.read(turn.key) { $0.head?.cost } ?? nil
+            return try await keyed.acquire(line, turn, in: lane, cost: cost, since: since).map { .refused($0) }
+                ?? .granted
         case .limit(let task, _):
             // Its tasks need both, or they would move between two lines without end.
             if case .blocked(let time) = await takeToken(of: task, turn, lane, since) { return .blocked(time) }
@@ -50,7 +56,7 @@ struct Permits: Sendable {
     func patience(of line: FlowLine, in lane: Lane) -> Patience {
         switch line {
         case .stray, .pause: return Patience(count: 0, time: .zero)
-        case .limit: return Patience(count: .max, time: .milliseconds(100))
+        case .limit, .keyed: return Patience(count: .max, time: .milliseconds(100))
         case .rate(let task, _):
             // What starts within a second is not worth a move.
             let interval = rate(of: task, in: lane)?.rate.interval ?? 1

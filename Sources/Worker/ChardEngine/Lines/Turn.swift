@@ -6,6 +6,7 @@ final class Turn: Sendable {
     struct State {
         var slot: Holds.Slot?
         var token: RateLimits.Limit?
+        var budget: KeyedPermits.Budget?
         /// Whether its message has come from a holding queue.
         var hasFetched = false
         /// Whether a queued message has passed it because of its priority.
@@ -16,18 +17,20 @@ final class Turn: Sendable {
     let time: MonotonicTime
     /// Whether it passes the queued messages of its priority.
     let goesFirst: Bool
-    private let rank: Int?
+    let share: Share
     private let scale: PriorityScale
     let state = Mutex(State())
 
     init(_ key: LineKey, _ line: WaitingLine, _ scale: PriorityScale, at time: MonotonicTime) {
         (self.key, self.time, self.scale) = (key, time, scale)
-        (rank, goesFirst) = (line.rank, time < line.keepsSlotUntil)
+        (share, goesFirst) = (line.share(of: key.line), time < line.keepsSlotUntil)
     }
+
+    func rank(of entry: PriorityDispatch.Entry) -> Int? { scale.rank(entry.batch, entry.index) }
 
     /// Positive if the line has the higher priority, and negative if the message has.
     func lead(over entry: PriorityDispatch.Entry) -> Int {
-        rank.map { $0 - (scale.rank(entry.batch, entry.index) ?? $0) } ?? 0
+        share.rank.map { $0 - (rank(of: entry) ?? $0) } ?? 0
     }
 
     func takeSlot(of line: FlowLine) -> Holds.Slot? { state.withLock { $0.slot?.line == line ? $0.slot.take() : nil } }

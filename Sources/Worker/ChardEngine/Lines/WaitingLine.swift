@@ -52,8 +52,20 @@ struct WaitingLine {
     /// Until then, its calls go first, and wait for a token in their slot.
     var keepsSlotUntil = MonotonicTime(nanoseconds: 0)
 
+    /// The weight of its fairness key, as of the last message that this worker has seen.
+    var weight = 1.0
+    /// Set while its first message, which was fetched, waits in memory for a throttle.
+    var head: (cost: Int, until: MonotonicTime)?
+    /// Whether it is one of the `LineWaiters`, which alone wake it, and its place among them until it is served.
+    var isAmongWaiters = false
+    var place: Int?
+    /// The order in which this worker has met its lines.
+    let number: Int
+
     /// A shorter wait for a slot is the machine's delay.
     private static let slowCall = Duration.milliseconds(100)
+
+    init(number: Int = 0) { self.number = number }
 
     var hasMessages: Bool { !held.isEmpty || holdingQueue != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
@@ -62,12 +74,19 @@ struct WaitingLine {
 
     func isUnused(at now: MonotonicTime) -> Bool {
         !isWaiting && !isCalled && slots.isEmpty && spare == nil && fetched.count == 0 && now >= emptyUntil
+            && !isAmongWaiters
+    }
+
+    func share(of line: FlowLine) -> Share {
+        Share(key: line.keyed?.fair, weight: weight, rank: rank)
     }
 
     /// Returns whether the caller must queue a call.
     mutating func beginCall(at now: MonotonicTime) -> Bool {
         since = isWaiting ? since ?? now : nil
-        guard !isCalled, spare != nil || hasMessages && !isBlocked && now >= notBefore && slots.count < limit else {
+        guard !isCalled, !isAmongWaiters,
+            spare != nil || hasMessages && !isBlocked && now >= notBefore && slots.count < limit
+        else {
             return false
         }
         isCalled = true

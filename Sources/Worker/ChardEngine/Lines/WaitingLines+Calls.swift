@@ -31,7 +31,12 @@ extension WaitingLines {
         }
         switch decision {
         case .blocked(let time): block(key, for: time, unlessWokenSince: wakeUps)
+        case .refused(let obstacle):
+            waiters.add(key, to: obstacle.resource, for: obstacle.time)
+            // It may have been woken for another of them.
+            for resource in key.line.keyed?.resources ?? [] { waiters.wake(resource) }
         case .granted:
+            if let line = key.line.keyed, line.task != nil { letOthersAsk(after: key, for: line.resources) }
             // Freeing the slot then calls the line again, which may have been blocked by it.
             turn.state.withLock { $0.slot?.wasUsed = true }
             entry = await takeFirst(turn, lane)
@@ -39,6 +44,12 @@ extension WaitingLines {
         if entry == nil { finish(turn) }
         entry?.turn = turn
         return entry
+    }
+
+    private func letOthersAsk(after key: LineKey, for resources: [FlowLine]) {
+        let wanted = resources.filter(waiters.has)
+        if let first = wanted.first { waiters.add(key, to: first, for: nil) }
+        for resource in wanted { waiters.wake(resource) }
     }
 
     /// False if the slot is needed earlier.
@@ -82,7 +93,8 @@ extension WaitingLines {
         let key = turn.key
         // The next call need not wait for this fetch.
         let (held, holdingQueue, arrivals) = table.update(key) { line in
-            (line.isCalled, line.misses) = (false, 0)
+            (line.isCalled, line.misses, line.head) = (false, 0, nil)
+            if !line.isAmongWaiters { line.place = nil }
             return (line.held.popFirst(), line.holdingQueue, line.arrivals)
         }
         if let held { return PriorityDispatch.Entry(held) }
@@ -148,7 +160,8 @@ extension WaitingLines {
 
     /// Gives back the parts of the permit that no gate has taken.
     func releaseUnused(_ turn: Turn) {
-        let (slot, token) = turn.state.withLock { ($0.slot.take(), $0.token.take()) }
+        let (slot, token, budget) = turn.state.withLock { ($0.slot.take(), $0.token.take(), $0.budget.take()) }
+        if let budget { permits.keyed.refund(budget) }
         if let token { refund(token, in: pool.lanes[turn.key.lane]) }
         if let slot { permits.slots.free(slot, pool.lanes[turn.key.lane]) }
     }

@@ -15,6 +15,8 @@ package final class WaitingLines: EngineComponent {
         (self.resources, self.table, self.parking, self.permits) = (resources, table, parking, permits)
     }
 
+    var waiters: LineWaiters { permits.keyed.waiters }
+
     func isWaiting(_ line: FlowLine, in lane: Lane) -> Bool {
         table.read(LineKey(lane: lane.index, line: line), \.isWaiting) == true
     }
@@ -32,7 +34,9 @@ package final class WaitingLines: EngineComponent {
         )
         let end = clock.now.advanced(by: patience.time)
         let rank = table.scale(of: key).rank(run.delivery.batch, run.delivery.index)
+        let weight = line.keyed?.fair.flatMap { run.holds?.rules.fair?.weight(of: $0) } ?? 1
         let isHeld = table.update(key) { line in
+            line.weight = weight
             line.rank = rank.map { line.isWaiting ? max($0, line.rank ?? $0) : $0 }
             line.hold(run, until: end)
             let stays = !line.isParked && hasRoom && line.held.count <= patience.count
@@ -62,8 +66,11 @@ package final class WaitingLines: EngineComponent {
 
     /// It runs under the table's lock. Otherwise a message that joins on another thread could be parked before these.
     private func parkHeld(_ line: inout WaitingLine, _ key: LineKey) {
-        line.parkingCount += line.held.count
-        parking.park(exchange(&line.held, with: []), in: key.line)
+        let keepsHead = line.held.first?.delivery.turn != nil && line.head.map { clock.now < $0.until } == true
+        let kept = keepsHead ? Deque(line.held.prefix(1)) : []
+        let leaving = exchange(&line.held, with: kept).dropFirst(kept.count)
+        line.parkingCount += leaving.count
+        parking.park(leaving, in: key.line)
     }
 
     // MARK: Time
@@ -83,7 +90,10 @@ package final class WaitingLines: EngineComponent {
     }
 
     /// Calls every line again, because a limit may have changed or another worker may have freed a slot.
-    func lookAtAll(in lane: Lane? = nil) {
+    ///
+    /// - Parameter hasChanged: Whether rules have changed, so that the known waits are void.
+    func lookAtAll(in lane: Lane? = nil, hasChanged: Bool = false) {
+        waiters.wakeAll(hasChanged: hasChanged)
         for key in table.keys where key.lane == lane?.index ?? key.lane { look(at: key) }
     }
 

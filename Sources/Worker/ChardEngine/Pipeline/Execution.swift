@@ -35,6 +35,9 @@ package enum Execution {
         case is TaskIgnored: return .ignored
         case let replaced as TaskReplaced: return .replaced(replaced.signature)
         case let retry as TaskRetry: return outcome(of: retry, run)
+        case let throttled as Throttled:
+            run.waitNext()
+            return throttled.outcome()
         case is CancellationError where stop != nil:
             return failed(.softTimeLimitExceeded(), run)
         default:

@@ -1,4 +1,5 @@
 import CeleryProtocol
+import Logging
 
 /// The first step of a settlement: publishes what a run triggers, and waits for the broker's confirms.
 final class FollowUps: EngineComponent {
@@ -16,6 +17,7 @@ final class FollowUps: EngineComponent {
     /// - Returns: Nil if the message went back to the broker meanwhile.
     func publishCanvas(after ending: RunReport, of run: TaskRun) async -> (RunReport, SettlementPlan)? {
         var report = ending
+        if let throttled = Throttled(ending.outcome) { await pauseThrottle(of: run, for: throttled.delay) }
         if report.record == nil, let runner = runners.other(for: run.known.rules) {
             guard let recorded = await runner.record(report.outcome, of: run) else { return nil }
             report = recorded
@@ -35,6 +37,20 @@ final class FollowUps: EngineComponent {
         case .impossible(let exception):
             report.outcome = .failed(exception, traceback: exception.traceback(of: run))
             return (report, SettlementPlan(report, of: run))
+        }
+    }
+
+    private func pauseThrottle(of run: TaskRun, for time: Duration) async {
+        guard let scope = run.holds?.current.throttle, let store = celery.holdStore else { return }
+        if time >= .seconds(60) {
+            logger.notice(
+                "Task \(run.message.label) pauses its key of the throttle \(scope.name) for \(time.settingText)"
+            )
+        }
+        await pool.runners.uncancelled {
+            await self.retrier.briefly("pausing the throttle \(scope.name)") {
+                try await store.pauseThrottle(scope, for: time)
+            }
         }
     }
 

@@ -40,6 +40,8 @@ final class Holds: Sendable {
         var slot: Slot?
         var claim: HeldClaim?
         var watch: String?
+        /// The budget that it was charged to, which `Throttled` pauses.
+        var throttle: KeyedLine.Scope?
         /// Parsed once for all gates.
         var arguments: FlowArguments?
     }

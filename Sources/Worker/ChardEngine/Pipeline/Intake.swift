@@ -82,6 +82,9 @@ package final class Intake: WorkerComponent {
     private func answer(_ call: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
         if let turn = call.turn, var entry = await parts.lines.answer(turn) {
             entry.contest = call.contest
+            if let start = call.contest?.start {
+                entry.contest?.unused = .nanoseconds(clock.now.nanoseconds(since: start))
+            }
             return await handle(entry, lane: lane, in: task)
         }
         if let contest = call.contest { parts.pool.runners.charge(contest, lane: lane) }

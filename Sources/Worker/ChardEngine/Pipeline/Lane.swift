@@ -43,6 +43,8 @@ package final class Lane: Sendable {
     let hasLines = Atomic<Bool>(false)
     /// Whether this worker has put one of its messages into a delay queue.
     package let hasDelays = Atomic<Bool>(false)
+    /// Whether a task with fairness has come through it.
+    let isFair = Atomic<Bool>(false)
     /// See `PrefetchWatch`. A narrow window of 0 stands for the prefetch.
     let isYielding = Atomic<Bool>(false)
     let narrowWindow = Atomic<Int>(0)

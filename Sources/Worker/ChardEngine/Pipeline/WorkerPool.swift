@@ -30,6 +30,7 @@ package final class WorkerPool: WorkerComponent {
     package let prefetch: Int
     /// Whether more results wait for Redis than should be in memory.
     package let hasBacklog = Atomic<Bool>(false)
+    let hasFairLanes = Atomic<Bool>(false)
     private let suspended = Atomic<Bool>(false)
     private let broker: ConsumerHandle
     private let state: Mutex<Size>
@@ -149,7 +150,8 @@ package final class WorkerPool: WorkerComponent {
 
     /// Whether the lane must not consume now, because a message or its result would wait here for long.
     package func isHeldUp(_ lane: Lane) -> Bool {
-        lane.isPaused.load(ordering: .relaxed) || isFull(lane) || areChildrenBusy
+        lane.isPaused.load(ordering: .relaxed)
+            || (isFull(lane) || areChildrenBusy) && !lane.isFair.load(ordering: .relaxed)
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
             || isSuspended && !lane.isPartition && !lane.queue.isForStartup
     }
@@ -183,6 +185,16 @@ package final class WorkerPool: WorkerComponent {
         guard lane.isShared else { return }
         lane.hasLines.store(true, ordering: .relaxed)
         if !lane.takesTurns.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
+    }
+
+    /// Fairness has to see what comes next, so the lane prefetches a few messages whatever its settings say. They are
+    /// parked if they wait for long, where all workers can start them.
+    func noteFairness(in lane: Lane) {
+        guard !lane.isFair.load(ordering: .relaxed), lane.isShared, !lane.isFair.exchange(true, ordering: .relaxed)
+        else { return }
+        hasFairLanes.store(true, ordering: .relaxed)
+        if (1..<lane.slots + 4).contains(lane.queue.prefetch) { keeps(4, lane) }
+        broker.submit(.adjust(lane))
     }
 
     /// Whether prefetching is disabled and every Python child has a task, so that no message may wait here.

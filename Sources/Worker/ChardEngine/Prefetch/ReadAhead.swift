@@ -1,8 +1,8 @@
 import ChardIO
 import Synchronization
 
-/// Widens a lane's window while most of its messages are parked for a concurrency limit. Each window costs a round trip with
-/// a confirm, and the next customer waits until the backlog has been read.
+/// Widens a lane's window while most of its messages are parked by their keys. Each window costs a round trip with a
+/// confirm, and the next customer waits until the backlog has been read.
 final class ReadAhead: EngineComponent {
     private struct LaneState {
         /// The messages that were parked since the last time that many stayed.

@@ -43,6 +43,9 @@ package final class Screening: EngineComponent {
     private let intake: Intake
     private let keys: FlowKeys
     private let readAhead: ReadAhead
+    private let backlog: FairBacklog
+    /// The lanes whose waiting messages are to be screened again.
+    private let stale = Mutex<Set<Int>>([])
     private let isRunning = Atomic(false)
     /// Whether the last batch had a message that could not start, so that the next is likely to have one.
     private let hasFound = Atomic(false)
@@ -51,7 +54,7 @@ package final class Screening: EngineComponent {
 
     init(_ resources: EngineResources, _ intake: Intake, _ keys: FlowKeys) {
         (self.resources, self.intake, self.keys) = (resources, intake, keys)
-        readAhead = ReadAhead(resources)
+        (readAhead, backlog) = (ReadAhead(resources), FairBacklog(resources))
     }
 
     private var gates: Gates { intake.parts.gates }
@@ -59,40 +62,73 @@ package final class Screening: EngineComponent {
 
     /// Call it while messages wait for a slot. Returns when it wants to be called again.
     package func look() -> MonotonicTime {
-        guard !broker.isDraining.load(ordering: .relaxed), let oldest = pool.runners.oldestUnscreened else {
-            return .distantFuture
+        guard !broker.isDraining.load(ordering: .relaxed) else { return .distantFuture }
+        let flow = intake.parts.flow
+        if flow.hasNewOverrides.load(ordering: .relaxed), flow.hasNewOverrides.exchange(false, ordering: .acquiring) {
+            for lane in pool.consumed { screenAgain(lane: lane.index) }
         }
-        guard oldest <= newestToScreen else { return oldest.advanced(by: Self.patience) }
+        let next = pool.hasFairLanes.load(ordering: .relaxed) ? backlog.look(screenAgain: screenAgain) : .distantFuture
+        guard let oldest = pool.runners.oldestUnscreened else { return next }
+        guard oldest <= newestToScreen else { return min(next, oldest.advanced(by: Self.patience)) }
+        start()
+        return next
+    }
+
+    /// For messages that have passed, but might not pass now.
+    private func screenAgain(lane: Int) {
+        stale.withLock { _ = $0.insert(lane) }
+        start()
+    }
+
+    private func start() {
         if !isRunning.exchange(true, ordering: .acquiring) { broker.inBackground(clock) { await self.run() } }
-        return .distantFuture
     }
 
     private var newestToScreen: MonotonicTime {
-        hasFound.load(ordering: .relaxed) || lines.table.hasParked
+        hasFound.load(ordering: .relaxed) || lines.table.hasParked || backlog.hasBacklog
             ? .distantFuture : clock.now.advanced(by: .zero - Self.patience)
     }
 
     private func run() async {
-        while let (lane, first, candidates) = pool.runners.takeUnscreened(Self.batch, receivedBy: newestToScreen) {
+        while let (lane, first, candidates) = takeUnscreened() {
             await screen(candidates, lane: lane, firstWaiting: first)
         }
         isRunning.store(false, ordering: .releasing)
         // More may have come since the last look.
         broker.waker.wake()
+        if stale.withLock({ !$0.isEmpty }) { start() }
+    }
+
+    private func takeUnscreened() -> (Int, first: Int, [Candidate])? {
+        for lane in stale.withLock({ exchange(&$0, with: []) }) {
+            staying.withLock { $0[lane] = nil }
+            pool.runners.screenAgain(lane: lane)
+        }
+        return pool.runners.takeUnscreened(Self.batch, receivedBy: newestToScreen)
     }
 
     private func screen(_ candidates: [Candidate], lane: Int, firstWaiting: Int) async {
         var staying = staying.withLock { $0.removeValue(forKey: lane) } ?? Staying()
         staying.forget(before: firstWaiting)
-        var (leaving, messages, crowded) = ([Leaving](), [Int: TaskMessage](), Set<FlowLine>())
+        var (leaving, found, crowded) = ([Leaving](), [Int: PriorityDispatch.Finding](), Set<FlowLine>())
         for (number, entry) in candidates {
             guard let run = intake.slotlessRun(of: entry, lane: lane) else { continue }
-            if entry.message == nil, run.message.sharesBytes(with: entry.batch) { messages[number] = run.message }
             if let isOrdered = await isStoppedByGate(run) {
                 leaving.append(Leaving(number: number, run: run, isOrdered: isOrdered))
-            } else if let (line, room) = await line(of: run) {
+                continue
+            }
+            let place = await line(of: run)
+            let share = share(of: run, key: place?.0.keyed?.fair)
+            found[number] = (run.message.sharesBytes(with: entry.batch) ? run.message : nil, share)
+            if let (line, room) = place {
                 let earlier = staying.runs[line] ?? []
-                guard crowded.contains(line) || isCrowded(line, run, earlier.first?.run, earlier.count, room) else {
+                let isHeavy = {
+                    line.keyed?.fair != nil
+                        && share.map { self.backlog.shouldPark($0, run.delivery, isNew: entry.share == nil) } == true
+                }
+                guard
+                    crowded.contains(line) || isCrowded(line, run, earlier.first?.run, earlier.count, room) || isHeavy()
+                else {
                     staying.add(run, number: number, line: line)
                     continue
                 }
@@ -107,11 +143,11 @@ package final class Screening: EngineComponent {
             lane: lane,
             removing: Set(leaving.map(\.number)),
             ordered: leaving.filter(\.isOrdered).map(\.number),
-            decoded: messages
+            found: found
         )
         hasFound.store(!removed.isEmpty, ordering: .relaxed)
         readAhead.noteParked(
-            leaving.count { $0.line?.isLimit == true && removed[$0.number] != nil },
+            leaving.count { $0.line?.isPerKey == true && removed[$0.number] != nil },
             in: pool.lanes[lane]
         )
         for one in leaving {
@@ -133,8 +169,30 @@ package final class Screening: EngineComponent {
         return gates.debounce.applies(to: run) ? false : nil
     }
 
+    /// Nil in a lane without fairness.
+    private func share(of run: TaskRun, key: String?) -> Share? {
+        let lane = run.delivery.lane
+        if key != nil { pool.noteFairness(in: lane) }
+        guard lane.isFair.load(ordering: .relaxed) else { return nil }
+        let rank = PriorityScale(lane.queue, configuration.broker).rank(run.delivery.batch, run.delivery.index)
+        let weight = key.flatMap { run.holds?.rules.fair?.weight(of: $0) } ?? 1
+        return Share(key: key, weight: weight, rank: rank)
+    }
+
+    /// Nil for a task that `KeyedGate` will refuse.
+    private func keyedLine(of run: TaskRun, _ rules: FlowRules) async -> (FlowLine, room: Int)? {
+        let hasRateLimit = lines.permits.rates.limit(of: run.known) != nil
+        guard case .success = try? await keys.cost(of: run),
+            let line = try? await keys.keyedLine(of: run, rules, hasRateLimit: hasRateLimit)
+        else { return nil }
+        if line.resources.contains(where: lines.waiters.has) { return (.keyed(line), 0) }
+        guard let slots = line.slots, let limit = rules.concurrency?.limit else { return (.keyed(line), .max) }
+        return (.keyed(line), limit - lines.permits.slots.tokens(of: slots, in: run.delivery.lane).count)
+    }
+
     /// Its line, and how many of the line's messages can start soon.
     private func line(of run: TaskRun) async -> (FlowLine, room: Int)? {
+        if let rules = run.holds?.rules, rules.isKeyed { return await keyedLine(of: run, rules) }
         let lane = run.delivery.lane
         var rate: (FlowLine, room: Int)?
         if let limit = lines.permits.rates.limit(of: run.known) {

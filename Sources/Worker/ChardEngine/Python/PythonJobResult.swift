@@ -16,6 +16,8 @@ package struct PythonJobResult: Sendable {
         case exited
         /// The outcome could not be stored or published.
         case unstored
+        /// It raised `Throttled`. Its delay is in milliseconds.
+        case throttled
     }
 
     /// What Celery would do with the message.
@@ -48,7 +50,7 @@ package struct PythonJobResult: Sendable {
             let result = frame.content()
         else { return nil }
         self.init(kind, answer: answer, text: text)
-        self.delay = .seconds(delay)
+        self.delay = kind == .throttled ? .milliseconds(delay) : .seconds(delay)
         self.traceback = traceback
         self.result = result
         measurement = RunMeasurement(&frame)
@@ -73,6 +75,7 @@ package struct PythonJobResult: Sendable {
         case .rejected: .rejected(TaskRejected(text, requeue: false))
         case .failed, .undecodable, .exited, .unstored: .failed(exception, traceback: traceback)
         case .retried: .retry(after: delay, exception, traceback: traceback)
+        case .throttled: Throttled(delay).outcome(traceback: traceback)
         case .ignored: .ignored
         case .revoked: .revoked(reason: text)
         }

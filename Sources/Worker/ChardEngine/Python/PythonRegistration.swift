@@ -10,6 +10,7 @@ extension TaskRules {
         queue.maxDeliveries = task.maxDeliveries ?? queue.maxDeliveries
         if let limit = task.options.softTimeLimit { queue.softTimeLimit = limit == .zero ? nil : limit }
         if let limit = task.options.hardTimeLimit { queue.timeLimit = limit == .zero ? nil : limit }
+        if task.disablesFairness { queue.fair = nil }
         var options = task.options
         (options.softTimeLimit, options.hardTimeLimit) = (nil, nil)
         self.init(queue: queue, task: options, settings: settings)

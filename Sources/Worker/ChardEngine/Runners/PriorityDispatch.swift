@@ -19,10 +19,14 @@ package struct PriorityDispatch {
             case call
         }
 
-        /// The start of a task for which a due one and another were both waiting.
+        /// The start of a task that has won its slot against others, and is charged for its time there.
         struct Contest: Sendable {
             var start: MonotonicTime
-            var isDue: Bool
+            /// Nil unless a due task and another were both waiting.
+            var isDue: Bool?
+            var share: Share?
+            /// How long its call took to get the message.
+            var unused = Duration.zero
         }
 
         package var batch: DeliveryBatch
@@ -43,6 +47,8 @@ package struct PriorityDispatch {
         fileprivate var number = 0
         var contest: Contest?
         var turn: Turn?
+        /// In a lane with fairness, once it has been screened.
+        var share: Share?
         /// Kept if it was decoded while it waited.
         var message: TaskMessage?
 
@@ -57,7 +63,7 @@ package struct PriorityDispatch {
 
         init(call turn: Turn) {
             self.init(batch: Self.noBatch, index: 0, epoch: 0)
-            (rank, self.turn) = (.call, turn)
+            (rank, self.turn, share) = (.call, turn, turn.share)
         }
 
         /// For a message that has waited elsewhere in this worker.
@@ -69,6 +75,8 @@ package struct PriorityDispatch {
     }
 
     typealias Candidate = (number: Int, entry: Entry)
+    /// What `Screening` has found out about a message that goes on waiting.
+    typealias Finding = (message: TaskMessage?, share: Share?)
 
     struct LaneLoad {
         /// Messages, and when the first of them was received.
@@ -76,6 +84,7 @@ package struct PriorityDispatch {
         var oldest: MonotonicTime?
         /// Those that `Screening` has left here.
         var screened: Int
+        var fairCalls: Int
         var running: Int
         var freeSlots: Int
         var starts: Int
@@ -89,7 +98,9 @@ package struct PriorityDispatch {
         var waiting: Deque<Entry> = []
         var due: Deque<Entry> = []
         var calls: Deque<Entry> = []
-        /// Of all three.
+        /// Those of lines with fairness.
+        var fairCalls: Deque<Entry> = []
+        /// Of all four.
         var count = 0
         /// How many at the front of `waiting` monitors have been told of, and `Screening` has seen.
         var announced = 0
@@ -104,28 +115,62 @@ package struct PriorityDispatch {
         var share = DueShare()
         var isCallNext = true
         var outrankedCalls = 0
+        /// Whether it has fairness and a backlog.
+        var isContested = false
+        var shares = FairShares()
+
+        var callCount: Int { calls.count + fairCalls.count }
 
         /// Due messages go first. Calls alternate with queued messages of their priority, so that neither starves the other.
         mutating func removeNext(now: () -> MonotonicTime, slots: Int) -> Entry {
             count -= 1
             guard !due.isEmpty else {
                 share.reset()
-                return removeOther()
+                return removeOther(now)
             }
             guard due.count <= count else { return due.removeFirst() }
             let isDue = !share.letsOtherPass(slots: slots)
-            var entry = isDue ? due.removeFirst() : removeOther()
-            entry.contest = Entry.Contest(start: now(), isDue: isDue)
+            var entry = isDue ? due.removeFirst() : removeOther(now)
+            entry.contest = Entry.Contest(start: now(), isDue: isDue, share: entry.contest?.share)
             return entry
         }
 
         @inline(__always)
-        private mutating func removeOther() -> Entry {
+        private mutating func removeOther(_ now: () -> MonotonicTime) -> Entry {
+            if isContested || !fairCalls.isEmpty { return removeFairly(now: now()) }
             let isCall = !calls.isEmpty && (waiting.isEmpty || isCallFirst())
             isCallNext = !isCall
             if isCall { return calls.removeFirst() }
             (announced, screened) = (max(0, announced - 1), max(0, screened - 1))
             return waiting.removeFirst()
+        }
+
+        private mutating func removeFairly(now: MonotonicTime) -> Entry {
+            // As in `isCallFirst`, a line's priority may be higher than this worker knows.
+            var choice = FairChoice(ignoresRanks: starts.isMultiple(of: PriorityDispatch.patience), at: now)
+            let plainCall = calls.first?.turn
+            let isCallFirst = isCallNext || plainCall?.goesFirst == true
+            if let plainCall, isCallFirst { choice.consider(plainCall.share, at: .call, in: shares) }
+            for index in waiting.indices.prefix(min(max(1, screened), FairChoice.mostCandidates)) {
+                let entry = waiting[index]
+                let rank = entry.share == nil ? (plainCall ?? fairCalls.first?.turn)?.rank(of: entry) : nil
+                choice.consider(entry.share ?? Share(key: nil, rank: rank), at: .message(index), in: shares)
+            }
+            if let plainCall, !isCallFirst { choice.consider(plainCall.share, at: .call, in: shares) }
+            for index in fairCalls.indices.prefix(FairChoice.mostCandidates) {
+                if let share = fairCalls[index].share { choice.consider(share, at: .fairCall(index), in: shares) }
+            }
+            var entry: Entry
+            switch choice.place {
+            case .call: (entry, isCallNext) = (calls.removeFirst(), false)
+            case .fairCall(let index): entry = fairCalls.remove(at: index)
+            case .message(let index):
+                (entry, isCallNext) = (waiting.remove(at: index), true)
+                (announced, screened) = (announced - (index < announced ? 1 : 0), max(0, screened - 1))
+            }
+            if let share = choice.share { shares.begin(share, at: now) }
+            entry.contest = Entry.Contest(start: now, share: choice.share)
+            return entry
         }
 
         /// A line may hold a higher priority than this worker knows of, so it is not passed over for ever.
@@ -187,6 +232,7 @@ package struct PriorityDispatch {
         switch entry.rank {
         case .queued: lanes[lane].waiting.append(entry)
         case .due: lanes[lane].due.append(entry)
+        case .call where entry.turn?.key.line.keyed?.fair != nil: lanes[lane].fairCalls.append(entry)
         case .call: lanes[lane].calls.append(entry)
         case .first:
             lanes[lane].waiting.prepend(entry)
@@ -211,9 +257,10 @@ package struct PriorityDispatch {
     func load(lane index: Int) -> LaneLoad {
         let lane = lanes[index]
         return LaneLoad(
-            waiting: lane.count - lane.calls.count,
+            waiting: lane.count - lane.callCount,
             oldest: lane.waiting.first?.receivedAt,
             screened: lane.screened - lane.inScreening,
+            fairCalls: lane.fairCalls.count,
             running: lane.running,
             freeSlots: freeSlots(index),
             starts: lane.starts,
@@ -242,7 +289,21 @@ package struct PriorityDispatch {
     }
 
     mutating func charge(_ contest: Entry.Contest, lane: Int, now: MonotonicTime) {
-        lanes[lane].share.charge(now.nanoseconds(since: contest.start), isDue: contest.isDue)
+        if let isDue = contest.isDue { lanes[lane].share.charge(now.nanoseconds(since: contest.start), isDue: isDue) }
+        guard let share = contest.share else { return }
+        let waiting = lanes[lane].count
+        lanes[lane].shares.end(share, unused: contest.unused, waiting: waiting, at: now)
+    }
+
+    mutating func setContested(_ isContested: Bool, lane: Int) { lanes[lane].isContested = isContested }
+
+    /// Whether its due messages compete by their keys, like the others.
+    func isContested(lane: Int) -> Bool { lanes[lane].isContested }
+
+    /// The place of the share that would get a slot first.
+    func first(of shares: [Share], lane: Int, now: MonotonicTime) -> Int? {
+        let standings = shares.map { lanes[lane].shares.standing(of: $0, at: now) }
+        return standings.indices.min { standings[$0] < standings[$1] }
     }
 
     /// Gives a slot back.
@@ -260,8 +321,8 @@ package struct PriorityDispatch {
     mutating func setSlots(_ slots: Int, lane: Int) { lanes[lane].slots = max(1, slots) }
     mutating func setTotalSlots(_ slots: Int) { totalSlots = max(1, slots) }
 
-    func waiting(lane: Int) -> Int { lanes[lane].count - lanes[lane].calls.count }
-    func calls(lane: Int) -> Int { lanes[lane].calls.count }
+    func waiting(lane: Int) -> Int { lanes[lane].count - lanes[lane].callCount }
+    func calls(lane: Int) -> Int { lanes[lane].callCount }
     func running(lane: Int) -> Int { lanes[lane].running }
 
     /// What has not started, in the order in which it came, of one lane after the other.
@@ -300,7 +361,7 @@ package struct PriorityDispatch {
         var removed: [(entry: Entry, lane: Int)] = []
         for lane in lanes.indices where only == nil || only == lane {
             removed += (lanes[lane].due + lanes[lane].waiting).map { ($0, lane) }
-            (lanes[lane].due, lanes[lane].waiting, lanes[lane].count) = ([], [], lanes[lane].calls.count)
+            (lanes[lane].due, lanes[lane].waiting, lanes[lane].count) = ([], [], lanes[lane].callCount)
             (lanes[lane].announced, lanes[lane].screened) = (0, 0)
         }
         waitingCount -= removed.count
@@ -328,13 +389,15 @@ package struct PriorityDispatch {
     }
 
     /// Removes the entries with these numbers, unless they have started. Returns those that it has removed.
-    mutating func finishScreening(lane: Int, removing numbers: Set<Int>, decoded: [Int: TaskMessage]) -> [Int: Entry] {
+    mutating func finishScreening(lane: Int, removing numbers: Set<Int>, found: [Int: Finding]) -> [Int: Entry] {
         lanes[lane].inScreening = 0
-        guard let first = (Array(numbers) + decoded.keys).min() else { return [:] }
+        guard let first = (Array(numbers) + found.keys).min() else { return [:] }
         let range = min(lanes[lane].place(of: first), lanes[lane].screened)..<lanes[lane].screened
         var (kept, removed) = ([Entry](), [Int: Entry]())
         for var entry in lanes[lane].waiting[range] {
-            entry.message = entry.message ?? decoded[entry.number]
+            if let finding = found[entry.number] {
+                (entry.message, entry.share) = (entry.message ?? finding.message, finding.share ?? entry.share)
+            }
             if numbers.contains(entry.number) { removed[entry.number] = entry } else { kept.append(entry) }
         }
         lanes[lane].waiting.replaceSubrange(range, with: kept)
@@ -344,6 +407,8 @@ package struct PriorityDispatch {
         waitingCount -= removed.count
         return removed
     }
+
+    mutating func screenAgain(lane: Int) { lanes[lane].screened = 0 }
 
     /// For a lane whose messages must leave it in their order.
     mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }

@@ -103,7 +103,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
                 guard without.isEmpty || !without.contains(lane) else { continue }
                 let epoch = lanes[lane].epoch.load(ordering: .relaxed)
                 var entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: time)
-                if lanes[lane].isDue(batch, index) { entry.rank = .due }
+                if lanes[lane].isDue(batch, index), !state.dispatch.isContested(lane: lane) { entry.rank = .due }
                 state.dispatch.add(entry, lane: lane)
             }
         }
@@ -128,6 +128,10 @@ package final class RunnerPool: TaskExecutor, Sendable {
         state.withLock { state in state.dispatch.charge(contest, lane: lane, now: state.now()) }
     }
 
+    func setContested(_ isContested: Bool, lane: Int) { state.withLock { $0.dispatch.setContested(isContested, lane: lane) } }
+    func first(of shares: [Share], lane: Int) -> Int? { state.withLock { $0.dispatch.first(of: shares, lane: lane, now: $0.now()) } }
+    func screenAgain(lane: Int) { state.withLock { $0.dispatch.screenAgain(lane: lane) } }
+
     var oldestUnscreened: MonotonicTime? { state.withLock(\.dispatch.oldestUnscreened) }
 
     func takeUnscreened(_ limit: Int, receivedBy time: MonotonicTime) -> (Int, first: Int, [PriorityDispatch.Candidate])? {
@@ -139,10 +143,10 @@ package final class RunnerPool: TaskExecutor, Sendable {
         lane: Int,
         removing numbers: Set<Int>,
         ordered: [Int],
-        decoded: [Int: TaskMessage]
+        found: [Int: PriorityDispatch.Finding]
     ) -> [Int: PriorityDispatch.Entry] {
         state.withLock { state in
-            var removed = state.dispatch.finishScreening(lane: lane, removing: numbers, decoded: decoded)
+            var removed = state.dispatch.finishScreening(lane: lane, removing: numbers, found: found)
             for number in ordered { removed[number]?.ticket = state.issueTicket?(lane) }
             return removed
         }

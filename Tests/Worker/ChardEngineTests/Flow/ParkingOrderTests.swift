@@ -36,7 +36,7 @@ import Testing
         let (_, _, candidates) = try #require(pool.takeUnscreened(1, receivedBy: .distantFuture))
         let number = candidates[0].number
         for _ in 0..<2 { pool.announceWaiting(limit: 10) { _, _ in } }
-        let screened = pool.finishScreening(lane: 0, removing: [number], ordered: [number], decoded: [:])[number]
+        let screened = pool.finishScreening(lane: 0, removing: [number], ordered: [number], found: [:])[number]
         #expect(screened?.isAnnounced == true, "or it would be announced again when it is parked")
         pool.finished(lane: 0)
         #expect(pool.step())

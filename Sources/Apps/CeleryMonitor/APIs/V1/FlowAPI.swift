@@ -32,6 +32,7 @@ enum FlowAPI: API {
                     [
                         "task": CeleryValue(line.task), "key": .string(monitor.redaction.flowKey(line.key)),
                         "queue": .string(line.queue), "rate_limited": .bool(line.isRateLimited),
+                        "waits_for": .string(line.reason.rawValue),
                         "running": .int(line.running), "waiting": .int(picture.queue(line.holdingQueue)?.ready ?? 0),
                     ]
                 }

@@ -7,7 +7,7 @@ struct FlowCommand: AsyncParsableCommand {
         commandName: "flow",
         abstract: "Show and change limits and unique tasks.",
         discussion: """
-            Flow control rules are concurrency limits, unique tasks and debouncing.
+            Flow control rules are concurrency limits, throttles, fairness, unique tasks and debouncing.
 
             EXAMPLES:
               # Show what is paused, and which tasks are waiting for a limit
@@ -51,10 +51,9 @@ struct FlowList: AsyncParsableCommand {
                 if waiting > 0 { held.add(line.key, "\(waiting)", line.queue) }
                 continue
             }
-            if line.isRateLimited {
-                if waiting > 0 {
-                    turns.add(task, "(rate limit\(line.key.isEmpty ? "" : ", due"))", "-", "\(waiting)", line.queue)
-                }
+            if line.reason != .slot {
+                let key = line.key == "due" ? "(rate limit, due)" : "\(line.key) (\(line.reasonText))"
+                if waiting > 0 { turns.add(task.isEmpty ? "*" : task, key.trimmed, "-", "\(waiting)", line.queue) }
                 continue
             }
             turns.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(waiting)", line.queue)
@@ -96,8 +95,8 @@ struct FlowSet: AsyncParsableCommand {
         abstract: "Set a task's flow control rules. All workers apply them within a second.",
         discussion: """
             The rules are YAML, in the same format as under tasks: in queues.yaml: 'concurrency: {limit: 3, key: \
-            customer_id}', 'unique: true', 'debounce: 5s'. Set a rule to none to disable it. These rules override \
-            those of the app and of queues.yaml until you run `chard flow reset`.
+            customer_id}', 'unique: true', 'debounce: 5s', 'throttle: 10/s', 'fair: customer_id'. Set a rule to none \
+            to disable it. These rules override those of the app and of queues.yaml until you run `chard flow reset`.
             """
     )
 

@@ -6,7 +6,10 @@ struct FlowRelease: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "release",
         abstract: "Release the claims of a unique task, so that its next duplicate runs.",
-        discussion: "The task that holds a claim is not stopped. `chard flow` lists the claims."
+        discussion: """
+            The task that holds a claim is not stopped. `chard flow` lists the claims. With a task name, it also ends the \
+            pauses that Throttled has set for its parked tasks.
+            """
     )
 
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
@@ -19,6 +22,7 @@ struct FlowRelease: AsyncParsableCommand {
         defer { celery.close() }
         let flow = try FlowControl(celery)
         func outcome(_ count: Int) -> String { "\(count) released" }
+        var pauses = 0
         let count = try await celery.audited(
             "flow-release",
             task,
@@ -28,11 +32,13 @@ struct FlowRelease: AsyncParsableCommand {
             for claim in try await flow.claims(limit: .max) where claim.id == task || claim.task == task {
                 if try await flow.release(claim) { count += 1 }
             }
-            guard count > 0 else {
+            pauses = try await flow.resumeThrottles(of: task)
+            guard count + pauses > 0 else {
                 throw CeleryError.notRunning("\"\(task)\" holds no claim; `chard flow` lists the claims")
             }
             return count
         }
-        print("Released \(count) claim\(count == 1 ? "" : "s").")
+        if pauses > 0 { print("Resumed \(pauses.counted("throttled key")).") }
+        if count > 0 { print("Released \(count) claim\(count == 1 ? "" : "s").") }
     }
 }

@@ -1,0 +1,56 @@
+/// The line of a task with a throttle, fairness or a named concurrency limit.
+///
+/// It has the keys of all the task's rules. So a message waits in one line only, and its call acquires all that it needs.
+package struct KeyedLine: Sendable, Hashable {
+    /// A rule's name and the task's key under it.
+    package struct Scope: Sendable, Hashable {
+        package var name: String
+        /// `argument=value`, separated by commas.
+        package var key: String
+
+        package init(name: String, key: String) { (self.name, self.key) = (name, key) }
+
+        /// The same for all tasks that share the rule, whatever they call its arguments.
+        package var shared: Scope { Scope(name: name, key: KeyedLine.values(of: key)) }
+    }
+
+    /// Nil if only fairness applies. Tasks of all names then share the line.
+    package var task: String?
+    /// Its name is empty for the task's own limit.
+    package var limit: Scope?
+    package var throttle: Scope?
+    /// The key of its fairness.
+    package var fair: String?
+    /// Delayed tasks that are due have a line of their own, which takes turns with the key's backlog.
+    package var isDue = false
+
+    package init() {}
+
+    /// The line under which the slots of its concurrency limit are stored.
+    package var slots: FlowLine? {
+        guard let limit else { return nil }
+        return limit.name.isEmpty
+            ? .limit(task: task ?? "", key: limit.key) : .limit(task: limit.name, key: limit.shared.key)
+    }
+
+    /// The values of a key from `FlowArguments.sharedKey`.
+    package static func values(of key: String) -> String {
+        key.split(separator: ",").map { $0.drop { $0 != "=" }.dropFirst() }.joined(separator: ",")
+    }
+
+    /// Seven fields with tabs between them. A key has a `+` before it, because it may be empty.
+    var text: String {
+        let scopes = [limit, throttle].map { "\($0?.name ?? "")\t\($0.map { "+" + $0.key } ?? "")" }
+        return "\(task ?? "")\t\(scopes[0])\t\(scopes[1])\t\(fair.map { "+" + $0 } ?? "")\t\(isDue ? "due" : "")"
+    }
+
+    init?(_ text: Substring) {
+        let parts = text.split(separator: "\t", omittingEmptySubsequences: false)
+        guard parts.count == 7 else { return nil }
+        func key(_ index: Int) -> String? { parts[index].isEmpty ? nil : String(parts[index].dropFirst()) }
+        task = parts[0].isEmpty ? nil : String(parts[0])
+        limit = key(2).map { Scope(name: String(parts[1]), key: $0) }
+        throttle = key(4).map { Scope(name: String(parts[3]), key: $0) }
+        (fair, isDue) = (key(5), !parts[6].isEmpty)
+    }
+}

@@ -1,0 +1,90 @@
+"""Fairness and throttles of a Python app. The simulation has their timing; these tests have their wiring."""
+
+import sys
+
+import pytest
+from support.python_apps import WAIT, ended
+from support.services import ROOT
+from support.waiting import eventually
+
+pytestmark = pytest.mark.chard
+
+FAIR = """
+@app.task(name="work", acks_late=True, chard={"fair": {"key": "customer"}})
+def work(customer):
+    note("work", customer)
+    gate()
+"""
+
+THROTTLED = """
+from chard_worker import Throttled
+
+CRM = {"name": "crm", "rate": "10/h"}
+
+@app.task(name="push", chard={"throttle": {**CRM, "key": "account", "cost": "rows"}})
+def push(account, rows):
+    note("push", account)
+
+@app.task(name="pull", chard={"throttle": {**CRM, "key": "owner"}})
+def pull(owner):
+    note("pull", owner)
+
+@app.task(name="call", bind=True, max_retries=1, autoretry_for=(Exception,), default_retry_delay=0,
+          chard={"throttle": {**CRM, "key": "account"}})
+def call(self, account, delay=0):
+    note("call", self.request.retries)
+    if len(open(FOLDER + "/notes").readlines()) in (1, 2, 4) or delay:
+        raise Throttled(delay)
+    raise KeyError(account)
+"""
+
+
+def waiting(proj):
+    """The rows of `chard flow`, as lists of words."""
+    return [line.split() for line in proj.run("flow").stdout.splitlines()]
+
+
+@pytest.mark.both_brokers
+def test_a_small_customer_passes_a_backlog_even_without_prefetch(proj):
+    proj.write(FAIR, worker_prefetch_multiplier=1)
+    results = [proj.send("work", customer) for customer in ["big"] * 60 + ["small"]]
+    proj.start("-c", "1")
+    parked = ["*", "customer=small", "(its", "turn)", "-", "1", "celery"]
+    eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the last task to be parked")
+    proj.open()
+    assert [ended(result).state for result in results] == ["SUCCESS"] * 61
+    assert proj.notes("work").index(["small"]) <= 2
+
+
+@pytest.mark.both_brokers
+def test_tasks_share_a_throttle_by_its_name_and_the_value_of_its_key(proj):
+    proj.write(THROTTLED).start("-c", "2")
+    proj.call("push", "a", 9)
+    proj.call("pull", "a")
+    held = proj.send("pull", "a")
+    proj.call("pull", "b")
+    assert "its cost of 11 exceeds its throttle's rate of 10/h" in str(ended(proj.send("push", "a", 11)).result)
+    parked = ["pull", "owner=a", "(throttle)", "-", "1", "celery"]
+    eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the throttled task to be parked")
+    assert proj.run("flow", "set", "push", "throttle: {name: crm, key: account, rate: 11/h}").returncode == 0
+    held.get(timeout=WAIT)
+    assert proj.notes("pull") == [["a"], ["b"], ["a"]]
+
+
+@pytest.mark.any_broker
+@pytest.mark.parametrize("worker", ["chard", "celery"])
+def test_throttled_uses_no_retry(proj, worker):
+    command = [sys.executable, "-m", "celery", "-A", "proj", "worker"] if worker == "celery" else None
+    proj.write(THROTTLED).start("-c", "1", command=command, PYTHONPATH=str(ROOT / "python"))
+    assert isinstance(ended(proj.send("call", "a")).result, KeyError)
+    assert proj.notes("call") == [[0], [0], [0], [1], [1]]
+    if worker == "chard":
+        paused = proj.send("call", "b", 5 * 3600)
+        eventually(lambda: paused.state == "RETRY", WAIT)
+        # With one slot, the first task has been settled when the second has run.
+        proj.call("pull", "c")
+        held = proj.send("pull", "b")
+        parked = ["pull", "owner=b", "(throttle,", "paused", "for", "5h)", "-", "1", "celery"]
+        eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the paused key's task to be parked")
+        assert proj.run("flow", "release", "pull").stdout == "Resumed 1 throttled key.\n"
+        held.get(timeout=WAIT)
