@@ -25,6 +25,7 @@ else:
 
 app = Celery("shop", broker="memory://", backend="redis://redis.invalid/0")
 processes = Processes(app)
+requests: Any = mock.Mock()
 
 
 @dataclass
