@@ -91,15 +91,18 @@ extension Celery {
         return nil
     }
 
+    func hasEnded(_ claim: Claim) async throws -> Bool {
+        try await resultStore?.meta(of: claim.id)?.status.isReady == true
+    }
+
     private func isHeld(_ claim: Claim, under rule: Uniqueness) async throws -> Bool {
-        func hasEnded() async throws -> Bool { try await resultStore?.meta(of: claim.id)?.status.isReady == true }
         switch claim.standing(under: rule) {
         case .free: return false
         case .held: return true
-        case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded()
-        case .heldIfUnfinished: return try await !hasEnded()
+        case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded(claim)
+        case .heldIfUnfinished: return try await !hasEnded(claim)
         case .heldIfQueued:
-            return try await hasEnded() ? false : try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
+            return try await hasEnded(claim) ? false : try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
         }
     }
 

@@ -26,6 +26,8 @@ extension FlowControl {
             let keys = try await store.claimKeys(from: offset, count: Self.page)
             for key in keys {
                 guard let claim = try await store.claim(key), claim.state != .released else { continue }
+                // A Celery worker finishes a task without releasing its claim, which then blocks nothing.
+                if claim.state == .waiting, (try? await celery.hasEnded(claim)) == true { continue }
                 let task = String(key.prefix { $0 != "\t" })
                 all.append(
                     UniqueClaim(
