@@ -41,6 +41,22 @@ def test_tasks_are_paused_and_limited_there(house: House, page: Reader) -> None:
     house.app.control.revoke(waiting[:4], terminate=True)
 
 
+def test_a_throttled_key_is_redacted_and_is_no_backlog(house: House, page: Reader) -> None:
+    house.chard("flow", "set", "examples.echo", "throttle: {key: value.password, rate: 1/h}")
+    house.processes[house.node].wait_for_log("runtime rules set for: examples.echo")
+    sent = [house.send("echo", {"password": "hunter2"}) for _ in range(4)]
+    page.open(f"{house.url}/flow")
+    page.until(lambda: any((row.get("Waits for"), row.get("Waiting")) == ("throttle", "3")
+                           for row in page.cells().values()), "the throttled tasks")
+    answer = house.monitor.get("/api/v1/flow").json
+    assert [line["waits_for"] for line in answer["lines"] if line["task"] == "examples.echo"] == ["throttle"]
+    assert "value.password=" in page.text("main") and "hunter2" not in page.text("main") + str(answer)
+    assert [one["ready"] for one in house.monitor.get("/api/v1/queues").json["queues"] if one["name"] == QUEUE] == [0]
+    house.chard("flow", "reset", "examples.echo")
+    for task in sent:
+        house.seen(task, "SUCCESS")
+
+
 def test_deeds_of_the_command_line_are_in_the_audit_log(house: House, page: Reader) -> None:
     pause = house.chard("pause", "--task", "nobody.*", "--reason", "to be seen")
     house.chard("resume", pause)

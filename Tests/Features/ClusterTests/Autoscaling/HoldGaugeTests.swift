@@ -5,7 +5,12 @@ import Testing
 
 @Suite("Tasks that more replicas cannot help with")
 struct HoldGaugeTests {
-    private func need(replicas: Int, paused: Set<String>, _ depths: [String: Int]) -> (ServiceSample, ScalingNeed) {
+    private func need(
+        replicas: Int,
+        paused: Set<String>,
+        backlogs: Set<String> = [],
+        _ depths: [String: Int]
+    ) -> (ServiceSample, ScalingNeed) {
         var all: [String: QueueMetrics] = [:]
         for (name, depth) in depths {
             var queue = QueueMetrics(name: name)
@@ -15,7 +20,7 @@ struct HoldGaugeTests {
         var (sample, gauge) = (ServiceSample(replicas: replicas, running: replicas), QueueGauge())
         (sample.cpu, sample.memory, sample.busy, sample.slots) = (1, 1, 0, 8)
         gauge.add(["q"].filter { !paused.contains($0) }, of: all, to: &sample, now: 0, time: 0)
-        HoldGauge.add(["q"], of: all, paused: paused, to: &sample)
+        HoldGauge.add(["q"], of: all, paused: paused, backlogs: backlogs, to: &sample)
         return (sample, ScalingNeed(.init(name: "s", queues: ["q"], rules: ScalingRules()), sample))
     }
 
@@ -43,6 +48,14 @@ struct HoldGaugeTests {
         var gauge = QueueGauge()
         gauge.add(["q"], of: all, to: &sample, now: 0, time: 0)
         #expect(sample.queueLength == 0 && sample.consumers == nil)
+    }
+
+    @Test func tasksParkedForFairnessAreBacklogButThrottledOnesAreNot() {
+        let (fair, throttled) = ("chard.waiting.q.0", "chard.waiting.q.1")
+        let depths = ["q": 2, fair: 700, throttled: 50_000]
+        let sample = need(replicas: 1, paused: [], backlogs: [fair], depths).0
+        #expect(sample.queueLength == 702 && sample.parked == 50_000)
+        #expect(need(replicas: 1, paused: ["q"], backlogs: [fair], depths).0.paused == 50_702)
     }
 
     @Test func tasksWithASlotAreBacklog() {

@@ -7,6 +7,8 @@ from .record import FINAL
 from .steps import PARTS
 
 DEBOUNCE = 1
+#: A throttle allows one start in this many seconds.
+PERIOD = 0.5
 #: A slot lasts 10 s without Redis, counted from its last renewal and until the worker has reconnected.
 SAFE_OUTAGE = 3
 
@@ -184,6 +186,14 @@ GENERAL = (
 def one_at_a_time(it):
     for earlier, later in it.overlaps():
         yield f"{later.start.tag} has started while {earlier.start.tag} was running"
+
+
+def throttled(it):
+    """Counts from the first message, because a busy machine can delay a start that the throttle has allowed."""
+    first = it.ledger.last("sending", it.case.tags[0])
+    for earlier, one in enumerate(it.on_chard if it.accident.server != "redis" else ()):
+        if one.start.at < first.at + earlier * PERIOD:
+            yield f"{one.start.tag} has started too soon after {earlier} others"
 
 
 def duplicates_do_not_overlap(it):

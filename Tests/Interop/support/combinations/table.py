@@ -57,7 +57,7 @@ KEY, WAIT = {"key": "session_id"}, f"{rules.DEBOUNCE}s"
 
 FEATURES = {
     "limit": Feature({"concurrency": {"limit": 1, **KEY}}, rules=(rules.one_at_a_time,), moves=True),
-    "throttle": Feature({"throttle": {"rate": "1/500ms", **KEY}}, moves=True),
+    "throttle": Feature({"throttle": {"rate": f"1/{rules.PERIOD}s", **KEY}}, rules=(rules.throttled,), moves=True),
     "fair": Feature({"fair": KEY}, moves=True),
     "unique": Feature({"unique": KEY}, rules=(rules.duplicates_do_not_overlap,), shares_results=True, moves=True),
     "debounce": Feature({"debounce": {"wait": WAIT, **KEY}}, rules=(rules.debounced,), shares_results=True, moves=True),
