@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Prints the reference of all Prometheus metrics: scripts/metrics.py >docs/metrics.md
+"""Prints the reference of all Prometheus metrics: scripts/metrics.py >docs/reference/metrics.md
 
 Names and types are read from the Swift sources. Labels and descriptions are below, because a page can say more than a
 HELP line. The exit status is 1 if the sources and these descriptions do not name the same metrics.
@@ -18,7 +18,7 @@ INTRODUCTION = """# Prometheus metrics
 
 Every long-running Chard program can serve `/metrics` in the Prometheus text format. The monitor and the gateway
 serve it on their own ports. For a worker, beat, relay or autoscaler, first
-[set `health.port`](operate/health.md#liveness-and-readiness-probes). For example:
+[set `health.port`](../operate/health.md#liveness-and-readiness-probes). For example:
 
     CHARD_HEALTH_PORT=8080 chard -A proj worker
     curl http://127.0.0.1:8080/metrics
@@ -28,7 +28,7 @@ Counters start at 0 when the program starts. A gauge described as "1 if" is 0 ot
 **An unknown value is omitted.** While a server is unavailable, the figures that come from it disappear. They do not
 become 0, so do not add `or vector(0)` to a query. The monitor serves the previous figures, including
 `chard_broker_up 1`, until its next poll (`monitor.broker_interval`) has failed or timed out. Alert on `chard_broker_up`
-and `chard_health`. If you do not run Prometheus, you can use the monitor's own [alerts](operate/alerts.md).
+and `chard_health`. If you do not run Prometheus, you can use the monitor's own [alerts](../operate/alerts.md).
 """
 
 #: Title, introduction, and for each metric its labels and description.
@@ -40,7 +40,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_worker_task_seconds": ("task", "Task run time, in buckets from 5 ms to 30 minutes. It appears after "
                                       "the first run."),
         "chard_worker_task_cpu_seconds_total": ("task", "CPU time of Python tasks. This and the next two appear after "
-                                                "a [measured run](operate/monitor.md#cpu-and-memory-per-task)."),
+                                                "a [measured run](../operate/monitor.md#cpu-and-memory-per-task)."),
         "chard_worker_task_memory_growth_bytes": ("task", "Net growth of the children's memory during the task's "
                                                   "runs. It keeps rising for a task that leaks."),
         "chard_worker_task_memory_peak_bytes": ("task", "The most memory that a child has had during a run."),
@@ -50,23 +50,23 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
                                       "Shared pages count once. It omits processes that tasks start, and the new "
                                       "copy of the app until a reload has finished."),
         "chard_worker_container_memory_bytes": ("", "Memory that the container uses, without its cache. This and the "
-                                                "next two need a [memory limit](operate/container-limits.md)."),
+                                                "next two need a [memory limit](../operate/container-limits.md)."),
         "chard_worker_container_memory_limit_bytes": ("", "The container's memory limit."),
         "chard_worker_memory_paused": ("", "Always 0. The worker no longer pauses near that limit."),
         "chard_worker_app_info": ("app version", "Always 1. The labels identify the app and "
-                                  "[its version](operate/monitor.md#the-apps-version)."),
+                                  "[its version](../operate/monitor.md#the-apps-version)."),
         "chard_worker_duplicates_total": ("", "Deliveries of tasks that had already succeeded."),
         "chard_worker_running": ("", "Running tasks."),
         "chard_worker_slots": ("", "The number of tasks that can run at once."),
         "chard_worker_waiting": ("", "Prefetched messages that are waiting for a slot."),
         "chard_worker_held": ("", "Delayed messages that the worker holds until they are due. Messages in the "
-                              "broker's [delay queues](guides/delays.md) do not count."),
+                              "broker's [delay queues](../guides/delays.md) do not count."),
         "chard_worker_prefetch": ("queue", "The limit on unacknowledged messages, or 0 for no limit."),
         "chard_worker_stuck": ("", "Tasks that are still running after the worker has abandoned them, for example "
                                "at a hard time limit."),
         "chard_worker_threads": ("", "The worker's own threads for running tasks. Python's threads do not count."),
         "chard_worker_connected": ("", "1 if the worker is connected to the broker."),
-        "chard_worker_sessions": ("", "[Sessions](extras/sessions.md) in the worker's cache. The session metrics "
+        "chard_worker_sessions": ("", "[Sessions](../extras/sessions.md) in the worker's cache. The session metrics "
                                   "appear after a task has used a session."),
         "chard_worker_session_cache_bytes": ("", "Estimated memory of the session cache."),
         "chard_worker_session_reads_total": ("source", "Reads of sessions by tasks, from the `cache` or from `redis`."),
@@ -77,7 +77,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
                                                      "reached their task or memory limit (`recycled`). Only with "
                                                      "`-A`."),
     }),
-    ("Beat", "`chard beat` sends [periodic tasks](guides/periodic-tasks.md).", {
+    ("Beat", "`chard beat` sends [periodic tasks](../guides/periodic-tasks.md).", {
         "chard_beat_leading": ("", "1 if this beat is the leader."),
         "chard_beat_fence": ("", "The fencing token of this beat's lease, or 0 if it has no lease."),
         "chard_beat_entries": ("", "Periodic tasks in the schedule. Only on the leader."),
@@ -86,25 +86,25 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_beat_last_run_timestamp_seconds": ("", "The Unix time at which this beat last sent a run. It appears "
                                                   "after the first run."),
     }),
-    ("Relay", "`chard relay` publishes tasks from the [transactional outbox](guides/outbox.md).", {
+    ("Relay", "`chard relay` publishes tasks from the [transactional outbox](../guides/outbox.md).", {
         "chard_relay_leading": ("", "1 if this relay is the leader."),
         "chard_relay_age_seconds": ("", "The age of the oldest task in the outbox, or 0 if it is empty."),
         "chard_relay_sent_total": ("", "Published tasks."),
         "chard_relay_refused_total": ("", "Tasks that the broker rejected permanently. They are moved to "
                                       "`chard.outbox_refused`."),
     }),
-    ("Gateway", "Each replica of [the gateway](extras/gateway.md) reports only its own requests.", {
+    ("Gateway", "Each replica of [the gateway](../extras/gateway.md) reports only its own requests.", {
         "chard_gateway_requests_total": ("operation status client", "Answered API requests. The operation is its ID in "
                                          "the OpenAPI document. The client is empty if it was not authenticated."),
         "chard_gateway_request_seconds": ("operation", "The time until the response began, including `Prefer: wait`."),
         "chard_gateway_tasks_total": ("client", "Tasks that the broker has confirmed."),
-        "chard_gateway_webhook_attempts_total": ("outcome", "Attempts to deliver a [webhook](extras/webhooks.md). "
+        "chard_gateway_webhook_attempts_total": ("outcome", "Attempts to deliver a [webhook](../extras/webhooks.md). "
                                                  "The outcome is `delivered`, `retried`, or `failed` for a last "
                                                  "attempt."),
         "chard_gateway_connections": ("", "Open connections."),
         "chard_gateway_open_requests": ("", "Requests in progress, including long polls and event streams."),
     }),
-    ("Autoscaler", "`chard autoscale` [scales Kubernetes Deployments or Swarm services](operate/autoscaling.md).", {
+    ("Autoscaler", "`chard autoscale` [scales Kubernetes Deployments or Swarm services](../operate/autoscaling.md).", {
         "chard_autoscaler_leading": ("", "1 if this autoscaler is the leader."),
         "chard_autoscaler_fence": ("", "The fencing token of this autoscaler's lease, or 0 if it has no lease."),
         "chard_autoscaler_replicas": ("service", "The replica count that is set in Docker."),
@@ -118,7 +118,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_autoscaler_changes_total": ("service direction", "Applied changes, `up` or `down`."),
         "chard_autoscaler_refused_total": ("service", "Changes that Docker or Kubernetes did not apply."),
     }),
-    ("Monitor", "[The monitor](operate/monitor.md) reports on all workers, including Celery's, and on the broker. "
+    ("Monitor", "[The monitor](../operate/monitor.md) reports on all workers, including Celery's, and on the broker. "
      "Without `management.url`, it knows\nonly the depths and consumers of the configured queues.", {
         "chard_workers": ("state", "Workers that are `alive`, `offline` (shut down) or `lost` (no heartbeats)."),
         "chard_queue_messages": ("queue state", "Queue length: messages that are `ready` or `unacked`. The queue "
@@ -132,7 +132,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_queue_consumers": ("queue", "Consumers of the queue."),
         "chard_queue_oldest_message_seconds": ("queue", "The age of the first message in the queue, if it is known."),
         "chard_dependency_state": ("dependency state", "1 for the current state of a "
-                                   "[dependency](operate/monitor.md#dependencies): `ok`, `degraded`, `failing`, "
+                                   "[dependency](../operate/monitor.md#dependencies): `ok`, `degraded`, `failing`, "
                                    "`unreachable` or `unknown`."),
         "chard_dependency_check_age_seconds": ("dependency", "The time since the dependency was last checked."),
         "chard_broker_up": ("", "1 if RabbitMQ's management API or the Redis broker responds. Without "
@@ -152,7 +152,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
                                    "`running`, `minimum` or `maximum`."),
         "chard_monitor_task_cpu_seconds_total": ("task", "CPU time of the task's runs on all workers. This and the "
                                                  "next three cover 1,000 task names, and appear after a "
-                                                 "[measured run](operate/monitor.md#cpu-and-memory-per-task)."),
+                                                 "[measured run](../operate/monitor.md#cpu-and-memory-per-task)."),
         "chard_monitor_task_memory_growth_bytes": ("task", "Net growth of the children's memory during the task's "
                                                    "runs. It keeps rising for a task that leaks."),
         "chard_monitor_task_memory_peak_bytes": ("task", "The most memory that a child has had during a run, in the "
@@ -160,7 +160,7 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
         "chard_monitor_task_out_of_memory_total": ("task", "Runs whose Python process Chard or the kernel killed for "
                                                    "lack of memory. The task may not be the cause."),
         "chard_monitor_worker_info": ("worker app version", "1 for each online worker that reports "
-                                      "[its app's version](operate/monitor.md#the-apps-version)."),
+                                      "[its app's version](../operate/monitor.md#the-apps-version)."),
         "chard_monitor_events_total": ("", "Received events."),
         "chard_monitor_events_dropped_total": ("", "Events that were lost because they arrived faster than the "
                                                "monitor could store them."),
@@ -182,11 +182,11 @@ SECTIONS: list[tuple[str, str, dict[str, tuple[str, str]]]] = [
     }),
     ("Common metrics", "The `process_` metrics cover only the `chard` process, not its child processes.", {
         "chard_info": ("kind name version", "Always 1. The labels identify the program. Not in the monitor."),
-        "chard_health": ("check", "1 if the [health check](operate/health.md) passes. Not in the monitor."),
+        "chard_health": ("check", "1 if the [health check](../operate/health.md) passes. Not in the monitor."),
         "chard_certificate_expiry_timestamp_seconds": ("setting file", "The Unix time at which a certificate or CA in "
                                                        "the settings expires."),
         "chard_certificate_expiring": ("setting file", "1 if it [expires "
-                                       "soon](security/certificates.md#expiry-warnings), has expired or cannot be "
+                                       "soon](../security/certificates.md#expiry-warnings), has expired or cannot be "
                                        "used."),
         "process_cpu_seconds_total": ("", "User and system CPU time."),
         "process_resident_memory_bytes": ("", "Resident memory."),

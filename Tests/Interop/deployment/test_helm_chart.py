@@ -101,7 +101,7 @@ def test_the_chart_has_the_version_of_the_program():
 
 
 def test_alert_rules_use_documented_metrics():
-    documented = set(re.findall(r"`(chard_\w+)`", (ROOT / "docs/metrics.md").read_text()))
+    documented = set(re.findall(r"`(chard_\w+)`", (ROOT / "docs/reference/metrics.md").read_text()))
     used = set(re.findall(r"\bchard_\w+", (CHART / "files/alerts.yaml").read_text()))
     assert used and used <= documented
 

@@ -100,8 +100,8 @@ def test_the_manual_stays_short() -> None:
     """Counts as `wc -w` does. A generated reference says so in its first lines."""
     texts = {str(page.relative_to(ROOT / "docs")): page.read_text("utf-8") for page in MANUAL}
     generated = {name for name, text in texts.items()
-                 if name.startswith(("reference/", "metrics.md")) and re.search(r"\bgenerate[sd]\b", text[:600], re.I)}
-    assert generated <= {"reference/all-settings.md", "reference/command-line.md", "metrics.md"}
+                 if name.startswith("reference/") and re.search(r"\bgenerate[sd]\b", text[:600], re.I)}
+    assert generated <= {"reference/all-settings.md", "reference/command-line.md", "reference/metrics.md"}
     words = {name: len(text.split()) for name, text in texts.items() if name not in generated}
     assert words["performance.md"] <= 1_200
     assert sum(words.values()) <= 50_000
@@ -110,8 +110,8 @@ def test_the_manual_stays_short() -> None:
 def test_the_page_of_metrics_is_current() -> None:
     done = subprocess.run([ROOT / "scripts" / "metrics.py"], capture_output=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stderr
-    page = (ROOT / "docs/metrics.md").read_text("utf-8")
-    assert page == done.stdout, "run  scripts/metrics.py >docs/metrics.md"
+    page = (ROOT / "docs/reference/metrics.md").read_text("utf-8")
+    assert page == done.stdout, "run  scripts/metrics.py >docs/reference/metrics.md"
 
 
 def test_the_chart_and_the_readme_show_measured_results() -> None:
