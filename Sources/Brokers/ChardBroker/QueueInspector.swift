@@ -24,6 +24,11 @@ package struct QueueMetrics: Sendable, Hashable {
     /// omit Celery's workers.
     package var uncounted: Uncounted?
 
+    /// The change of its length, per second.
+    package var growthRate: Double? {
+        uncounted?.growthRate ?? arrivalRate.flatMap { arrived in finishRate.map { arrived - $0 } }
+    }
+
     /// What is known that includes the consumers that the broker does not see.
     package struct Uncounted: Sendable, Hashable {
         /// They hold this many messages, of all queues together.

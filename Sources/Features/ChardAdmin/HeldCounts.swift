@@ -31,16 +31,20 @@ package struct HeldCounts: Sendable {
         package var waitingForRate = 0
         /// Parked for fairness, or for a throttle that has room. The monitor counts them as ready messages of their queue.
         package var waitingForWorker = 0
+        /// The holding queues of those.
+        package var backlogs: Set<String> = []
         /// They have a slot, or their pause has ended, and they only need a worker.
         package var released = 0
 
         package var waitingForLimit: Int { waitingForSlot &+ waitingForRate }
 
-        fileprivate mutating func add(_ count: Int, waitingFor reason: FlowControl.Line.Reason) {
+        fileprivate mutating func add(_ count: Int, in queue: String, waitingFor reason: FlowControl.Line.Reason) {
             switch reason {
             case .slot: waitingForSlot &+= count
             case .rate, .throttle: waitingForRate &+= count
-            case .worker: waitingForWorker &+= count
+            case .worker:
+                waitingForWorker &+= count
+                backlogs.insert(queue)
             }
         }
     }
@@ -86,7 +90,7 @@ package struct HeldCounts: Sendable {
                     (own.reason, own.reasonText) = (line.reason, line.reasonText)
                     // Such a line stays open for a while, or for good without Redis.
                     if count > 0 || own.reason == .slot { self.lines.append(own) }
-                    if isNew { counts.add(count, waitingFor: own.reason) }
+                    if isNew { counts.add(count, in: line.holdingQueue, waitingFor: own.reason) }
                 } else if isNew, held[line.key] != nil {
                     held[line.key]?[queue] = count
                     counts.paused &+= count
@@ -98,7 +102,9 @@ package struct HeldCounts: Sendable {
             let usual = Dictionary(grouping: lines, by: \.reason).max { $0.value.count < $1.value.count }?.key ?? .slot
             for number in 0..<(lines.count < Self.mostLines ? 0 : HoldLimits.holdingQueues) {
                 let holdingQueue = ParkedMessage.holdingQueue(number, of: queue)
-                if depths[holdingQueue] == nil { counts.add(try await depth(holdingQueue), waitingFor: usual) }
+                if depths[holdingQueue] == nil {
+                    counts.add(try await depth(holdingQueue), in: holdingQueue, waitingFor: usual)
+                }
                 counted.insert(holdingQueue)
             }
             counts.released &+= try await depth(ParkedMessage.turns(of: queue))

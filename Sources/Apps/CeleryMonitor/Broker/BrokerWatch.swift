@@ -30,8 +30,8 @@ final class BrokerWatch: Sendable {
     let paused: PausedQueues
     let pauser: QueuePauser
     let findings = FindingsKeeper()
-    /// By queue, the parked tasks that wait only for a worker. They count as ready, for the pages and the alerts alike.
-    let parkedBacklogs = Mutex<[String: Int]>([:])
+    /// By queue, what `HoldWatch` has counted last.
+    let held = Mutex<[String: HeldCounts.Counts]>([:])
     private let state = Mutex(BrokerPicture())
     private let pauseUpkeep = Remembered<Void>()
     private let memory = Mutex(QueueMemory())
@@ -86,12 +86,8 @@ final class BrokerWatch: Sendable {
         // A Redis that hangs must not stop the broker's metrics. The upkeep then continues in the background.
         try? await within(.seconds(2)) { try await self.pauseUpkeep.value(age: .zero) { await self.updatePauses() } }
         var new = await ask()
-        // The last known figures include them already.
-        let parked = new.isCurrent ? parkedBacklogs.withLock { $0 } : [:]
-        for index in new.queues.indices {
-            complete(&new.queues[index])
-            new.queues[index].ready += parked[new.queues[index].name] ?? 0
-        }
+        for index in new.queues.indices { complete(&new.queues[index]) }
+        new.includeBacklogs(held.withLock { $0 })
         new.findDeadLetters()
         noteNewQueues(&new)
         await findOldest(&new)

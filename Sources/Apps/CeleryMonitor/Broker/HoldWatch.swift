@@ -45,7 +45,7 @@ final class HoldWatch: Sendable {
             let new = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count() }
             // A slower look that began earlier must not bring back a pause that has just ended.
             state.withLock { if began >= $0.time { $0 = new.redacted(redaction).following($0, at: began) } }
-            broker.parkedBacklogs.withLock { $0 = current.queues.mapValues(\.waitingForWorker) }
+            broker.held.withLock { $0 = current.queues }
         } catch {
             guard !Task.isCancelled else { return }
             state.withLock { $0.problem = "\(error)" }

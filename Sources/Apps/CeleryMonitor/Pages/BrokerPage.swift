@@ -89,7 +89,7 @@ struct BrokerPage: Page {
                 Figure(
                     "Queues",
                     Format.count(picture.queues.count),
-                    under: Format.number(picture.queues.reduce(0) { $0 &+ $1.ready &+ $1.unacknowledged }, "message"),
+                    under: Format.number(picture.queues.reduce(0) { $0 &+ ($1.isBacklog ? 0 : $1.ready) &+ $1.unacknowledged }, "message"),
                     path: Section.queues.path
                 ),
             ],

@@ -146,7 +146,7 @@ struct OverviewPage: Page {
         let unacknowledged = queues.reduce(picture.redis?.heldByOthers ?? 0) { $0 + $1.unacknowledged }
         let oldest = queues.compactMap(\.oldest).min()
         let isBrokerKnown = picture.time > 0
-        let parked = picture.queues.filter { QueueNaming.isWaitingRoom($0.name) }.reduce(0) { $0 + $1.ready }
+        let parked = picture.queues.filter { QueueNaming.isWaitingRoom($0.name) && !$0.isBacklog }.reduce(0) { $0 + $1.ready }
         return [
             Figure("Throughput", Format.rate(Double(ended) / max(1, now - since)), under: "finished, last minute"),
             Figure(

@@ -22,7 +22,7 @@ extension QueuePicture {
         knowsReady = metrics.ready != nil
         (ready, unacknowledged, delayed) = (metrics.ready ?? 0, metrics.unacknowledged ?? 0, metrics.delayed)
         (published, acknowledged) = (metrics.arrivalRate ?? 0, metrics.finishRate ?? 0)
-        delivered = metrics.deliveryRate ?? 0
+        (delivered, growth) = (metrics.deliveryRate ?? 0, metrics.growthRate ?? 0)
         celeryConsumers = celery.workers[name] ?? []
         consumers = (metrics.consumers ?? 0) + celeryConsumers.count
         let isForTasks = !QueueNaming.isInternal(name) && !isDeadLetters

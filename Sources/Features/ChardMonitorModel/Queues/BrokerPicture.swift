@@ -82,6 +82,9 @@ package struct QueuePicture: Sendable, Hashable {
     package var published = 0.0
     package var delivered = 0.0
     package var acknowledged = 0.0
+    var growth = 0.0
+    /// Whether it is a holding queue whose messages also count as ready in their own queue.
+    package var isBacklog = false
     /// If false, the figures above are lower bounds. Redis does not count what Celery's workers do.
     package var knowsReady = true
     package var knowsUnacknowledged = true
@@ -190,6 +193,7 @@ extension QueuePicture {
         published = queue.rates?.published ?? 0
         delivered = queue.rates?.delivered ?? 0
         acknowledged = queue.rates?.acknowledged ?? 0
+        growth = published - acknowledged
         oldest = queue.headMessageTimestamp.map(Double.init)
         leader = queue.node
         members = queue.members

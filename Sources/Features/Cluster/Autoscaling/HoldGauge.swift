@@ -36,6 +36,9 @@ enum HoldGauge {
                 parked += held
                 // These only need a worker.
                 sample.queueLength? += turns
+                // The broker counts a parked task as finished.
+                let growth = holding.intersection(backlogs).reduce(0) { $0 + (all[$1]?.growthRate ?? 0) }
+                sample.finishRate = sample.finishRate.map { max(0, $0 - growth) }
             }
         }
         if let uncounted {

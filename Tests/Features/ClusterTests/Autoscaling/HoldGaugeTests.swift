@@ -58,6 +58,15 @@ struct HoldGaugeTests {
         #expect(need(replicas: 1, paused: ["q"], backlogs: [fair], depths).0.paused == 50_702)
     }
 
+    @Test(arguments: [(1002.0, 1000.0), (0, -2)]) func parkingIsNoThroughput(acknowledged: Double, growth: Double) {
+        var holding = QueueMetrics(name: "chard.waiting.q.0")
+        (holding.ready, holding.arrivalRate, holding.finishRate) = (700, growth + 2, 2)
+        var sample = ServiceSample(replicas: 1, running: 1)
+        sample.finishRate = acknowledged
+        HoldGauge.add(["q"], of: [holding.name: holding], paused: [], backlogs: [holding.name], to: &sample)
+        #expect(sample.finishRate == 2)
+    }
+
     @Test func tasksWithASlotAreBacklog() {
         #expect(need(replicas: 1, paused: [], ["q": 2, "chard.turn.q": 3]).0.queueLength == 5)
     }
