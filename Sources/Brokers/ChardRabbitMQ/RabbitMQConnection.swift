@@ -21,6 +21,8 @@ final class RabbitMQConnection: BrokerConnection {
     /// The tags of the consumers of delay gates, as the delegate knows them.
     private var gateTags: Set<String> = []
     private var hasConsumedGates = false
+    /// How often each consumer was cancelled, if its next one needs another tag.
+    private var cancellations: [String: Int] = [:]
     /// Events that the broker has not sent.
     var pendingEvents: [BrokerEvent] = []
 
@@ -64,7 +66,7 @@ final class RabbitMQConnection: BrokerConnection {
             return [.consumerCancelled(channel: NumberedConsumer.number(in: tag.utf8))]
         case .consumerCancelled(_, let tag) where NumberedConsumer.number(in: tag.utf8) == Self.gateConsumer:
             // The gate was deleted. Once it exists again, it passes messages on to their queue.
-            gateTags = gateTags.filter { Self.gateTag($0) != tag }
+            gateTags = gateTags.filter { brokerTag(of: $0) != tag }
             return []
         case .channelClosed(SharedChannel.number, let error):
             return shared.noteClosed().map { .channelClosed(channel: $0, error) }
@@ -117,7 +119,7 @@ final class RabbitMQConnection: BrokerConnection {
             if !error.endsConnection { closeChannel(channel) }
             throw error
         }
-        try amqp.consume(queue, consumerTag: consumerTag, channel: channel)
+        try amqp.consume(queue, consumerTag: brokerTag(of: consumerTag), channel: channel)
     }
 
     /// It changes the limit for later consumers of the channel.
@@ -134,7 +136,7 @@ final class RabbitMQConnection: BrokerConnection {
         }
         do throws(BrokerError) {
             try amqp.limitPrefetch(Self.gatePrefetch, channel: channel)
-            try amqp.consume(gate, consumerTag: Self.gateTag(consumerTag), channel: channel)
+            try amqp.consume(gate, consumerTag: brokerTag(of: consumerTag, isGate: true), channel: channel)
         } catch {
             // The gate may lack a majority, or the user a permission. The next connection does without it.
             broker.gatesAgainAt.store(MonotonicTime.now.advanced(by: .seconds(3600)).nanoseconds, ordering: .relaxed)
@@ -145,12 +147,17 @@ final class RabbitMQConnection: BrokerConnection {
         return true
     }
 
-    private static func gateTag(_ tag: String) -> String { NumberedConsumer.tag(tag, number: gateConsumer) }
+    private func brokerTag(of consumer: String, isGate: Bool = false) -> String {
+        let tag = cancellations[consumer].map { "\(consumer).\($0)" } ?? consumer
+        return isGate || gateTags.contains(consumer) ? NumberedConsumer.tag(tag, number: Self.gateConsumer) : tag
+    }
 
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError) {
         guard try !shared.cancelConsumer(consumerTag, channel: channel) else { return }
-        let tag = gateTags.contains(consumerTag) ? Self.gateTag(consumerTag) : consumerTag
-        try amqp.cancelConsumer(tag, channel: channel)
+        try amqp.cancelConsumer(brokerTag(of: consumerTag), channel: channel)
+        if topology.broker.consumesQuorumQueues, RabbitMQVersion(amqp.brokerVersion)?.allowsReusedTags == false {
+            cancellations[consumerTag, default: 0] += 1
+        }
     }
 
     func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) {
