@@ -7,8 +7,6 @@ import Synchronization
 /// A worker with a free slot fetches a line's next message itself. All workers of a queue consume its turn queue, whose
 /// messages are due and skip the backlog.
 package final class BrokerHoldingQueues: Sendable {
-    private static let perStep = 200
-
     private let celery: Celery
     private let moverBox = Mutex<(any BrokerClient)?>(nil)
     /// Holding queues that are known to exist.
@@ -109,9 +107,11 @@ package final class BrokerHoldingQueues: Sendable {
         to queue: String,
         deleting isDeleted: @escaping @Sendable (ParkedMessage) -> Bool
     ) async throws(BrokerError) -> (taken: Int, deleted: Int, turns: [ParkedMessage.Turn]) {
-        try await mover.perform { (queues) throws(BrokerError) in
+        // A channel holds back what exceeds 32 commands for a quorum queue, and drops those acknowledgements when it closes.
+        let perStep = celery.broker.capabilities.contains(.quorumQueues) ? 30 : 200
+        return try await mover.perform { (queues) throws(BrokerError) in
             var (kept, turns, tags) = ([(message: ParkedMessage, tag: UInt64)](), [ParkedMessage.Turn](), [UInt64]())
-            for batch in try queues.take(Self.perStep, from: source) {
+            for batch in try queues.take(perStep, from: source) {
                 let (message, tag) = (ParkedMessage(batch), batch.deliveries[0].deliveryTag)
                 if !isDeleted(message) {
                     kept.append((message, tag))
