@@ -84,7 +84,7 @@ final class MessageTokens: WorkerComponent {
             run.afterAcknowledgement { [self] isConfirmed in
                 guard isConfirmed else { return }
                 local.withLock { $0.forget(name, of: key) }
-                try? await shared?.forget(name, of: key)
+                await forgetShared(name, of: key)
             }
         }
         guard !names.isEmpty else { return }
@@ -92,6 +92,14 @@ final class MessageTokens: WorkerComponent {
             try await $0.assign(names)
         } or: {
             $0.assign(names, now: now)
+        }
+    }
+
+    /// An identical message that is redelivered would get a name that is left, and count as a duplicate.
+    private func forgetShared(_ name: String, of key: String) async {
+        let end = clock.now.advanced(by: Receipt.confirmationTime)
+        while let shared, (try? await shared.forget(name, of: key)) == nil, clock.now < end {
+            guard (try? await clock.sleep(for: .milliseconds(250))) != nil else { return }
         }
     }
 
