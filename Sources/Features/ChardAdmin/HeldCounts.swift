@@ -113,7 +113,10 @@ package struct HeldCounts: Sendable {
             queues[queue] = counts
         }
         self.pauses = pauses.map { Paused(pause: $0, queues: held[$0.id] ?? [:]) }
-        self.lines.sort { ($1.count, $0.task, $0.key) < ($0.count, $1.task, $1.key) }
+        // A key has a line for each priority, and for its due tasks.
+        let rows = Dictionary(grouping: self.lines) { [$0.queue, $0.task, $0.key, $0.reason.rawValue] }
+        self.lines = rows.values.map { row in row.dropFirst().reduce(into: row[0]) { $0.count &+= $1.count } }
+        self.lines.sort { ($1.count, $0.task, $0.key, $0.queue) < ($0.count, $1.task, $1.key, $1.queue) }
     }
 
     package subscript(queue: String) -> Counts { queues[queue] ?? Counts() }

@@ -1,11 +1,15 @@
 """Fairness and throttles of a Python app. The simulation has their timing; these tests have their wiring."""
 
+import signal
 import sys
 
 import pytest
 from support.python_apps import WAIT, ended
 from support.services import ROOT
 from support.waiting import eventually
+
+sys.path.append(str(ROOT / "python"))
+from chard_worker.state import PartitionRouter  # noqa: E402
 
 pytestmark = pytest.mark.chard
 
@@ -15,6 +19,15 @@ def work(customer):
     note("work", customer)
     gate()
 """
+
+BLOCKED = """
+@app.task(name="blocked", acks_late=True, chard={"fair": {"key": "customer"}})
+def blocked(customer):
+    note("blocked")
+    gate(os.environ["GATE"])
+"""
+
+CELERY = [sys.executable, "-m", "celery", "-A", "proj", "worker"]
 
 THROTTLED = """
 from chard_worker import Throttled
@@ -57,6 +70,42 @@ def test_a_small_customer_passes_a_backlog_even_without_prefetch(proj):
 
 
 @pytest.mark.both_brokers
+def test_a_celery_worker_gets_its_part_of_a_fair_backlog(proj):
+    """Chard's only slot stays busy, so Celery's worker must run all that Chard has not prefetched."""
+    proj.write(BLOCKED, worker_prefetch_multiplier=1)
+    proj.start("-c", "1", command=CELERY, PYTHONPATH=str(ROOT / "python"), GATE="celery")
+    chard = proj.start("-c", "1", GATE="gate")
+    for _ in range(60):
+        proj.send("blocked", "big")
+    chard.wait_for_log("a Celery worker consumes celery too")
+    proj.open("celery")
+    proj.noted("blocked", 55)
+
+
+def test_a_quorum_queue_repeats_no_task_of_a_parked_backlog(proj):
+    """Parking replaces the consumer, and the shutdown returns more messages than a channel can settle at once."""
+    proj.write(FAIR, task_default_queue_type="quorum", broker_transport_options={"confirm_publish": True})
+    for _ in range(300):
+        proj.send("work", "big", ignore_result=True)
+    worker = proj.start("-c", "1")
+    eventually(lambda: proj.bare.ready("chard.waiting.celery.0") == 299, WAIT, what="the backlog to be parked")
+    worker.signal(signal.SIGTERM)
+    worker.wait_for_log("returned 299 waiting tasks")
+    assert "was lost" not in worker.log()
+
+
+@pytest.mark.both_brokers
+def test_a_throttled_partition_leaves_its_slot_to_other_tasks(proj):
+    proj.configure(partitions={"routes": ["pull"], "agent": "owner", "count": 1})
+    proj.write(THROTTLED.replace("10/h", "1/h")).start("-c", "1")
+    proj.client.conf.task_routes = (PartitionRouter("pull", agent="owner", count=1),)
+    results = [proj.client.send_task("pull", kwargs={"owner": "a"}) for _ in range(2)]
+    results[0].get(timeout=WAIT)
+    assert [proj.call("add", number, 1) for number in range(3)] == [1, 2, 3]
+    assert results[1].state == "PENDING"
+
+
+@pytest.mark.both_brokers
 def test_tasks_share_a_throttle_by_its_name_and_the_value_of_its_key(proj):
     proj.write(THROTTLED).start("-c", "2")
     proj.call("push", "a", 9)
@@ -74,17 +123,13 @@ def test_tasks_share_a_throttle_by_its_name_and_the_value_of_its_key(proj):
 @pytest.mark.any_broker
 @pytest.mark.parametrize("worker", ["chard", "celery"])
 def test_throttled_uses_no_retry(proj, worker):
-    command = [sys.executable, "-m", "celery", "-A", "proj", "worker"] if worker == "celery" else None
+    command = CELERY if worker == "celery" else None
     proj.write(THROTTLED).start("-c", "1", command=command, PYTHONPATH=str(ROOT / "python"))
     assert isinstance(ended(proj.send("call", "a")).result, KeyError)
     assert proj.notes("call") == [[0], [0], [0], [1], [1]]
     if worker == "chard":
-        paused = proj.send("call", "b", 5 * 3600)
-        eventually(lambda: paused.state == "RETRY", WAIT)
-        # With one slot, the first task has been settled when the second has run.
-        proj.call("pull", "c")
-        held = proj.send("pull", "b")
-        parked = ["pull", "owner=b", "(throttle,", "paused", "for", "5h)", "-", "1", "celery"]
-        eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the paused key's task to be parked")
-        assert proj.run("flow", "release", "pull").stdout == "Resumed 1 throttled key.\n"
-        held.get(timeout=WAIT)
+        proj.send("call", "b", 5 * 3600)
+        parked = ["call", "account=b", "(throttle,", "paused", "for", "5h)", "-", "1", "celery"]
+        eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the throttled task to be parked")
+        assert proj.run("flow", "release", "call").stdout == "Resumed 1 throttled key.\n"
+        proj.noted("call", 7)

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardEngine
 import ChardTestClock
+import Synchronization
 import Testing
 
 @testable import ChardSettings
@@ -31,7 +32,8 @@ struct FairnessTests {
         }
         // Alone, it has used both slots without a gap.
         #expect(labels.count == 101)
-        #expect(parked == 58)
+        // Quick tasks are fetched ahead, one for each slot at most.
+        #expect(milliseconds == 20 ? (56...57).contains(parked) : parked == 58)
         #expect(labels.firstIndex(of: "small") == 42)
     }
 
@@ -64,6 +66,53 @@ struct FairnessTests {
             return world.labels
         }
         #expect(labels == Array(repeating: "urgent", count: 20) + Array(repeating: "other", count: 20))
+    }
+
+    @Test(arguments: [1, 2]) func anUrgentTaskPassesTheBacklogsOfManyCustomers(workers: Int) async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try TimedWorld(slots: 1, maxPriority: 9, fair: Fairness(key: "x"))
+            for _ in 1..<workers { try world.addWorker() }
+            for number in 0..<30 { Self.send(10, of: "c\(number)", milliseconds: 2000, to: world) }
+            world.run(until: 20_500)
+            let before = world.labels.count
+            Self.send(6, of: "c0", milliseconds: 2000, to: world, priority: 9)
+            world.run(until: 40_000)
+            return world.labels.dropFirst(before).prefix(6)
+        }
+        #expect(labels.allSatisfy { $0 == "c0" })
+    }
+
+    @Test(arguments: [true, false]) func aBacklogStaysInItsQueue(hasTTL: Bool) async throws {
+        let parked = try await VirtualClock.onThread {
+            // Without a TTL, the reason is that no task has the key.
+            let world = try TimedWorld(
+                slots: 1,
+                fair: Fairness(key: hasTTL ? "x" : "tenant_id"),
+                arguments: hasTTL ? ["x-message-ttl": .integer(60_000)] : [:]
+            )
+            Self.send(50, of: "big", milliseconds: 1000, to: world)
+            world.run(until: 10_000)
+            return world.count(in: "chard.waiting.")
+        }
+        #expect(parked == 0)
+    }
+
+    @Test(arguments: [(1, 50, "worker"), (8, 2, "slot")])
+    func aLimitIsTheReasonOnlyIfItIsReached(slots: Int, limit: Int, reason: String) async throws {
+        let reasons = try await VirtualClock.onThread {
+            let world = try TimedWorld(slots: slots, fair: Fairness(key: "x")) { task, _ in
+                task.flow.concurrency = .on(ConcurrencyLimit(limit))
+            }
+            Self.send(100, of: "big", milliseconds: 1000, to: world)
+            world.run(until: 10_500)
+            let found = Mutex<[String]>([])
+            world.perform { celery in
+                let lines = try await FlowControl(celery).lines()
+                found.withLock { $0 = lines.map(\.reason.rawValue) }
+            }
+            return found.withLock { $0 }
+        }
+        #expect(reasons == [reason])
     }
 
     @Test func tasksWithoutFairnessCompeteAsOneCustomer() async throws {

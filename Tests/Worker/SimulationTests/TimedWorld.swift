@@ -79,6 +79,7 @@ final class TimedWorld {
         slots: Int? = nil,
         maxPriority: Int? = nil,
         fair: Fairness? = nil,
+        arguments: [String: QueueArgument] = [:],
         hasRedis: Bool = true,
         latency: Dice? = nil,
         hasLeases: Bool = false,
@@ -89,7 +90,7 @@ final class TimedWorld {
             TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
         )
         (queue.retry.jitter, queue.maxPriority, queue.fair) = (false, maxPriority, fair)
-        queue.concurrency = slots ?? queue.concurrency
+        (queue.concurrency, queue.arguments) = (slots ?? queue.concurrency, arguments)
         change(&task, &configuration)
         configuration.catalogue = QueueCatalogue(queues: [queue], tasks: [task], defaultQueue: queue)
         configuration.consumedQueues = [queue]

@@ -186,12 +186,17 @@ public struct FlowControl: Sendable {
             running: 0,
             reason: .worker
         )
-        if let slots = keyed.slots { line.running = try await store.taken(slots) }
-        if line.running > 0 { line.reason = .slot }
+        func refuses(_ resource: FlowLine) async throws -> Bool {
+            try await store.throttling(of: KeyedLine.refusals(of: resource)) != nil
+        }
+        if let task = keyed.task, try await refuses(.rate(task: task)) { line.reason = .rate }
+        if let slots = keyed.slots {
+            line.running = try await store.taken(slots)
+            if try await refuses(slots) { line.reason = .slot }
+        }
         if let scope = keyed.throttle, let time = try await store.throttling(of: scope) {
             (line.reason, line.pause) = (.throttle, time > .zero ? (scope, time) : nil)
         }
-        if keyed.task != nil, keyed.limit == nil, keyed.throttle == nil { line.reason = .rate }
         return line
     }
 }

@@ -23,8 +23,12 @@ package struct KeyedLine: Sendable, Hashable {
     package var fair: String?
     /// Delayed tasks that are due have a line of their own, which takes turns with the key's backlog.
     package var isDue = false
+    /// Each priority has a line of its own, so that every worker knows which goes first. See `PriorityScale`.
+    package var rank: Int?
 
     package init() {}
+
+    package var isOnlyFair: Bool { task == nil }
 
     /// The line under which the slots of its concurrency limit are stored.
     package var slots: FlowLine? {
@@ -33,24 +37,28 @@ package struct KeyedLine: Sendable, Hashable {
             ? .limit(task: task ?? "", key: limit.key) : .limit(task: limit.name, key: limit.shared.key)
     }
 
+    /// What workers mark in the `ThrottleStore` while the rate limit or the slots of that line refuse tasks.
+    package static func refusals(of resource: FlowLine) -> Scope { Scope(name: "\t\(resource.text)", key: "") }
+
     /// The values of a key from `FlowArguments.sharedKey`.
     package static func values(of key: String) -> String {
         key.split(separator: ",").map { $0.drop { $0 != "=" }.dropFirst() }.joined(separator: ",")
     }
 
-    /// Seven fields with tabs between them. A key has a `+` before it, because it may be empty.
+    /// Eight fields with tabs between them. A key has a `+` before it, because it may be empty.
     var text: String {
         let scopes = [limit, throttle].map { "\($0?.name ?? "")\t\($0.map { "+" + $0.key } ?? "")" }
-        return "\(task ?? "")\t\(scopes[0])\t\(scopes[1])\t\(fair.map { "+" + $0 } ?? "")\t\(isDue ? "due" : "")"
+        let rest = [fair.map { "+" + $0 } ?? "", isDue ? "due" : "", rank.map(String.init) ?? ""]
+        return ([task ?? ""] + scopes + rest).joined(separator: "\t")
     }
 
     init?(_ text: Substring) {
         let parts = text.split(separator: "\t", omittingEmptySubsequences: false)
-        guard parts.count == 7 else { return nil }
+        guard parts.count == 8 else { return nil }
         func key(_ index: Int) -> String? { parts[index].isEmpty ? nil : String(parts[index].dropFirst()) }
         task = parts[0].isEmpty ? nil : String(parts[0])
         limit = key(2).map { Scope(name: String(parts[1]), key: $0) }
         throttle = key(4).map { Scope(name: String(parts[3]), key: $0) }
-        (fair, isDue) = (key(5), !parts[6].isEmpty)
+        (fair, isDue, rank) = (key(5), !parts[6].isEmpty, Int(parts[7]))
     }
 }

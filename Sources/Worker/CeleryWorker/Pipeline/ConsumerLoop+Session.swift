@@ -167,13 +167,12 @@ extension ConsumerLoop: BrokerSessionDelegate {
         case .giveBack(let index, let epoch, let tag):
             let lane = parts.pool.lanes[index]
             guard lane.epoch.load(ordering: .relaxed) == epoch else { return }
-            giveBack(tag, channel: lane.channel)
+            // A partition's messages return together, or the later ones would be in front of this one.
+            if releases.contains(index) { releases.setAside(1, lane: index) } else { giveBack(tag, channel: lane.channel) }
         case .consume(let lane): consume(lane)
         case .cancelConsumer(let lane): cancelConsumer(lane)
         case .changePrefetch(let lane): changePrefetch(lane)
         case .release(let lane): release(lane)
-        case .setAside(let index, let epoch):
-            if parts.pool.lanes[index].epoch.load(ordering: .relaxed) == epoch { releases.setAside(1, lane: index) }
         case .adjust(let lane): adjust(lane)
         case .resubscribe(let lane): resubscribe(lane)
         case .fetch(let id, let queue, let lane): fetch(id, from: queue, lane)

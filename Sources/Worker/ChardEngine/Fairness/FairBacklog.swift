@@ -81,6 +81,7 @@ final class FairBacklog: EngineComponent {
     ///
     /// - Parameter isNew: False if it has been screened before.
     func shouldPark(_ share: Share, _ delivery: Delivery, isNew: Bool) -> Bool {
+        guard delivery.lane.readsAhead.load(ordering: .relaxed) else { return false }
         let lane = delivery.lane.index
         let isHeavy = states.withLock { states in
             if isNew { states[lane]?.count(share.key) }

@@ -57,7 +57,7 @@ final class FlowKeys: WorkerComponent {
             warnIfMissing(rule.key, arguments, run, rule: "throttle", effect: "such tasks share one budget")
             line.throttle = KeyedLine.Scope(name: rule.name ?? task, key: arguments.sharedKey(rule.key))
         }
-        if let rule = rules.fair {
+        if let rule = rules.fair, try await isActive(rule, for: run) {
             // A queue's rule is for tasks of all kinds.
             let names = rule == run.delivery.lane.queue.fair ? [] : rule.key
             warnIfMissing(names, arguments, run, rule: "fair", effect: "such tasks count as one customer")
@@ -65,7 +65,17 @@ final class FlowKeys: WorkerComponent {
         }
         line.task = hasRateLimit || line.limit != nil || line.throttle != nil ? task : nil
         line.isDue = run.message.eta != nil
+        line.rank = PriorityScale(run.delivery.lane.queue, configuration.broker)
+            .rank(run.delivery.batch, run.delivery.index)
         return line
+    }
+
+    /// A queue's rule does nothing until a task has had its key, so that an app without tenants is not affected.
+    func isActive(_ rule: Fairness, for run: TaskRun) async throws -> Bool {
+        let lane = run.delivery.lane
+        guard !lane.isFair.load(ordering: .relaxed), rule == lane.queue.fair else { return true }
+        let arguments = try await arguments(of: run)
+        return rule.key.contains { arguments[$0] != nil }
     }
 
     /// Nil for a task that is a duplicate of nothing.

@@ -58,6 +58,7 @@ package final class FlowSupervisor: EngineComponent {
         ) {
             [self] _ in
             try await followPauses()
+            try await parts.lines.waiters.reportRefusals()
             if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
             return nil
         }
@@ -87,7 +88,12 @@ package final class FlowSupervisor: EngineComponent {
             }
             return pause
         }
-        await BackgroundLoop.run([lines, calls, holds, duplicates])
+        let fleet = MixedFleetWatch(parts.lines)
+        let fairness = BackgroundLoop("checking who consumes fair queues", every: .seconds(1), for: celery) { _ in
+            await fleet.look()
+            return nil
+        }
+        await BackgroundLoop.run([lines, calls, holds, duplicates, fairness])
     }
 
     private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.overrides.isEmpty }

@@ -19,9 +19,11 @@ struct KeyedGate: Gate {
         guard let rules = run.holds?.rules else { return .pass }
         let (lane, call) = (run.delivery.lane, run.delivery.turn)
         let hasRateLimit = permits.rates.limit(of: run.known) != nil
-        if let rule = rules.fair { noteFairness(rule, in: lane, call) }
+        if let rule = rules.fair { try await noteFairness(rule, of: run) }
         let isOnlyFair = !hasRateLimit && rules.throttle == nil && rules.concurrency == nil
-        if isOnlyFair, lines.table.isEmpty || call?.key.line.keyed != nil { return .pass }
+        if isOnlyFair, lines.table.isEmpty || call?.key.line.keyed != nil || !lane.readsAhead.load(ordering: .relaxed) {
+            return .pass
+        }
         let cost: Int
         switch try await keys.cost(of: run) {
         case .success(let number): cost = number
@@ -39,18 +41,23 @@ struct KeyedGate: Gate {
         let turn =
             call.flatMap { isCalled ? $0 : nil }
             ?? Turn(key, WaitingLine(), lines.table.scale(of: key), at: lines.clock.now)
-        guard !lane.isPartition else { return try await waitInOrder(run, line, turn, cost: cost) }
-        guard let obstacle = try await acquire(for: run, line, turn, cost: cost, isFirst: isCalled) else {
+        let isFirst = isCalled || lane.isPartition
+        guard let obstacle = try await acquire(for: run, line, turn, cost: cost, isFirst: isFirst) else {
             return .pass
         }
+        // A partition's message waits in place, because later ones would pass it.
+        if lane.isPartition { return .wait(.here(min(max(obstacle.time, .milliseconds(1)), .milliseconds(250)))) }
         guard isCalled, obstacle.time <= Self.longestHold else { return .wait(.inLine(key.line)) }
         let end = lines.clock.now.advanced(by: obstacle.time + ThrottleRequest.patience)
         lines.table.update(key) { $0.head = (cost, end) }
         return .wait(.here(min(obstacle.time, .milliseconds(250))))
     }
 
-    private func noteFairness(_ rule: Fairness, in lane: Lane, _ call: Turn?) {
-        lines.pool.noteFairness(in: lane)
+    private func noteFairness(_ rule: Fairness, of run: TaskRun) async throws {
+        let (lane, call) = (run.delivery.lane, run.delivery.turn)
+        if try await call?.key.line.keyed?.fair != nil ? true : keys.isActive(rule, for: run) {
+            lines.pool.noteFairness(in: lane)
+        }
         guard let call, let weight = call.key.line.keyed?.fair.map(rule.weight), weight != call.share.weight else {
             return
         }
@@ -68,7 +75,6 @@ struct KeyedGate: Gate {
         guard let holds = run.holds else { return nil }
         defer { lines.releaseUnused(turn) }
         let (known, lane) = (run.known, run.delivery.lane)
-        let since = lane.isPartition ? turn.time : nil
         let obstacle = try await permits.acquire(
             line,
             turn,
@@ -77,28 +83,12 @@ struct KeyedGate: Gate {
             in: lane,
             cost: cost,
             isKnown: isFirst,
-            since: since
+            since: nil
         )
         guard obstacle == nil else { return obstacle }
         let (slot, token, _) = turn.state.withLock { ($0.slot.take(), $0.token.take(), $0.budget.take()) }
         holds.update { ($0.slot, $0.throttle) = (slot, line.throttle) }
         run.state.withLock { $0.rateToken = token }
         return nil
-    }
-
-    /// A partition's message waits in place, because later ones would pass it.
-    private func waitInOrder(_ run: TaskRun, _ line: KeyedLine, _ turn: Turn, cost: Int) async throws -> Verdict {
-        while run.delivery.isCurrent {
-            guard let obstacle = try await acquire(for: run, line, turn, cost: cost, isFirst: true) else {
-                return .pass
-            }
-            if run.delivery.lane.isReleasing.load(ordering: .relaxed)
-                || lines.broker.isDraining.load(ordering: .relaxed)
-            {
-                return .wait(.here(.milliseconds(500)))
-            }
-            try? await lines.clock.sleep(for: min(max(obstacle.time, .milliseconds(1)), .milliseconds(250)))
-        }
-        return .abandon
     }
 }

@@ -74,9 +74,7 @@ struct LineGate: Gate {
                 pause = min(wait, .milliseconds(50))
             }
             if lane.isReleasing.load(ordering: .relaxed) || lines.broker.isDraining.load(ordering: .relaxed) {
-                guard line == nil else { return .wait(.here(.milliseconds(500))) }
-                lines.broker.submit(.setAside(lane: lane.index, epoch: delivery.epoch))
-                break
+                return .wait(.here(.milliseconds(100)))
             }
             try? await lines.clock.sleep(for: pause)
         }

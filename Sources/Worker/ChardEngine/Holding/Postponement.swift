@@ -149,7 +149,7 @@ package final class Postponement: EngineComponent {
         let delivery = run.delivery
         pool.heldCount.add(1, ordering: .relaxed)
         clock.spawn { [self] in
-            defer { if rank == .first { pool.runners.finished(lane: delivery.lane.index) } }
+            defer { if rank == .first { pool.runners.setBlocked(false, lane: delivery.lane.index) } }
             try? await clock.sleep(for: max(wait, .zero))
             pool.heldCount.subtract(1, ordering: .relaxed)
             ended()

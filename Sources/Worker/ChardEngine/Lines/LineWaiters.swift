@@ -23,6 +23,8 @@ final class LineWaiters: EngineComponent {
     private let table: LineTable
     private let places = Atomic(0)
     private let waiting = Mutex<[FlowLine: Resource]>([:])
+    /// The limits that have refused a line since the last report, and when it will ask again. A budget records that itself.
+    private let refusals = Mutex<[FlowLine: MonotonicTime]>([:])
 
     init(_ resources: EngineResources, _ table: LineTable) { (self.resources, self.table) = (resources, table) }
 
@@ -48,7 +50,17 @@ final class LineWaiters: EngineComponent {
             entry.readyAt = end ?? entry.readyAt
             waiting[resource] = entry
         }
-        if end != nil { setTimer(of: resource) }
+        guard let end else { return }
+        if resource.keyed == nil { refusals.withLock { $0[resource] = end } }
+        setTimer(of: resource)
+    }
+
+    /// Lets the monitor and the autoscaler tell a line that waits for a limit from one that waits for a worker.
+    func reportRefusals() async throws {
+        for (resource, end) in refusals.withLock({ exchange(&$0, with: [:]) }) {
+            let time = Duration.nanoseconds(max(0, end.nanoseconds(since: clock.now))) + ThrottleRequest.patience
+            try await celery.holdStore?.pauseThrottle(KeyedLine.refusals(of: resource), for: time)
+        }
     }
 
     /// Lets the next line ask for the resource, if that may be available.

@@ -56,7 +56,10 @@ final class Parking: EngineComponent {
     func keepOrderIfNeeded() {
         let rules = pool.lanes.all.lazy.flatMap(\.tasks.values).compactMap(\.rules.flow)
         let hasLimit = rules.contains { $0.concurrency != nil || $0.throttle != nil }
-        guard hasLimit || !flow.overrides.isEmpty else { return }
+        if hasLimit || !flow.overrides.isEmpty { keepOrder() }
+    }
+
+    func keepOrder() {
         // A partition's message may wait at a gate for long, and is alone in its lane.
         pool.runners.issueTickets { [flow, lanes = pool.lanes] in lanes[$0].isPartition ? nil : flow.reservePlace() }
     }

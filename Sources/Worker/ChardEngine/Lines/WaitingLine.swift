@@ -25,6 +25,12 @@ struct WaitingLine {
     var fetched: (count: Int, holdingQueue: Int) = (0, 0)
     /// How many messages of other lines its calls have fetched in a row.
     var strangers = 0
+    /// Those of them that were fetched for later calls, how many more are on their way, and when a call last took one.
+    var ahead: Deque<PriorityDispatch.Entry> = []
+    var aheadCount = 0
+    var lastTaken: MonotonicTime?
+    /// How many calls in a row have come quickly.
+    var quickCalls = 0
     /// Until then, it is assumed to have no parked messages, although it is still open.
     var emptyUntil = MonotonicTime(nanoseconds: 0)
 
@@ -67,18 +73,18 @@ struct WaitingLine {
 
     init(number: Int = 0) { self.number = number }
 
-    var hasMessages: Bool { !held.isEmpty || holdingQueue != nil }
+    var hasMessages: Bool { !held.isEmpty || !ahead.isEmpty || holdingQueue != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
     /// Whether a new message has to wait behind others.
-    var isWaiting: Bool { !held.isEmpty || isParked }
+    var isWaiting: Bool { !held.isEmpty || !ahead.isEmpty || isParked }
 
     func isUnused(at now: MonotonicTime) -> Bool {
         !isWaiting && !isCalled && slots.isEmpty && spare == nil && fetched.count == 0 && now >= emptyUntil
-            && !isAmongWaiters
+            && !isAmongWaiters && aheadCount == 0
     }
 
     func share(of line: FlowLine) -> Share {
-        Share(key: line.keyed?.fair, weight: weight, rank: rank)
+        Share(key: line.keyed?.fair, weight: weight, rank: line.keyed?.rank ?? rank)
     }
 
     /// Returns whether the caller must queue a call.

@@ -98,13 +98,13 @@ extension WaitingLines {
             return (line.held.popFirst(), line.holdingQueue, line.arrivals)
         }
         if let held { return PriorityDispatch.Entry(held) }
+        if let entry = takeAhead(for: turn) { return entry }
         guard let holdingQueue else { return nil }
         switch await parking.fetch(from: holdingQueue, of: lane) {
         case .message(let entry):
-            turn.state.withLock { $0.hasFetched = true }
             let rank = table.scale(of: key).rank(entry.batch, entry.index)
             table.update(key) { ($0.fetched, $0.rank) = (($0.fetched.count + 1, holdingQueue), rank) }
-            return entry
+            return takeAhead(for: turn, adding: entry)
         case .nothing: close(key, holdingQueue, unlessArrivalsChanged: arrivals, isShared: false)
         case .unavailable:
             table.update(key) { $0.notBefore = clock.now.advanced(by: .milliseconds(250)) }

@@ -100,6 +100,7 @@ package final class WaitingLines: EngineComponent {
     private func look(at key: LineKey) {
         let (lane, now) = (pool.lanes[key.lane], clock.now)
         let mayPark = mayPark(key.line, lane)
+        returnAheadIfIdle(key)
         let (spare, next) = table.update(key) { line in
             line.limit = .max
             line.unblock()
@@ -120,6 +121,7 @@ package final class WaitingLines: EngineComponent {
     /// Takes out the messages of one lane or of all, which the caller requeues.
     func removeHeld(lane: Int?) -> [Delivery] {
         table.keys.filter { $0.lane == lane ?? $0.lane }
-            .flatMap { key in table.update(key) { exchange(&$0.held, with: []).map(\.delivery) } }
+            .flatMap { key in table.update(key) { exchange(&$0.held, with: []).map(\.delivery) } + removeAhead(of: key)
+            }
     }
 }

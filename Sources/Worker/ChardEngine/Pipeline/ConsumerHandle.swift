@@ -14,8 +14,6 @@ package final class ConsumerHandle: Sendable {
         case changePrefetch(Lane)
         /// Hand a partition over when its running task has ended.
         case release(Lane)
-        /// A delivery of a partition that is handed over will not start here.
-        case setAside(lane: Int, epoch: Int)
         /// Consume or not, as the lane's slots allow.
         case adjust(Lane)
         /// Cancel the lane's consumers, and start new ones unless it is yielding. Nothing is requeued.

@@ -45,6 +45,8 @@ package final class Lane: Sendable {
     package let hasDelays = Atomic<Bool>(false)
     /// Whether a task with fairness has come through it.
     let isFair = Atomic<Bool>(false)
+    /// Whether its backlog may be parked for that.
+    let readsAhead = Atomic<Bool>(false)
     /// See `PrefetchWatch`. A narrow window of 0 stands for the prefetch.
     let isYielding = Atomic<Bool>(false)
     let narrowWindow = Atomic<Int>(0)

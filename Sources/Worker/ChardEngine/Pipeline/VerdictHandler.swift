@@ -30,7 +30,7 @@ struct VerdictHandler: EngineComponent {
         // A partition's next message must not start while this one waits.
         var keepsPlace = false
         if case .wait(.here) = verdict, run.delivery.lane.isPartition { keepsPlace = true }
-        if keepsPlace { pool.runners.resumed(lane: run.delivery.lane.index) }
+        if keepsPlace { pool.runners.setBlocked(true, lane: run.delivery.lane.index) }
         // A run that was terminated meanwhile is finished by its settlement.
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }

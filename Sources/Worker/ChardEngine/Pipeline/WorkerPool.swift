@@ -151,7 +151,7 @@ package final class WorkerPool: WorkerComponent {
     /// Whether the lane must not consume now, because a message or its result would wait here for long.
     package func isHeldUp(_ lane: Lane) -> Bool {
         lane.isPaused.load(ordering: .relaxed)
-            || (isFull(lane) || areChildrenBusy) && !lane.isFair.load(ordering: .relaxed)
+            || (isFull(lane) || areChildrenBusy) && !lane.readsAhead.load(ordering: .relaxed)
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
             || isSuspended && !lane.isPartition && !lane.queue.isForStartup
     }
@@ -187,13 +187,19 @@ package final class WorkerPool: WorkerComponent {
         if !lane.takesTurns.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
     }
 
-    /// Fairness has to see what comes next, so the lane prefetches a few messages whatever its settings say. They are
-    /// parked if they wait for long, where all workers can start them.
     func noteFairness(in lane: Lane) {
         guard !lane.isFair.load(ordering: .relaxed), lane.isShared, !lane.isFair.exchange(true, ordering: .relaxed)
         else { return }
         hasFairLanes.store(true, ordering: .relaxed)
-        if (1..<lane.slots + 4).contains(lane.queue.prefetch) { keeps(4, lane) }
+        // Parked messages would escape the queue's TTL, maximum length or single active consumer.
+        if lane.mayYield { setReadsAhead(true, in: lane) }
+    }
+
+    /// Fairness has to see what comes next, so the lane prefetches a few messages whatever its settings say. They are
+    /// parked if they wait for long, where all Chard workers can start them.
+    func setReadsAhead(_ isOn: Bool, in lane: Lane) {
+        guard lane.readsAhead.exchange(isOn, ordering: .relaxed) != isOn else { return }
+        if (1..<lane.queue.concurrency + 4).contains(lane.queue.prefetch) { keeps(isOn ? 4 : -4, lane) }
         broker.submit(.adjust(lane))
     }
 

@@ -194,17 +194,10 @@ package final class PrefetchWatch: EngineComponent {
         return Self.interval * 2
     }
 
-    /// A Celery worker takes messages while its slots are busy, and never returns them. It does not consume the turn queue.
+    /// A Celery worker takes messages while its slots are busy, and never returns them.
     private func hasCelery(_ lane: Lane, _ status: QueueStatus) async throws(BrokerError) -> Bool {
         guard celery.broker.capabilities.contains(.celeryConsumers) else { return false }
-        let turns = try await celery.publisher.status(
-            of: ParkedMessage.turns(of: lane.queue.name),
-            timeout: .seconds(3)
-        )
-        guard let chard = turns?.consumers else { return true }
-        guard chard < status.consumers else { return false }
-        // A worker may have yielded in between.
-        return try await chard < celery.publisher.status(of: lane.queue.name, timeout: .seconds(3))?.consumers ?? 0
+        return try await CeleryConsumerCheck(resources: resources).isAmong(status.consumers, of: lane) ?? true
     }
 
     private func resume(_ lane: Lane) {

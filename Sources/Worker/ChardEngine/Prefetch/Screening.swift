@@ -67,7 +67,13 @@ package final class Screening: EngineComponent {
         if flow.hasNewOverrides.load(ordering: .relaxed), flow.hasNewOverrides.exchange(false, ordering: .acquiring) {
             for lane in pool.consumed { screenAgain(lane: lane.index) }
         }
-        let next = pool.hasFairLanes.load(ordering: .relaxed) ? backlog.look(screenAgain: screenAgain) : .distantFuture
+        var next = MonotonicTime.distantFuture
+        if pool.hasFairLanes.load(ordering: .relaxed) {
+            next = backlog.look { lane in
+                lines.parking.keepOrder()
+                screenAgain(lane: lane)
+            }
+        }
         guard let oldest = pool.runners.oldestUnscreened else { return next }
         guard oldest <= newestToScreen else { return min(next, oldest.advanced(by: Self.patience)) }
         start()
@@ -208,7 +214,9 @@ package final class Screening: EngineComponent {
 
     /// Quick tasks are left alone until their line has formed, because a move costs more than their wait.
     private func isCrowded(_ line: FlowLine, _ run: TaskRun, _ first: TaskRun?, _ count: Int, _ room: Int) -> Bool {
-        if lines.table.read(LineKey(lane: run.delivery.lane.index, line: line), \.isParked) == true { return true }
+        let lane = run.delivery.lane
+        if line.keyed?.isOnlyFair == true, !lane.readsAhead.load(ordering: .relaxed) { return false }
+        if lines.table.read(LineKey(lane: lane.index, line: line), \.isParked) == true { return true }
         guard count >= room, let received = (first ?? run).delivery.receivedAt else { return false }
         return clock.now >= received.advanced(by: Self.patience)
     }

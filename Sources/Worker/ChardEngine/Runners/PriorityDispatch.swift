@@ -146,9 +146,10 @@ package struct PriorityDispatch {
         }
 
         private mutating func removeFairly(now: MonotonicTime) -> Entry {
-            // As in `isCallFirst`, a line's priority may be higher than this worker knows.
-            var choice = FairChoice(ignoresRanks: starts.isMultiple(of: PriorityDispatch.patience), at: now)
             let plainCall = calls.first?.turn
+            // As in `isCallFirst`, that line's priority may be higher than this worker knows.
+            let ignoresRanks = plainCall != nil && starts.isMultiple(of: PriorityDispatch.patience)
+            var choice = FairChoice(ignoresRanks: ignoresRanks, at: now)
             let isCallFirst = isCallNext || plainCall?.goesFirst == true
             if let plainCall, isCallFirst { choice.consider(plainCall.share, at: .call, in: shares) }
             for index in waiting.indices.prefix(min(max(1, screened), FairChoice.mostCandidates)) {
@@ -317,6 +318,9 @@ package struct PriorityDispatch {
         lanes[lane].running += 1
         runningCount += 1
     }
+
+    /// Keeps the lane's next message from starting, or lets it start again. Other lanes can use the slot meanwhile.
+    mutating func setBlocked(_ isBlocked: Bool, lane: Int) { lanes[lane].running += isBlocked ? 1 : -1 }
 
     mutating func setSlots(_ slots: Int, lane: Int) { lanes[lane].slots = max(1, slots) }
     mutating func setTotalSlots(_ slots: Int) { totalSlots = max(1, slots) }

@@ -174,6 +174,8 @@ package final class RunnerPool: TaskExecutor, Sendable {
         state.withLock { $0.dispatch.resumed(lane: lane) }
     }
 
+    func setBlocked(_ isBlocked: Bool, lane: Int) { wakeOne { $0.dispatch.setBlocked(isBlocked, lane: lane) } }
+
     /// Adds a runner if work waits and nothing was handed out since the last look. To be called every few milliseconds
     /// while anything is in flight.
     package func relieve() {
