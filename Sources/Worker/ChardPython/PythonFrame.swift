@@ -67,8 +67,6 @@ package enum PythonFrame {
         package static let reportsStart = Flags(rawValue: 32)
         /// An earlier delivery may have made the task's writes. Python does not see the headers that say so.
         package static let mayRepeat = Flags(rawValue: 64)
-        /// `Throttled` pauses the task's key.
-        package static let hasThrottle = Flags(rawValue: 128)
     }
 
     /// Where the job's number is in an order.

@@ -94,10 +94,11 @@ def test_a_quorum_queue_repeats_no_task_of_a_parked_backlog(proj):
     assert "was lost" not in worker.log()
 
 
-@pytest.mark.both_brokers
-def test_a_throttled_partition_leaves_its_slot_to_other_tasks(proj):
+@pytest.mark.any_broker
+@pytest.mark.parametrize("rule", [{"throttle": "1/h"}, {"rate_limit": "1/h"}], ids=str)
+def test_a_waiting_partition_leaves_its_slot_to_other_tasks(proj, rule):
     proj.configure(partitions={"routes": ["pull"], "agent": "owner", "count": 1})
-    proj.write(THROTTLED.replace("10/h", "1/h")).start("-c", "1")
+    proj.write(f"@app.task(name='pull', chard={rule})\ndef pull(owner): pass").start("-c", "1")
     proj.client.conf.task_routes = (PartitionRouter("pull", agent="owner", count=1),)
     results = [proj.client.send_task("pull", kwargs={"owner": "a"}) for _ in range(2)]
     results[0].get(timeout=WAIT)
@@ -128,8 +129,12 @@ def test_throttled_uses_no_retry(proj, worker):
     assert isinstance(ended(proj.send("call", "a")).result, KeyError)
     assert proj.notes("call") == [[0], [0], [0], [1], [1]]
     if worker == "chard":
-        proj.send("call", "b", 5 * 3600)
-        parked = ["call", "account=b", "(throttle,", "paused", "for", "5h)", "-", "1", "celery"]
-        eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the throttled task to be parked")
-        assert proj.run("flow", "release", "call").stdout == "Resumed 1 throttled key.\n"
-        proj.noted("call", 7)
+        paused = proj.send("call", "b", 5 * 3600)
+        eventually(lambda: paused.state == "RETRY", WAIT)
+        # With one slot, the first task has been settled when the second has run.
+        proj.call("pull", "c")
+        held = proj.send("pull", "b")
+        parked = ["pull", "owner=b", "(throttle,", "paused", "for", "5h)", "-", "1", "celery"]
+        eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the paused key's task to be parked")
+        assert proj.run("flow", "release", "pull").stdout == "Resumed 1 throttled key.\n"
+        held.get(timeout=WAIT)

@@ -86,7 +86,6 @@ class Executor:
         owner.task_starts(request)
         if waits.HEADER in request:
             waits.hide(request)
-        job.has_throttle = bool(flags & channel.HAS_THROTTLE)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:

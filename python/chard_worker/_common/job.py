@@ -41,8 +41,6 @@ class Job:
     request: dict[str, Any]
     #: Whether it arrived with a chain. Older versions of Celery remove a step from the request before they send it.
     has_next_step = False
-    #: Whether `Throttled` pauses its key.
-    has_throttle = False
     #: Whether the worker may store a plain success, and that result as JSON.
     may_hand_over = False
     result = b""

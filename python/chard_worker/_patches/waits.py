@@ -10,13 +10,10 @@ from typing import Any
 from celery import Task, states
 from celery.app import trace
 
-from .._common.job import current_job
 from .._common.throttled import Throttled
 
 #: Not `x-chard-waits`, because the worker hides its own headers from Python.
 HEADER = "chard_waits"
-#: The retry of a task with a throttle waits in its line for the rest of the pause, as in `ThrottleCost.swift`.
-_LONGEST_DELAY = 5
 
 
 def hide(request: Any) -> None:
@@ -56,9 +53,7 @@ def install() -> None:
                 return self.handle_failure(task, req, *args, **options)
             self.retval.sig = task.signature_from_request(req)
         elif isinstance(self.retval, Throttled):
-            job, delay = current_job.get(), self.retval.seconds
-            delay = min(delay, _LONGEST_DELAY) if job and job.has_throttle else delay
-            signature = task.signature_from_request(req, countdown=delay)
+            signature = task.signature_from_request(req, countdown=self.retval.seconds)
             _add(signature, 1, total=_of(req) + 1)
             signature.apply_async()
         return original_handler(self, task, req, *args, **options)

@@ -54,9 +54,15 @@ package final class BrokerHoldingQueues: Sendable {
     /// A fetch from a missing queue would close the worker's channel, and requeue the tasks that are running.
     package func prepareFetch(from name: String, like queue: QueueSettings) async throws(BrokerError) {
         let now = celery.clock.now
-        guard celery.broker.capabilities.contains(.declaredQueues),
-            seen.withLock({ $0[name] }).map({ now >= $0.advanced(by: .seconds(1)) }) ?? true
-        else { return }
+        guard celery.broker.capabilities.contains(.declaredQueues) else { return }
+        let isKnown = seen.withLock { seen in
+            guard let time = seen[name], now < time.advanced(by: .seconds(2)) else { return false }
+            if now < time.advanced(by: .seconds(1)) { return true }
+            // One fetch checks again. The others would wait for each other's round trips.
+            seen[name] = time.advanced(by: .milliseconds(500))
+            return false
+        }
+        guard !isKnown else { return }
         try await celery.publisher.perform(timeout: .seconds(3)) { (queues) throws(BrokerError) in
             try queues.declare(name, like: queue)
         }

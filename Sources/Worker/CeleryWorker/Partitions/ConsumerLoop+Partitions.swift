@@ -37,6 +37,17 @@ extension ConsumerLoop {
         return releases.all.reduce(0) { $0 + releases.setAside(of: $1) }
     }
 
+    /// A partition's messages return together, or the later ones would be in front of this one.
+    func settingAsideIfRequeued(_ item: Outbox.Item) -> Outbox.Item {
+        guard item.answer == .requeue, releases.contains(item.lane),
+            parts.pool.lanes[item.lane].epoch.load(ordering: .relaxed) == item.epoch
+        else { return item }
+        releases.setAside(1, lane: item.lane)
+        var item = item
+        item.answer = .none
+        return item
+    }
+
     /// Hands over what can be handed over now, and consumes again what has come back. Called after acknowledgements
     /// were sent; returns when it wants to be called again.
     func handOver(_ now: MonotonicTime) -> MonotonicTime {

@@ -253,6 +253,7 @@ final class ConsumerLoop: ReactorSource {
 
     /// Notes what the broker is to hear, at the end of this turn.
     private func note(_ items: [Outbox.Item]) {
+        let items = releases.isBusy ? items.map(settingAsideIfRequeued) : items
         guard !items.isEmpty, let error = acknowledgements.add(items, on: session.connection) else { return }
         session.lose(error)
     }

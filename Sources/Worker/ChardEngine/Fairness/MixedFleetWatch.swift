@@ -4,6 +4,9 @@ import Synchronization
 
 /// Leaves a fair queue's backlog in that queue while a Celery worker consumes it, because that cannot see parked tasks.
 final class MixedFleetWatch: EngineComponent {
+    /// Between two checks, and after one that has asked all workers.
+    private static let (interval, longInterval) = (Duration.seconds(3), Duration.seconds(15))
+
     let resources: EngineResources
     private let lines: WaitingLines
     private let nextChecks = Mutex<[Int: MonotonicTime]>([:])
@@ -12,8 +15,6 @@ final class MixedFleetWatch: EngineComponent {
 
     /// Call it once a second.
     func look() async {
-        // On Redis, each check is a request to all workers.
-        let interval = Duration.seconds(celery.broker.capabilities.contains(.celeryConsumers) ? 3 : 30)
         for lane in pool.consumed where lane.isFair.load(ordering: .relaxed) && lane.mayYield {
             let (due, isBusy) = (
                 nextChecks.withLock { $0[lane.index] }, pool.runners.load(lane: lane.index).freeSlots == 0
@@ -21,7 +22,7 @@ final class MixedFleetWatch: EngineComponent {
             guard due.map({ clock.now >= $0 && isBusy }) ?? true, !broker.isDraining.load(ordering: .relaxed) else {
                 continue
             }
-            nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: interval) }
+            nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: Self.interval) }
             do {
                 try await check(lane)
             } catch {
@@ -30,27 +31,39 @@ final class MixedFleetWatch: EngineComponent {
         }
     }
 
+    /// Returning a backlog is expensive, so the broker's counts alone do not start that.
+    private func hasCelery(_ lane: Lane, isKnown: Bool) async throws -> Bool {
+        let check = CeleryConsumerCheck(resources: resources)
+        if celery.broker.capabilities.contains(.celeryConsumers) {
+            let count = try await check.consumers(of: lane.queue.name) ?? 0
+            guard try await check.isAmong(count, of: lane) == true else { return false }
+            if isKnown { return true }
+        }
+        nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: Self.longInterval) }
+        return try await check.askWorkers(lane)
+    }
+
     private func check(_ lane: Lane) async throws {
-        let (check, readsAhead) = (CeleryConsumerCheck(resources: resources), lane.readsAhead.load(ordering: .relaxed))
-        var hasCelery = try await check.hasCelery(lane)
-        // A Chard worker that is just subscribing looks the same, and returning a backlog is expensive.
-        if hasCelery, readsAhead, celery.broker.capabilities.contains(.celeryConsumers) {
-            try await clock.sleep(for: .milliseconds(200))
-            hasCelery = try await check.hasCelery(lane)
-        }
-        if hasCelery, readsAhead {
-            logger.notice("a Celery worker consumes \(lane.queue.name) too, so only prefetched tasks start fairly")
-        }
+        let readsAhead = lane.readsAhead.load(ordering: .relaxed)
+        let hasCelery = try await hasCelery(lane, isKnown: !readsAhead)
         pool.setReadsAhead(!hasCelery, in: lane)
         guard hasCelery else { return }
         if readsAhead {
-            // They were prefetched for reading ahead, and may wait behind a long task.
-            await broker.waitForRequests()
-            for (entry, _) in pool.runners.removeWaiting(lane: lane.index) {
-                broker.giveBack(Delivery(entry, lane: lane))
-            }
+            logger.notice("a Celery worker consumes \(lane.queue.name) too, so only prefetched tasks start fairly")
+            await returnPrefetched(of: lane)
         }
         try await returnBacklog(of: lane)
+    }
+
+    /// They may wait behind a long task. The lane has no consumer meanwhile, which would take them again.
+    private func returnPrefetched(of lane: Lane) async {
+        lane.isYielding.store(true, ordering: .relaxed)
+        broker.submit(.resubscribe(lane))
+        await broker.waitForRequests()
+        for (entry, _) in pool.runners.removeWaiting(lane: lane.index) { broker.giveBack(Delivery(entry, lane: lane)) }
+        await broker.waitForRequests()
+        lane.isYielding.store(false, ordering: .relaxed)
+        broker.submit(.resubscribe(lane))
     }
 
     private func returnBacklog(of lane: Lane) async throws {

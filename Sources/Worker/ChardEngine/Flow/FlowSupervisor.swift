@@ -58,8 +58,8 @@ package final class FlowSupervisor: EngineComponent {
         ) {
             [self] _ in
             try await followPauses()
-            try await parts.lines.waiters.reportRefusals()
             if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
+            try await parts.lines.waiters.reportRefusals()
             return nil
         }
         // It needs no server, so a rate limit is followed during an outage too.

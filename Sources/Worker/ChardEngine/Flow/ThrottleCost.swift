@@ -42,19 +42,16 @@ extension Admission.Refusal {
 extension Throttled {
     private static let (module, type) = ("chard_worker", "Throttled")
 
-    /// The retry of a task with a throttle waits in its line for the rest of the pause, where it is shown and can be released.
-    private static let longestDelay = Duration.seconds(5)
-
     /// As a Python client sees it.
-    func outcome(hasThrottle: Bool = false, traceback: String = "") -> Outcome {
+    func outcome(traceback: String = "") -> Outcome {
         let exception = ExceptionRecord(module: Self.module, type: Self.type, message: [.double(delay / .seconds(1))])
-        return .retry(after: hasThrottle ? min(delay, Self.longestDelay) : delay, exception, traceback: traceback)
+        return .retry(after: delay, exception, traceback: traceback)
     }
 
     init?(_ outcome: Outcome) {
-        guard case .retry(_, let exception?, _) = outcome, exception.module == Self.module,
-            exception.type == Self.type, let seconds = exception.message.first?.doubleValue, seconds.isFinite
+        guard case .retry(let delay, let exception?, _) = outcome, exception.module == Self.module,
+            exception.type == Self.type
         else { return nil }
-        self.init(.seconds(min(seconds, 1e9)))
+        self.init(delay)
     }
 }

@@ -36,7 +36,9 @@ struct KeyedGate: Gate {
         let line = try await keys.keyedLine(of: run, rules, hasRateLimit: hasRateLimit)
         let key = LineKey(lane: lane.index, line: .keyed(line))
         let isCalled = call?.key == key
-        if !isCalled, !lane.isPartition, lines.isWaiting(key.line, in: lane) { return .wait(.inLine(key.line)) }
+        if !isCalled, !lane.isPartition, lines.isWaiting(key.line, in: lane), !lines.isBypassed(key.line, in: lane) {
+            return .wait(.inLine(key.line))
+        }
         guard !isOnlyFair else { return .pass }
         let turn =
             call.flatMap { isCalled ? $0 : nil }

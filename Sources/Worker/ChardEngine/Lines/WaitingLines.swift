@@ -21,6 +21,12 @@ package final class WaitingLines: EngineComponent {
         table.read(LineKey(lane: lane.index, line: line), \.isWaiting) == true
     }
 
+    /// Whether a fair task may pass its line, because only fairness has formed that, and the lane does not read ahead.
+    func isBypassed(_ line: FlowLine, in lane: Lane) -> Bool {
+        guard let line = line.keyed, line.fair != nil, !lane.readsAhead.load(ordering: .relaxed) else { return false }
+        return !line.resources.contains(where: waiters.has)
+    }
+
     // MARK: Joining
 
     func join(_ run: TaskRun, _ line: FlowLine) {
@@ -61,7 +67,8 @@ package final class WaitingLines: EngineComponent {
     /// A worker's own queue expires soon after the worker, so its messages stay in memory. So do those that Celery would leave
     /// to their queue's TTL or maximum length.
     private func mayPark(_ line: FlowLine, _ lane: Lane) -> Bool {
-        lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(line.isRate && lane.dropsMessages)
+        let isRate = line.keyed.map { $0.limit == nil && $0.throttle == nil } ?? line.isRate
+        return lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(isRate && lane.dropsMessages)
     }
 
     /// It runs under the table's lock. Otherwise a message that joins on another thread could be parked before these.
@@ -121,7 +128,8 @@ package final class WaitingLines: EngineComponent {
     /// Takes out the messages of one lane or of all, which the caller requeues.
     func removeHeld(lane: Int?) -> [Delivery] {
         table.keys.filter { $0.lane == lane ?? $0.lane }
-            .flatMap { key in table.update(key) { exchange(&$0.held, with: []).map(\.delivery) } + removeAhead(of: key)
+            .flatMap { key in
+                table.update(key) { exchange(&$0.held, with: []).map(\.delivery) } + removeAhead(of: key)
             }
     }
 }

@@ -37,7 +37,7 @@ package enum Execution {
         case let retry as TaskRetry: return outcome(of: retry, run)
         case let throttled as Throttled:
             run.waitNext()
-            return throttled.outcome(hasThrottle: run.holds?.current.throttle != nil)
+            return throttled.outcome()
         case is CancellationError where stop != nil:
             return failed(.softTimeLimitExceeded(), run)
         default:

@@ -215,7 +215,7 @@ package final class Screening: EngineComponent {
     /// Quick tasks are left alone until their line has formed, because a move costs more than their wait.
     private func isCrowded(_ line: FlowLine, _ run: TaskRun, _ first: TaskRun?, _ count: Int, _ room: Int) -> Bool {
         let lane = run.delivery.lane
-        if line.keyed?.isOnlyFair == true, !lane.readsAhead.load(ordering: .relaxed) { return false }
+        if lines.isBypassed(line, in: lane) { return false }
         if lines.table.read(LineKey(lane: lane.index, line: line), \.isParked) == true { return true }
         guard count >= room, let received = (first ?? run).delivery.receivedAt else { return false }
         return clock.now >= received.advanced(by: Self.patience)

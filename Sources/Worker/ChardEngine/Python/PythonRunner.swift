@@ -44,7 +44,6 @@ final class PythonRunner: TaskRunner {
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }
         if sharesBackend, start.celery.results?.fullServer != nil { flags.insert(.backendIsBroker) }
         if run.mayRepeatWrites { flags.insert(.mayRepeat) }
-        if run.holds?.current.throttle != nil { flags.insert(.hasThrottle) }
         return flags
     }
 

@@ -34,7 +34,9 @@ struct FlowRelease: AsyncParsableCommand {
             }
             pauses = try await flow.resumeThrottles(of: task)
             guard count + pauses > 0 else {
-                throw CeleryError.notRunning("\"\(task)\" holds no claim; `chard flow` lists the claims")
+                throw CeleryError.notRunning(
+                    "\"\(task)\" holds no claim, and no pause of a throttle holds its tasks; `chard flow` lists both"
+                )
             }
             return count
         }
