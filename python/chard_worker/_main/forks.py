@@ -73,8 +73,12 @@ class Forks:
         signals.worker_before_create_process.send(sender=self._setup.worker.pool)
         django_connections.close_all()
         # billiard would reap the children that have exited, and discard their resource usage.
-        self._reap()
-        process.start()
+        siblings = set(self._processes.values())
+        billiard.process._children -= siblings
+        try:
+            process.start()
+        finally:
+            billiard.process._children |= siblings
         # Here too, because the worker stops guarding a group that it finds empty.
         with contextlib.suppress(OSError):
             os.setpgid(process.pid, process.pid)
