@@ -31,13 +31,13 @@ final class MixedFleetWatch: EngineComponent {
         }
     }
 
-    /// Returning a backlog is expensive, so the broker's counts alone do not start that.
+    /// Returning a backlog is expensive, so the workers confirm the broker's counts if they can be asked.
     private func hasCelery(_ lane: Lane, isKnown: Bool) async throws -> Bool {
         let check = CeleryConsumerCheck(resources: resources)
         if celery.broker.capabilities.contains(.celeryConsumers) {
             let count = try await check.consumers(of: lane.queue.name) ?? 0
             guard try await check.isAmong(count, of: lane) == true else { return false }
-            if isKnown { return true }
+            if isKnown || !configuration.worker.remoteControl { return true }
         }
         nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: Self.longInterval) }
         return try await check.askWorkers(lane)

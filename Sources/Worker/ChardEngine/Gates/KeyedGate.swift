@@ -48,7 +48,10 @@ struct KeyedGate: Gate {
             return .pass
         }
         // A partition's message waits in place, because later ones would pass it.
-        if lane.isPartition { return .wait(.here(min(max(obstacle.time, .milliseconds(1)), .milliseconds(250)))) }
+        // Without the jitter, the same partitions would always be first at a shared budget.
+        if lane.isPartition {
+            return .wait(.here(min(obstacle.time, .milliseconds(250)) + .milliseconds(Int.random(in: 1...25))))
+        }
         guard isCalled, obstacle.time <= Self.longestHold else { return .wait(.inLine(key.line)) }
         let end = lines.clock.now.advanced(by: obstacle.time + ThrottleRequest.patience)
         lines.table.update(key) { $0.head = (cost, end) }

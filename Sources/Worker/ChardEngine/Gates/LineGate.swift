@@ -71,8 +71,6 @@ struct LineGate: Gate {
                 else {
                     return .pass
                 }
-                // Other queues can use the worker's slot meanwhile.
-                if wait > .milliseconds(500) { return .wait(.here(.milliseconds(250))) }
                 pause = min(wait, .milliseconds(50))
             }
             if lane.isReleasing.load(ordering: .relaxed) || lines.broker.isDraining.load(ordering: .relaxed) {
