@@ -24,7 +24,8 @@ package final class WaitingLines: EngineComponent {
     /// Whether a fair task may pass its line, because only fairness has formed that, and the lane does not read ahead.
     func isBypassed(_ line: FlowLine, in lane: Lane) -> Bool {
         guard let line = line.keyed, line.fair != nil, !lane.readsAhead.load(ordering: .relaxed) else { return false }
-        return !line.resources.contains(where: waiters.has)
+        // In a lane that never reads ahead, a limit has formed it.
+        return line.isOnlyFair || lane.mayYield && !line.resources.contains(where: waiters.has)
     }
 
     // MARK: Joining
