@@ -134,7 +134,9 @@ package final class FlowSupervisor: EngineComponent {
             broker.waker.wake()
         }
         for lane in pool.lanes.all {
-            let isPaused = overrides.isPaused(queue: lane.queue.title, at: now)
+            let isPaused = [lane.queue.title, lane.queue.partition?.exchange].contains { name in
+                name.map { overrides.isPaused(queue: $0, at: now) } == true
+            }
             guard lane.isPaused.exchange(isPaused, ordering: .relaxed) != isPaused else { continue }
             logger.notice("queue \(lane.queue.title) is \(isPaused ? "paused" : "resumed")")
             // A pause also cancels the queue's consumers, because some workers may be Celery's.
