@@ -69,10 +69,10 @@ def test_a_small_customer_passes_a_backlog_even_without_prefetch(proj):
     assert proj.notes("work").index(["small"]) <= 2
 
 
-@pytest.mark.both_brokers
-def test_a_celery_worker_gets_its_part_of_a_fair_backlog(proj):
+@pytest.mark.parametrize("broker_kind, has_control", [("rabbitmq", True), ("rabbitmq", False), ("redis", True)])
+def test_a_celery_worker_gets_its_part_of_a_fair_backlog(proj, has_control):
     """Chard's only slot stays busy, so Celery's worker must run all that Chard has not prefetched."""
-    proj.write(BLOCKED, worker_prefetch_multiplier=1)
+    proj.write(BLOCKED, worker_prefetch_multiplier=1, worker_enable_remote_control=has_control)
     proj.start("-c", "1", command=CELERY, PYTHONPATH=str(ROOT / "python"), GATE="celery")
     chard = proj.start("-c", "1", GATE="gate")
     for _ in range(60):
@@ -95,28 +95,15 @@ def test_a_quorum_queue_repeats_no_task_of_a_parked_backlog(proj):
 
 
 @pytest.mark.any_broker
-def test_a_throttled_partition_leaves_its_slot_to_other_tasks(proj):
+@pytest.mark.parametrize("rule", [{"throttle": "1/h"}, {"rate_limit": "1/h"}], ids=str)
+def test_a_waiting_partition_leaves_its_slot_to_other_tasks(proj, rule):
     proj.configure(partitions={"routes": ["pull"], "agent": "owner", "count": 1})
-    proj.write(THROTTLED.replace("10/h", "1/h")).start("-c", "1")
+    proj.write(f"@app.task(name='pull', chard={rule})\ndef pull(owner): pass").start("-c", "1")
     proj.client.conf.task_routes = (PartitionRouter("pull", agent="owner", count=1),)
     results = [proj.client.send_task("pull", kwargs={"owner": "a"}) for _ in range(2)]
     results[0].get(timeout=WAIT)
     assert [proj.call("add", number, 1) for number in range(3)] == [1, 2, 3]
     assert results[1].state == "PENDING"
-
-
-def test_partitions_take_turns_at_a_shared_throttle(proj):
-    proj.configure(partitions={"routes": ["pull"], "agent": "owner", "count": 4})
-    proj.write("@app.task(name='pull', chard={'throttle': '1/100ms'})\ndef pull(owner): note('pull', owner)")
-    router = PartitionRouter("pull", agent="owner", count=4)
-    proj.client.conf.task_routes = (router,)
-    owners = {str(router("pull", (), {"owner": owner}, {})): owner for owner in "abcdefghijklmnop"}.values()
-    assert len(owners) == 4
-    proj.start("-c", "1")
-    for owner in [*owners] * 30:
-        proj.client.send_task("pull", kwargs={"owner": owner}, ignore_result=True)
-    eventually(lambda: len({owner for (owner,) in proj.notes("pull")}) == 4, WAIT, what="a start in each partition")
-    assert all(proj.notes("pull").count([owner]) < 30 for owner in owners)
 
 
 @pytest.mark.both_brokers

@@ -97,6 +97,23 @@ struct FairnessTests {
         #expect(parked == 0)
     }
 
+    @Test(arguments: 0..<5) func aLimitKeepsItsOrderInABoundedQueue(seed: Int) async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try TimedWorld(
+                slots: 1,
+                fair: Fairness(key: "cost"),
+                arguments: ["x-max-length": .integer(1000)]
+            ) { task, _ in task.flow.throttle = .on(Throttle("5/s")) }
+            for number in 0..<40 {
+                world.send(TimedTask(x: .string("\(number)"), cost: 1, milliseconds: 100 + 30 * seed))
+                world.run(until: max(0, number - 15) * 150)
+            }
+            world.run(until: 20_000)
+            return world.labels
+        }
+        #expect(labels == (0..<40).map(String.init))
+    }
+
     @Test(arguments: [(1, 50, "worker"), (8, 2, "slot")])
     func aLimitIsTheReasonOnlyIfItIsReached(slots: Int, limit: Int, reason: String) async throws {
         let reasons = try await VirtualClock.onThread {

@@ -124,6 +124,23 @@ struct LineTimingTests {
         #expect(try #require(labels.firstIndex(of: "small")) <= 4)
     }
 
+    /// A call may find the line empty while more of its tasks are being parked.
+    @Test(arguments: 0..<12) func aLineGoesOnWhenItsTasksAreParked(seed: Int) async throws {
+        let starts = try await VirtualClock.onThread {
+            let world = try TimedWorld(latency: Dice(seed: seed)) { task, _ in
+                task.rateLimit = RateLimit("5/s" as String).map { .on($0) }
+            }
+            for round in 1...4 {
+                for _ in 0..<8 { world.send() }
+                world.run(until: round * (1300 + 25 * seed))
+            }
+            world.run(until: 12_000)
+            return world.starts
+        }
+        #expect(starts.count == 32)
+        #expect(zip(starts, starts.dropFirst()).allSatisfy { $1 - $0 < 400 }, "\(starts)")
+    }
+
     @Test func prefetchedTasksKeepTheirOrderThroughAPause() async throws {
         let labels = try await VirtualClock.onThread {
             let world = try TimedWorld(slots: 1)

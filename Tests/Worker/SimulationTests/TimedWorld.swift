@@ -72,6 +72,7 @@ final class TimedWorld {
     /// - Parameters:
     ///   - slots: Of each worker. Nil for the default.
     ///   - fair: The queue's rule.
+    ///   - partitions: How many partitions there are beside it. Their names are `p.0`, `p.1` and so on.
     ///   - hasRedis: Whether workers have a store for flow control.
     ///   - latency: If given, it chooses 1 or 30 ms for each request of a worker, and for each reply.
     ///   - hasLeases: Whether early acknowledgements must be confirmed, which the test then does.
@@ -80,6 +81,7 @@ final class TimedWorld {
         maxPriority: Int? = nil,
         fair: Fairness? = nil,
         arguments: [String: QueueArgument] = [:],
+        partitions: Int = 0,
         hasRedis: Bool = true,
         latency: Dice? = nil,
         hasLeases: Bool = false,
@@ -92,8 +94,17 @@ final class TimedWorld {
         (queue.retry.jitter, queue.maxPriority, queue.fair) = (false, maxPriority, fair)
         (queue.concurrency, queue.arguments) = (slots ?? queue.concurrency, arguments)
         change(&task, &configuration)
-        configuration.catalogue = QueueCatalogue(queues: [queue], tasks: [task], defaultQueue: queue)
         configuration.consumedQueues = [queue]
+        for number in 0..<partitions {
+            var partition = QueueSettings(name: "p.\(number)")
+            (partition.concurrency, partition.partition) = (1, .init(exchange: "p", number: number))
+            configuration.consumedQueues.append(partition)
+        }
+        configuration.catalogue = QueueCatalogue(
+            queues: configuration.consumedQueues,
+            tasks: [task],
+            defaultQueue: queue
+        )
         self.configuration = configuration
         servers = MemoryServers(clock: clock)
         try addWorker()

@@ -43,14 +43,13 @@ struct KeyedGate: Gate {
         let turn =
             call.flatMap { isCalled ? $0 : nil }
             ?? Turn(key, WaitingLine(), lines.table.scale(of: key), at: lines.clock.now)
-        let isFirst = isCalled || lane.isPartition
-        guard let obstacle = try await acquire(for: run, line, turn, cost: cost, isFirst: isFirst) else {
-            return .pass
-        }
-        // A partition's message waits in place, because later ones would pass it.
-        // Without the jitter, the same partitions would always be first at a shared budget.
         if lane.isPartition {
-            return .wait(.here(min(obstacle.time, .milliseconds(250)) + .milliseconds(Int.random(in: 1...25))))
+            return try await lines.waiters.partitions.check(run, needing: line.resources) { since in
+                try await acquire(for: run, line, turn, cost: cost, isFirst: true, since: since)
+            }
+        }
+        guard let obstacle = try await acquire(for: run, line, turn, cost: cost, isFirst: isCalled) else {
+            return .pass
         }
         guard isCalled, obstacle.time <= Self.longestHold else { return .wait(.inLine(key.line)) }
         let end = lines.clock.now.advanced(by: obstacle.time + ThrottleRequest.patience)
@@ -75,7 +74,8 @@ struct KeyedGate: Gate {
         _ line: KeyedLine,
         _ turn: Turn,
         cost: Int,
-        isFirst: Bool
+        isFirst: Bool,
+        since: MonotonicTime? = nil
     ) async throws -> KeyedPermits.Obstacle? {
         guard let holds = run.holds else { return nil }
         defer { lines.releaseUnused(turn) }
@@ -88,7 +88,7 @@ struct KeyedGate: Gate {
             in: lane,
             cost: cost,
             isKnown: isFirst,
-            since: nil
+            since: since
         )
         guard obstacle == nil else { return obstacle }
         let (slot, token, _) = turn.state.withLock { ($0.slot.take(), $0.token.take(), $0.budget.take()) }

@@ -18,7 +18,7 @@ struct LineGate: Gate {
         let (lane, turn, rule) = (run.delivery.lane, run.delivery.turn, run.holds?.rules.concurrency)
         var line: FlowLine?
         if let rule { line = try await keys.line(of: run, rule) }
-        if lane.isPartition { return try await waitInOrder(run, line, limit: rule?.limit ?? 0) }
+        if lane.isPartition { return try await checkPartition(run, line, limit: rule?.limit ?? 0) }
         let reserved = run.holds?.current.turn.flatMap { $0.line == line ? $0.token : nil }
         let isFirst = reserved != nil || turn?.key.line == line
         if let line, !isFirst, lines.isWaiting(line, in: lane) { return .wait(.inLine(line)) }
@@ -58,27 +58,19 @@ struct LineGate: Gate {
         }
     }
 
-    /// A partition's message waits in place, because later ones would pass it.
-    private func waitInOrder(_ run: TaskRun, _ line: FlowLine?, limit: Int) async throws -> Verdict {
-        let (delivery, lane, since) = (run.delivery, run.delivery.lane, lines.clock.now)
-        while delivery.isCurrent {
-            var pause = Duration.milliseconds(100)
-            if let line, run.holds?.current.slot == nil {
-                _ = try await takeSlot(run, line, limit: limit, isFirst: true)
-            }
-            if line == nil || run.holds?.current.slot != nil {
-                guard let rate = rates.limit(of: run.known), let wait = await rates.take(rate, waitingSince: since)
-                else {
-                    return .pass
+    private func checkPartition(_ run: TaskRun, _ line: FlowLine?, limit: Int) async throws -> Verdict {
+        let rate = rates.limit(of: run.known)
+        let resources = [rate.map { FlowLine.rate(task: $0.task) }, line].compactMap(\.self)
+        return try await lines.waiters.partitions.check(run, needing: resources) { since in
+            if let rate {
+                if let wait = await rates.take(rate, waitingSince: since) {
+                    return .init(resource: .rate(task: rate.task), time: wait)
                 }
-                pause = min(wait, .milliseconds(50))
+                run.state.withLock { $0.rateToken = rate }
             }
-            if lane.isReleasing.load(ordering: .relaxed) || lines.broker.isDraining.load(ordering: .relaxed) {
-                return .wait(.here(.milliseconds(100)))
-            }
-            try? await lines.clock.sleep(for: pause)
+            guard let line, try await takeSlot(run, line, limit: limit, isFirst: true) != .taken else { return nil }
+            return .init(resource: line, time: .milliseconds(100))
         }
-        return .abandon
     }
 }
 

@@ -31,7 +31,8 @@ package final class Postponement: EngineComponent {
         if isSoon, delivery.frame.origin == .delayQueue {
             if await holdFromDelayQueue(run, for: wait, ended: { held.remove(number) }) { return }
         } else if isSoon, pool.mayHold(in: delivery.lane) {
-            return hold(run, for: wait, rank: .due) { [held] in held.remove(number) }
+            hold(run, for: wait, rank: .due) { [held] in held.remove(number) }
+            return
         }
         record?.add(message.id, dueIn: wait)
         // Monitors cannot see into delay queues, so they get the event now. They already know about a retry.
@@ -140,15 +141,17 @@ package final class Postponement: EngineComponent {
     /// - Parameters:
     ///   - rank: With `first`, it has kept its slot.
     ///   - ended: Called when the wait is over.
+    /// - Returns: A task whose cancellation ends the wait early.
+    @discardableResult
     func hold(
         _ run: TaskRun,
         for wait: Duration,
         rank: PriorityDispatch.Entry.Rank = .queued,
         ended: @escaping @Sendable () -> Void = {}
-    ) {
+    ) -> Task<Void, Never> {
         let delivery = run.delivery
         pool.heldCount.add(1, ordering: .relaxed)
-        clock.spawn { [self] in
+        return clock.spawn { [self] in
             defer { if rank == .first { pool.runners.setBlocked(false, lane: delivery.lane.index) } }
             try? await clock.sleep(for: max(wait, .zero))
             pool.heldCount.subtract(1, ordering: .relaxed)

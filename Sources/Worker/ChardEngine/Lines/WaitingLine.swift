@@ -69,7 +69,7 @@ struct WaitingLine {
     let number: Int
 
     /// A shorter wait for a slot is the machine's delay.
-    private static let slowCall = Duration.milliseconds(100)
+    static let slowCall = Duration.milliseconds(100)
 
     init(number: Int = 0) { self.number = number }
 
