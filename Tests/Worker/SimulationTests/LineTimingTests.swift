@@ -124,21 +124,28 @@ struct LineTimingTests {
         #expect(try #require(labels.firstIndex(of: "small")) <= 4)
     }
 
-    /// A call may find the line empty while more of its tasks are being parked.
-    @Test(arguments: 0..<12) func aLineGoesOnWhenItsTasksAreParked(seed: Int) async throws {
-        let starts = try await VirtualClock.onThread {
-            let world = try TimedWorld(latency: Dice(seed: seed)) { task, _ in
-                task.rateLimit = RateLimit("5/s" as String).map { .on($0) }
+    /// A call may find the line empty just before more tasks join it. Only the time between two bursts may be idle.
+    @Test(arguments: 0..<24) func aLineThatWasEmptyIsCalledAgain(seed: Int) async throws {
+        let (starts, ends) = try await VirtualClock.onThread {
+            let dice = Dice(seed: seed)
+            let world = try TimedWorld(slots: dice.pick(1, 2, 4), latency: dice) { task, _ in
+                task.rateLimit = RateLimit("10/s" as String).map { .on($0) }
             }
-            for round in 1...4 {
-                for _ in 0..<8 { world.send() }
-                world.run(until: round * (1300 + 25 * seed))
+            var (time, ends) = (0, [Int]())
+            for _ in 0..<3 {
+                for _ in 0..<dice.pick(12, 14) {
+                    world.send(TimedTask(milliseconds: dice.pick(1, 20, 60)))
+                    time += dice.pick(0, 0, 1, 10)
+                    world.run(until: time)
+                }
+                time += dice.pick(1400, 1500, 2000)
+                world.run(until: time)
+                ends.append(time)
             }
-            world.run(until: 12_000)
-            return world.starts
+            return (world.starts, ends)
         }
-        #expect(starts.count == 32)
-        #expect(zip(starts, starts.dropFirst()).allSatisfy { $1 - $0 < 400 }, "\(starts)")
+        let gaps = zip(starts, starts.dropFirst()).filter { $1 - $0 > 300 }
+        #expect(gaps.allSatisfy { gap in ends.contains { (gap.0...gap.1).contains(Double($0)) } }, "\(gaps) \(ends)")
     }
 
     @Test func prefetchedTasksKeepTheirOrderThroughAPause() async throws {

@@ -194,9 +194,9 @@ final class Parking: EngineComponent {
         table.update(key) { line in
             line.parkingCount -= messages.count
             guard !pool.lanes[key.lane].isPartition else { return }
-            // Another worker may have freed a slot before the line was open, or a call may have found it empty.
-            if line.arrivals == 0 || line.holdingQueue == nil { line.unblock() }
             (line.holdingQueue, line.arrivals) = (assignment.holdingQueue, line.arrivals + 1)
+            // Another worker may have freed a slot before the line was open.
+            if line.arrivals == 1 { line.unblock() }
         }
     }
 

@@ -67,7 +67,11 @@ extension WaitingLines {
             table.read(turn.key, \.hasMessages) == true
         else {
             // Starts that were missed for these reasons are not made up for.
-            table.update(turn.key) { $0.since = .distantFuture }
+            table.update(turn.key) { line in
+                line.since = .distantFuture
+                // An empty line is not blocked, so that its next message calls it.
+                if !line.hasMessages { line.unblock() }
+            }
             return .blocked(nil)
         }
         if since == .distantFuture { table.update(turn.key) { $0.since = nil } }
