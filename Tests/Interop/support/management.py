@@ -61,7 +61,15 @@ class Management:
             self.call("DELETE", path)
 
     def drop_vhost(self, name):
-        self.call("DELETE", f"/vhosts/{quoted(name)}")
+        """RabbitMQ deletes its queues one by one, and delays need about 60 quorum queues. It fails only without progress."""
+        left = float("inf")
+        while True:
+            try:
+                return self.call("DELETE", f"/vhosts/{quoted(name)}")
+            except TimeoutError:
+                before, left = left, len(self.call("GET", f"/queues/{quoted(name)}?disable_stats=true", missing=[]))
+                if left >= before:
+                    raise
 
 
 def quoted(name):
