@@ -37,7 +37,8 @@ final class MixedFleetWatch: EngineComponent {
         if celery.broker.capabilities.contains(.celeryConsumers) {
             let count = try await check.consumers(of: lane.queue.name) ?? 0
             guard try await check.isAmong(count, of: lane) == true else { return false }
-            if isKnown || !configuration.worker.remoteControl { return true }
+            // Reading ahead cancels consumers, which a quorum queue goes on counting.
+            if isKnown || !configuration.worker.remoteControl && lane.queue.kind != .quorum { return true }
         }
         nextChecks.withLock { $0[lane.index] = clock.now.advanced(by: Self.longInterval) }
         return try await check.askWorkers(lane)
