@@ -421,7 +421,9 @@ package struct PriorityDispatch {
         var best: Int?
         for lane in order where lanes[lane].count > 0 && lanes[lane].running < lanes[lane].slots {
             if lanes[lane].passedOver >= Self.patience { return lane }
-            if best == nil { best = lane }
+            // Lanes of the same priority take turns.
+            let isAhead = best.map { lanes[$0].priority == lanes[lane].priority && lanes[$0].passedOver < lanes[lane].passedOver }
+            if isAhead ?? true { best = lane }
         }
         return best
     }
