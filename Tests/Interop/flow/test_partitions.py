@@ -281,6 +281,37 @@ def test_a_rate_limit_does_not_let_a_task_pass_another(partitions):
     assert shared.visits.check(5) == []
 
 
+def test_a_partition_that_waits_for_a_limit_is_handed_over(partitions):
+    shared, hourly = partitions(), {"tasks": {"agents.visit": {"rate_limit": "1/h"}}}
+    old = shared.start(top=hourly)
+    shared.owners(old)
+    for agent in one_agent_per_partition().values():
+        shared.visits.send(shared.app, agent, 0)
+    shared.visits.wait_for_ends(1)
+    shared.owners(old, shared.start(top=hourly))
+    shared.visits.wait_for_ends(2)
+
+
+def test_a_pause_keeps_the_order_of_quorum_partitions_and_follows_them(partitions, chard):
+    shared = partitions(type="quorum")
+    old = shared.start(top={"tasks": {"agents.visit": {"rate_limit": "5/s"}}})
+    shared.owners(old)
+    for number in range(12):
+        for agent in ("agent-1", "agent-2"):
+            shared.visits.send(shared.app, agent, number)
+    shared.visits.wait_for_ends(2)
+    chard("pause", "--queue", "ai.tasks", broker=shared.vhost)
+    eventually(lambda: not any(row["consumers"] for row in shared.table()), what="the pause")
+    before = len(shared.visits.runs())
+    old.stop()
+    new = shared.start()
+    eventually(lambda: new.log().count("Started consuming from ai.tasks.") == PARTITIONS, what="the new owner")
+    assert len(shared.visits.runs()) == before
+    chard("resume", "ai.tasks", broker=shared.vhost)
+    shared.visits.wait_for_ends(24)
+    assert shared.visits.check(12) == []
+
+
 def test_a_queue_without_a_single_active_consumer_is_complained_of(partitions):
     shared = partitions()
     client = Bare(shared.vhost)
@@ -318,3 +349,14 @@ def test_other_queues_know_nothing_of_partitions(worker, vhost, make_app, bare):
     assert client.ready("ai.tasks.0") is None
     assert "partition" not in process.log()
     client.close()
+
+
+def test_a_quorum_partition_keeps_its_order_without_prefetch(proj):
+    proj.configure(partitions={"routes": ["book"], "agent": "owner", "count": 1, "type": "quorum"})
+    proj.write("@app.task(name='book')\ndef book(owner, number): note('book', number); time.sleep(0.02)", worker_disable_prefetch=True)
+    proj.start("-c", "1")
+    proj.client.conf.task_routes = (PartitionRouter("book", agent="owner", count=1, queue_type="quorum"),)
+    for number in range(60):
+        proj.client.send_task("book", kwargs={"owner": "a", "number": number}, ignore_result=True)
+    proj.noted("book", 60)
+    assert proj.notes("book") == [[number] for number in range(60)]

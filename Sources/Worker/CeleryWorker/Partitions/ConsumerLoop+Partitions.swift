@@ -27,6 +27,20 @@ extension ConsumerLoop {
         setWaitingAside(lane)
     }
 
+    /// Not behind a task with a lease, which may run for longer than the broker lets the other messages wait.
+    func mustPause(_ lane: Lane) -> Bool {
+        lane.isPartition && parts.pool.isHeldUp(lane)
+            && (lane.isPaused.load(ordering: .relaxed) || !parts.pool.isFull(lane))
+    }
+
+    /// Returns its messages together, which keeps their order. Its channel then opens again, without a consumer.
+    func pausePartition(_ lane: Lane) {
+        guard let hasConsumer = channels[lane.index], hasConsumer || trackers[lane.index].unanswered > 0 else { return }
+        lane.isReleasing.store(true, ordering: .relaxed)
+        release(lane)
+        releases.reopen(lane.index)
+    }
+
     /// Begins to hand over all partitions, for the worker ends; returns how many messages wait for that.
     func releasePartitions() -> Int {
         for lane in parts.pool.consumed where lane.isPartition {

@@ -214,6 +214,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
     func consume(_ lane: Lane) {
         while trackers.count <= lane.index { trackers.append(DeliveryTracker()) }
         if releases.contains(lane.index) { return releases.reopen(lane.index) }
+        parts.flow.followPause(of: lane)
         guard !isDraining, let connection = session.connection, channels[lane.index] != true else { return }
         do throws(BrokerError) {
             try connection.prepare(lane.queue)
@@ -256,6 +257,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
     /// results of what is acknowledged before it runs, when Redis is away.
     private func adjust(_ lane: Lane) {
         guard !isDraining, let connection = session.connection, lane.isConsumed.load(ordering: .relaxed) else { return }
+        guard !releases.contains(lane.index) else { return }
+        if mustPause(lane) { return pausePartition(lane) }
         do throws(BrokerError) {
             if parts.pool.isHeldUp(lane) {
                 if channels[lane.index] == true { try endConsumer(lane, connection) }

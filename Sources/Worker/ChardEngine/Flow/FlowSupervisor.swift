@@ -126,25 +126,26 @@ package final class FlowSupervisor: EngineComponent {
 
     package func followPauses() async throws {
         let hasChanged = try await state.refresh()
-        let (overrides, now) = (state.overrides, clock.wallTime)
         if hasChanged {
             keepOrderIfNeeded()
-            logger.notice("\(overrides.summary)")
+            logger.notice("\(state.overrides.summary)")
             parts.lines.lookAtAll(hasChanged: true)
             broker.waker.wake()
         }
-        for lane in pool.lanes.all {
-            let isPaused = [lane.queue.title, lane.queue.partition?.exchange].contains { name in
-                name.map { overrides.isPaused(queue: $0, at: now) } == true
-            }
-            guard lane.isPaused.exchange(isPaused, ordering: .relaxed) != isPaused else { continue }
-            logger.notice("queue \(lane.queue.title) is \(isPaused ? "paused" : "resumed")")
-            // A pause also cancels the queue's consumers, because some workers may be Celery's.
-            if !isPaused, lane.wasCancelledByPause.exchange(false, ordering: .relaxed) {
-                pool.consume(lane.queue)
-            } else {
-                broker.submit(.adjust(lane))
-            }
+        for lane in pool.lanes.all { followPause(of: lane) }
+    }
+
+    /// Call it too before a new lane is consumed.
+    package func followPause(of lane: Lane) {
+        let isPaused = [lane.queue.title, lane.queue.partition?.exchange].compactMap(\.self)
+            .contains { state.overrides.isPaused(queue: $0, at: clock.wallTime) }
+        guard lane.isPaused.exchange(isPaused, ordering: .relaxed) != isPaused else { return }
+        logger.notice("queue \(lane.queue.title) is \(isPaused ? "paused" : "resumed")")
+        // A pause also cancels the queue's consumers, because some workers may be Celery's.
+        if !isPaused, lane.wasCancelledByPause.exchange(false, ordering: .relaxed) {
+            pool.consume(lane.queue)
+        } else {
+            broker.submit(.adjust(lane))
         }
     }
 

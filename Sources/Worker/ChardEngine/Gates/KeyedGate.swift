@@ -44,7 +44,7 @@ struct KeyedGate: Gate {
             call.flatMap { isCalled ? $0 : nil }
             ?? Turn(key, WaitingLine(), lines.table.scale(of: key), at: lines.clock.now)
         if lane.isPartition {
-            return try await lines.waiters.partitions.check(run, needing: line.resources) { since in
+            return try await lines.partitions.check(run, needing: line.resources) { since in
                 try await acquire(for: run, line, turn, cost: cost, isFirst: true, since: since)
             }
         }

@@ -61,7 +61,7 @@ struct LineGate: Gate {
     private func checkPartition(_ run: TaskRun, _ line: FlowLine?, limit: Int) async throws -> Verdict {
         let rate = rates.limit(of: run.known)
         let resources = [rate.map { FlowLine.rate(task: $0.task) }, line].compactMap(\.self)
-        return try await lines.waiters.partitions.check(run, needing: resources) { since in
+        return try await lines.partitions.check(run, needing: resources) { since in
             if let rate {
                 if let wait = await rates.take(rate, waitingSince: since) {
                     return .init(resource: .rate(task: rate.task), time: wait)
@@ -69,7 +69,7 @@ struct LineGate: Gate {
                 run.state.withLock { $0.rateToken = rate }
             }
             guard let line, try await takeSlot(run, line, limit: limit, isFirst: true) != .taken else { return nil }
-            return .init(resource: line, time: .milliseconds(100))
+            return .init(resource: line, time: .zero, isSlot: true)
         }
     }
 }

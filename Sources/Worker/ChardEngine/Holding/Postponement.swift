@@ -157,7 +157,7 @@ package final class Postponement: EngineComponent {
             pool.heldCount.subtract(1, ordering: .relaxed)
             ended()
             guard delivery.isCurrent else { return }
-            if broker.isDraining.load(ordering: .relaxed) {
+            if broker.isDraining.load(ordering: .relaxed) || delivery.lane.isReleasing.load(ordering: .relaxed) {
                 broker.giveBack(delivery)
             } else {
                 var entry = PriorityDispatch.Entry(run)

@@ -89,7 +89,6 @@ final class FlowSlots: EngineComponent {
                 if line.slots.remove(slot.token) != nil, slot.wasUsed { line.unblock() }
             }
             waiters.wake(slot.line, isFreed: true)
-            waiters.partitions.wake(slot.line, isFreed: true)
         }
     }
 

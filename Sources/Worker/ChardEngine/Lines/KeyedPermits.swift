@@ -16,6 +16,8 @@ struct KeyedPermits: EngineComponent {
     struct Obstacle {
         var resource: FlowLine
         var time: Duration
+        /// Nobody knows when a slot will be free, so its time is only that until the next check.
+        var isSlot = false
     }
 
     /// An older charge is renewed before its task starts, or it would leave the window too early.
@@ -88,7 +90,7 @@ struct KeyedPermits: EngineComponent {
         guard outcome != .taken else { return nil }
         // A slot that was freed meanwhile has found no waiter.
         let isFreed = !before.isSubset(of: slots.tokens(of: resource, in: lane))
-        return Obstacle(resource: resource, time: isFreed ? .zero : Self.slotCheck)
+        return Obstacle(resource: resource, time: isFreed ? .zero : Self.slotCheck, isSlot: true)
     }
 
     private func charge(_ request: ThrottleRequest, _ turn: Turn) async throws -> Duration? {

@@ -20,17 +20,13 @@ final class LineWaiters: EngineComponent {
     private static let longestTimer = Duration.seconds(2)
 
     let resources: EngineResources
-    let partitions: PartitionWaiters
     private let table: LineTable
     private let places = Atomic(0)
     private let waiting = Mutex<[FlowLine: Resource]>([:])
     /// The limits that have refused a line since the last report, and when it will ask again. A budget records that itself.
     private let refusals = Mutex<[FlowLine: MonotonicTime]>([:])
 
-    init(_ resources: EngineResources, _ table: LineTable) {
-        (self.resources, self.table) = (resources, table)
-        partitions = PartitionWaiters(clock: resources.context.clock)
-    }
+    init(_ resources: EngineResources, _ table: LineTable) { (self.resources, self.table) = (resources, table) }
 
     func has(_ resource: FlowLine) -> Bool { waiting.withLock { $0[resource] != nil } }
 

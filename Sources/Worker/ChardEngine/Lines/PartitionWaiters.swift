@@ -7,21 +7,19 @@ import Synchronization
 /// A partition that a resource has refused gets it before those that began to wait later.
 final class PartitionWaiters: Sendable {
     private struct Waiter {
+        var resource: FlowLine
         var askedAt: MonotonicTime
         /// When it should ask again.
         var due: MonotonicTime
-        /// Nil while it asks for the first time.
-        var resource: FlowLine?
-        /// False if it only lets another go first.
-        var wasRefused = false
+        /// Since when the resource refuses it. Nil if it only lets another go first.
+        var refusedSince: MonotonicTime?
         /// After this, it holds up nobody, because its message may be gone.
         var deadline = MonotonicTime.distantFuture
-        var isAsking = true
         var isWoken = false
         var sleep: Task<Void, Never>?
     }
 
-    /// Rules change, and other workers free slots.
+    /// Rules may change meanwhile.
     private static let longestSleep = Duration.milliseconds(250)
     private static let patience = Duration.seconds(1)
 
@@ -37,23 +35,28 @@ final class PartitionWaiters: Sendable {
         needing resources: [FlowLine],
         acquire: (MonotonicTime) async throws -> KeyedPermits.Obstacle?
     ) async rethrows -> Verdict {
-        let lane = run.delivery.lane.index
-        guard let since = beginAsking(lane, resources) else { return .wait(.here(Self.longestSleep)) }
-        let obstacle = try await acquire(since)
-        let (time, now) = (min(obstacle?.time ?? .zero, Self.longestSleep), clock.now)
-        let left = waiters.withLock { waiters in
-            let before = waiters[lane]?.resource
-            waiters[lane]?.resource = obstacle?.resource
-            waiters[lane]?.wasRefused = true
-            waiters[lane]?.isAsking = false
-            waiters[lane]?.due = now.advanced(by: time)
-            if obstacle == nil { waiters[lane] = nil }
-            return before == obstacle?.resource ? nil : before
+        let (lane, start) = (run.delivery.lane.index, clock.now)
+        if letsOtherGoFirst(lane, resources, at: start) { return .wait(.here(Self.longestSleep)) }
+        let earlier = waiters.withLock { $0[lane] }
+        // A rate limit allows no burst, so the starts that it has missed for want of a slot are lost.
+        let since = earlier.flatMap { start <= $0.due.advanced(by: WaitingLine.slowCall) ? $0.askedAt : nil }
+        let obstacle = try await acquire(since ?? start)
+        defer { if let earlier, earlier.resource != obstacle?.resource { wake(earlier.resource) } }
+        guard let obstacle else {
+            waiters.withLock { $0[lane] = nil }
+            return .pass
         }
-        if let left { wake(left) }
-        guard obstacle != nil else { return .pass }
-        // Up to a tenth more, or the worker with the shortest way to Redis would always be first.
-        return .wait(.here(time + time * Int(now.nanoseconds / 1000 % 100) / 1000))
+        let (now, refusedSince) = (clock.now, earlier?.resource == obstacle.resource ? earlier?.refusedSince : nil)
+        let time = Self.sleep(at: obstacle, since: refusedSince ?? now, now: now)
+        waiters.withLock {
+            $0[lane] = Waiter(
+                resource: obstacle.resource,
+                askedAt: start,
+                due: now.advanced(by: time),
+                refusedSince: refusedSince ?? now
+            )
+        }
+        return .wait(.here(time))
     }
 
     /// Cancelling the task ends the wait of the lane's message.
@@ -66,38 +69,40 @@ final class PartitionWaiters: Sendable {
         if isWoken { sleep.cancel() }
     }
 
+    /// Only one worker can run a partition, so the others must have a chance too. That is why a freed slot wakes nobody, and
+    /// why the time varies by a tenth.
+    private static func sleep(
+        at obstacle: KeyedPermits.Obstacle,
+        since: MonotonicTime,
+        now: MonotonicTime
+    ) -> Duration {
+        let check = min(max(Duration.nanoseconds(now.nanoseconds(since: since) / 5), .milliseconds(5)), .milliseconds(100))
+        let time = obstacle.isSlot ? check : min(obstacle.time, longestSleep)
+        return time + time * Int(now.nanoseconds / 1000 % 100) / 1000
+    }
+
     /// Lets the next partition ask for the resource at once.
-    ///
-    /// - Parameter isFreed: Whether something has just been given back, which a request under way may have missed.
-    func wake(_ resource: FlowLine, isFreed: Bool = false) {
+    private func wake(_ resource: FlowLine) {
         let sleep = waiters.withLock { waiters -> Task<Void, Never>? in
-            let next = waiters.values.firstIndex { $0.resource == resource && !$0.isWoken }
-            for index in waiters.values.indices where index == next || isFreed && waiters.values[index].isAsking {
-                waiters.values[index].isWoken = true
-                waiters.values[index].due = min(waiters.values[index].due, clock.now)
+            guard let next = waiters.values.firstIndex(where: { $0.resource == resource && !$0.isWoken }) else {
+                return nil
             }
-            return next.flatMap { waiters.values[$0].sleep.take() }
+            waiters.values[next].isWoken = true
+            waiters.values[next].due = min(waiters.values[next].due, clock.now)
+            return waiters.values[next].sleep.take()
         }
         sleep?.cancel()
     }
 
-    /// Returns the time since which the message has waited, or nil if another partition goes first.
-    private func beginAsking(_ lane: Int, _ resources: [FlowLine]) -> MonotonicTime? {
-        let now = clock.now
-        return waiters.withLock { waiters in
-            let earlier = waiters[lane]
-            var own = Waiter(askedAt: now, due: now.advanced(by: Self.longestSleep))
-            (own.resource, own.wasRefused) = (earlier?.resource, earlier?.wasRefused == true)
-            defer { waiters[lane] = own }
+    private func letsOtherGoFirst(_ lane: Int, _ resources: [FlowLine], at now: MonotonicTime) -> Bool {
+        waiters.withLock { waiters in
             let first = waiters.values[..<(waiters.index(forKey: lane) ?? waiters.count)]
-                .firstIndex { $0.wasRefused && now < $0.deadline && $0.resource.map(resources.contains) == true }
-            guard let first else {
-                // A rate limit allows no burst, so the starts that it has missed for want of a slot are lost.
-                return earlier.flatMap { now <= $0.due.advanced(by: WaitingLine.slowCall) ? $0.askedAt : nil } ?? now
-            }
+                .firstIndex { $0.refusedSince != nil && now < $0.deadline && resources.contains($0.resource) }
+            guard let first else { return false }
             waiters.values[first].deadline = min(waiters.values[first].deadline, now.advanced(by: Self.patience))
-            (own.resource, own.wasRefused, own.isAsking) = (waiters.values[first].resource, false, false)
-            return nil
+            let resource = waiters.values[first].resource
+            waiters[lane] = Waiter(resource: resource, askedAt: now, due: now.advanced(by: Self.longestSleep))
+            return true
         }
     }
 }

@@ -10,9 +10,11 @@ package final class WaitingLines: EngineComponent {
     let table: LineTable
     let parking: Parking
     let permits: Permits
+    let partitions: PartitionWaiters
 
     init(_ resources: EngineResources, _ table: LineTable, _ parking: Parking, _ permits: Permits) {
         (self.resources, self.table, self.parking, self.permits) = (resources, table, parking, permits)
+        partitions = PartitionWaiters(clock: resources.context.clock)
     }
 
     var waiters: LineWaiters { permits.keyed.waiters }

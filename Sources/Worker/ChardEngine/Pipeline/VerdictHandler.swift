@@ -37,7 +37,7 @@ struct VerdictHandler: EngineComponent {
         switch wait {
         case .here(let time) where run.delivery.turn == nil:
             let sleep = postponement.hold(run, for: time, rank: keepsPlace ? .first : .queued)
-            if keepsPlace { lines.waiters.partitions.noteSleep(sleep, of: run.delivery.lane) }
+            if keepsPlace { lines.partitions.noteSleep(sleep, of: run.delivery.lane) }
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
             await postponement.delayInBroker(run, adding: headers, for: time, isFine: true)

@@ -149,9 +149,10 @@ package final class WorkerPool: WorkerComponent {
     }
 
     /// Whether the lane must not consume now, because a message or its result would wait here for long.
+    /// No other worker could start a partition's messages sooner.
     package func isHeldUp(_ lane: Lane) -> Bool {
         lane.isPaused.load(ordering: .relaxed)
-            || (isFull(lane) || areChildrenBusy) && !lane.readsAhead.load(ordering: .relaxed)
+            || (isFull(lane) || areChildrenBusy && !lane.isPartition) && !lane.readsAhead.load(ordering: .relaxed)
             || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
             || isSuspended && !lane.isPartition && !lane.queue.isForStartup
     }
