@@ -45,6 +45,29 @@ struct PartitionTimingTests {
         #expect((3899...4300).contains(try #require(starts.last)))
     }
 
+    @Test(arguments: [Rule.limit, .namedLimit]) func thoseOfTwoWorkersShareALimit(rule: Rule) async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try Self.world(rule, slots: 4)
+            world.crash()
+            for names: Set in [["p.0", "p.1"], ["p.2", "p.3"]] { try world.addWorker(only: names) }
+            Self.send(50, to: world, milliseconds: 130)
+            world.run(until: 14_000)
+            return world.labels
+        }
+        #expect((25...75).contains(labels.prefix(100).count { $0 < "2" }), "\(labels)")
+    }
+
+    @Test func aBacklogInAnotherQueueTakesTurnsWithThem() async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try Self.world(.rate, slots: 1)
+            for _ in 0..<20 { world.send(plain: PlainTask(work: 1)) }
+            Self.send(5, to: world)
+            world.run(until: 10_000)
+            return world.labels
+        }
+        #expect(labels.count { $0 != "plain" } >= 8, "\(labels)")
+    }
+
     @Test(arguments: Rule.allCases) func aBusySlotCausesNoBurst(rule: Rule) async throws {
         let starts = try await VirtualClock.onThread {
             let world = try Self.world(rule, slots: 1)

@@ -115,7 +115,7 @@ final class TimedWorld {
         run(until: Int(clock.elapsed))
     }
 
-    func addWorker() throws {
+    func addWorker(only names: Set<String>? = nil) throws {
         var faults = MemoryLink.Faults()
         faults.hasLeases = hasLeases
         if let latency {
@@ -145,7 +145,8 @@ final class TimedWorld {
         }
         var options = Engine.Options()
         options.isStepped = true
-        let engine = try Engine(celery, queues: configuration.consumedQueues, nodename: "w@\(tag)", options: options)
+        let queues = configuration.consumedQueues.filter { names?.contains($0.name) ?? true }
+        let engine = try Engine(celery, queues: queues, nodename: "w@\(tag)", options: options)
         let loops = [clock.spawn { await engine.keepFlow() }, clock.spawn { await engine.keepLeases() }]
         workers.append(Worker(engine: engine, link: link, loops: loops))
     }
