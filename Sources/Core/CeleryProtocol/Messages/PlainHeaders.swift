@@ -21,6 +21,7 @@ struct PlainHeaders {
     var softTimeLimit: Double?
     var ignoreResult: Bool?
     var isAgain = false
+    var mayBeReplacement = false
 
     /// Reads the entries in `range`. Nulls say nothing; of a name that comes twice the last that is not null counts.
     mutating func read(_ span: Span<UInt8>, _ range: Range<Int>) -> Bool {
@@ -67,6 +68,7 @@ struct PlainHeaders {
         case .argsRepr: argsRepr = text
         case .kwargsRepr: kwargsRepr = text
         case .token: token = text
+        case .nesting: mayBeReplacement = true
         case .groupIndex, .retries, .timelimit, .ignoreResult, .compression, .again: return false
         }
         return true
@@ -74,7 +76,8 @@ struct PlainHeaders {
 
     private mutating func set(_ span: Span<UInt8>, _ name: Int, _ length: Int, _ value: AMQPFieldValue) -> Bool {
         switch (TaskHeaderName(span, name, length), value) {
-        case (nil, _): return true
+        case (nil, _), (.nesting, .int(0)): return true
+        case (.nesting, _): mayBeReplacement = true
         case (.retries, .int(let number)): retries = max(0, Int(number))
         case (.groupIndex, .int(let number)): groupIndex = Int(number)
         case (.ignoreResult, .bool(let bool)): ignoreResult = bool

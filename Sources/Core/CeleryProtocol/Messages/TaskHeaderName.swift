@@ -5,6 +5,8 @@
 enum TaskHeaderName {
     case task, id, shadow, eta, expires, group, groupIndex, retries, timelimit, rootID, parentID, ignoreResult
     case compression, again, token, argsRepr, kwargsRepr
+    /// `replaced_task_nesting`, or another name that differs only in its middle.
+    case nesting
 
     /// The words of the names, first 8 bytes; of longer names also the last 8.
     enum Word {
@@ -27,6 +29,7 @@ enum TaskHeaderName {
         /// The last 8 bytes of `x-chard-token`, whose first 8 are those of `again`.
         static let tokenEnd: UInt64 = 0x7264_2d74_6f6b_656e
         static let ignoreResult: (UInt64, UInt64) = (0x6967_6e6f_7265_5f72, 0x655f_7265_7375_6c74)
+        static let nesting: (UInt64, UInt64) = (0x7265_706c_6163_6564, 0x5f6e_6573_7469_6e67)
     }
 
     /// The name of `count` bytes at `start` in `span`; nil for every other header.
@@ -35,7 +38,7 @@ enum TaskHeaderName {
         let found: TaskHeaderName?
         switch count {
         case 2...8: found = Self.short(Self.word(span, start, count), count)
-        case 9, 10, 11, 13:
+        case 9, 10, 11, 13, 21:
             found = Self.long(Self.word(span, start, 8), Self.word(span, start + count - 8, 8), count)
         default: found = nil
         }
@@ -69,6 +72,7 @@ enum TaskHeaderName {
         case Word.compression.0: count == 11 && last == Word.compression.1 ? .compression : nil
         case Word.again.0: count != 13 ? nil : last == Word.again.1 ? .again : last == Word.tokenEnd ? .token : nil
         case Word.ignoreResult.0: count == 13 && last == Word.ignoreResult.1 ? .ignoreResult : nil
+        case Word.nesting.0: count == 21 && last == Word.nesting.1 ? .nesting : nil
         default: nil
         }
     }

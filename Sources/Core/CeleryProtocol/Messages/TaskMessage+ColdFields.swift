@@ -26,7 +26,9 @@ extension TaskMessage {
     /// The sender's language.
     public var lang: String? { text("lang") }
     /// How often the task was replaced by another.
-    public var replacedTaskNesting: Int { max(0, TaskHeaders.integer(header("replaced_task_nesting")) ?? 0) }
+    public var replacedTaskNesting: Int {
+        mayBeReplacement ? max(0, TaskHeaders.integer(header("replaced_task_nesting")) ?? 0) : 0
+    }
 
     /// The names of the stamps, nil if the message says nothing about them.
     public var stampedHeaders: [String]? {

@@ -36,6 +36,8 @@ public final class TaskMessage: Sendable {
     public let ignoreResult: Bool?
     /// Whether its sender may have sent it before: Chard's header `x-chard-again`.
     public let isAgain: Bool
+    /// False if `replacedTaskNesting` is known to be 0. Every task needs that for its identity.
+    let mayBeReplacement: Bool
     public static let againHeader = "x-chard-again"
     /// Monitors know of the message, though it was put off: Chard's header `x-chard-told`.
     public static let toldHeader = "x-chard-told"
@@ -95,6 +97,7 @@ public final class TaskMessage: Sendable {
         softTimeLimit = headers.softTimeLimit
         ignoreResult = headers.ignoreResult
         isAgain = headers.isAgain
+        mayBeReplacement = true
         tokenRange = RawHeaders(source.bytes, table: source.raw.headers).range(ofText: Self.tokenHeader) ?? 0..<0
         priority = source.raw.priority ?? 0
         contentType = source.contentType
@@ -135,6 +138,7 @@ public final class TaskMessage: Sendable {
         softTimeLimit = headers.softTimeLimit
         ignoreResult = headers.ignoreResult
         isAgain = headers.isAgain
+        mayBeReplacement = headers.mayBeReplacement
         tokenRange = headers.token
         priority = source.raw.priority ?? 0
         contentType = .json
