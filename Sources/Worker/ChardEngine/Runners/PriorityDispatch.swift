@@ -417,13 +417,17 @@ package struct PriorityDispatch {
     /// For a lane whose messages must leave it in their order.
     mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
 
+    /// Lanes of the same priority take turns. A lower one needs more patience if the higher one has lost its own.
+    private func passes(_ lane: Int, _ earlier: Int) -> Bool {
+        let (own, other) = (lanes[lane].passedOver, lanes[earlier].passedOver)
+        guard lanes[lane].priority < lanes[earlier].priority else { return own > other }
+        return own >= Self.patience + (other < Self.patience ? 0 : other)
+    }
+
     private func choose() -> Int? {
         var best: Int?
         for lane in order where lanes[lane].count > 0 && lanes[lane].running < lanes[lane].slots {
-            if lanes[lane].passedOver >= Self.patience { return lane }
-            // Lanes of the same priority take turns.
-            let isAhead = best.map { lanes[$0].priority == lanes[lane].priority && lanes[$0].passedOver < lanes[lane].passedOver }
-            if isAhead ?? true { best = lane }
+            if best.map({ passes(lane, $0) }) ?? true { best = lane }
         }
         return best
     }
