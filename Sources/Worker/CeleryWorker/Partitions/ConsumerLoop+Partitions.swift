@@ -27,9 +27,9 @@ extension ConsumerLoop {
         setWaitingAside(lane)
     }
 
-    /// Not behind a task with a lease, which may run for longer than the broker lets the other messages wait.
+    /// It waits for the running task. That is pointless if tasks overlap, and one with a lease may outlast the broker's timeout.
     func mustPause(_ lane: Lane) -> Bool {
-        lane.isPartition && parts.pool.isHeldUp(lane)
+        lane.isPartition && lane.queue.concurrency == 1 && parts.pool.isHeldUp(lane)
             && (lane.isPaused.load(ordering: .relaxed) || !parts.pool.isFull(lane))
     }
 
