@@ -5,7 +5,7 @@ import Synchronization
 /// Which delivery runs next: a pure decision over the queues that a worker consumes.
 ///
 /// Each queue is a lane with slots of its own, so that ten training tasks never take the slot of an inference task.
-/// Among the lanes that have both a delivery and a free slot the one with the highest priority is served; but a lane
+/// Among the lanes that have both a delivery and a free slot the one with the highest priority is served; but a priority
 /// that has waited for `patience` starts of others goes first, so that the lowest is slow and never starved.
 package struct PriorityDispatch {
     /// A delivery in its batch, or the call of a line.
@@ -109,7 +109,9 @@ package struct PriorityDispatch {
         var inScreening = 0
         var isScreened = true
         var running = 0
+        /// Starts that it has waited for, since its own last one, and since the last one of its priority.
         var passedOver = 0
+        var outranked = 0
         var added = 0
         var starts = 0
         var share = DueShare()
@@ -277,8 +279,10 @@ package struct PriorityDispatch {
     /// Takes the delivery that is to start now, and a slot of its lane.
     mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
         guard waitingCount > 0, runningCount < totalSlots, let lane = choose() else { return nil }
-        for other in lanes.indices where other != lane && lanes[other].count > 0 {
-            lanes[other].passedOver += 1
+        for other in lanes.indices {
+            let step = lanes[other].count > 0 ? 1 : 0
+            lanes[other].passedOver += step
+            lanes[other].outranked = lanes[other].priority == lanes[lane].priority ? 0 : lanes[other].outranked + step
         }
         lanes[lane].passedOver = 0
         lanes[lane].running += 1
@@ -417,11 +421,10 @@ package struct PriorityDispatch {
     /// For a lane whose messages must leave it in their order.
     mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
 
-    /// Lanes of the same priority take turns. A lower one needs more patience if the higher one has lost its own.
+    /// Lanes of the same priority take turns, and have one patience together.
     private func passes(_ lane: Int, _ earlier: Int) -> Bool {
-        let (own, other) = (lanes[lane].passedOver, lanes[earlier].passedOver)
-        guard lanes[lane].priority < lanes[earlier].priority else { return own > other }
-        return own >= Self.patience + (other < Self.patience ? 0 : other)
+        if lanes[lane].priority == lanes[earlier].priority { return lanes[lane].passedOver > lanes[earlier].passedOver }
+        return lanes[lane].outranked >= Self.patience && lanes[earlier].outranked < Self.patience
     }
 
     private func choose() -> Int? {

@@ -54,14 +54,14 @@ struct PriorityDispatchTests {
         #expect(served < 20)
     }
 
-    @Test(arguments: [2, 48]) func lanesOfOnePriorityTakeTurnsAndLeaveAShare(count: Int) {
-        var dispatch = PriorityDispatch(lanes: Array(repeating: (5, 1000), count: count) + [(3, 1000)])
+    @Test(arguments: [2, 100], [3, 10]) func lanesOfOnePriorityTakeTurnsAndCountAsOne(count: Int, other: Int) {
+        var dispatch = PriorityDispatch(lanes: Array(repeating: (5, 1000), count: count) + [(other, 1000)])
         let entry = PriorityDispatch.Entry(batch: DeliveryBatch(bytes: [], deliveries: []), index: 0, epoch: 0)
         for lane in 0...count { for _ in 0..<500 { dispatch.add(entry, lane: lane) } }
         let lanes = (0..<500).compactMap { _ in dispatch.next()?.lane }
-        let higher = lanes.filter { $0 < count }
-        #expect(higher == higher.indices.map { $0 % count })
-        #expect((5...16).contains(lanes.count - higher.count))
+        let equal = lanes.filter { $0 < count }
+        #expect(equal == equal.indices.map { $0 % count })
+        #expect((other < 5 ? lanes.count - equal.count : equal.count) == 500 / (PriorityDispatch.patience + 1))
     }
 
     @Test func takingOutOneLaneLeavesTheOthers() {
