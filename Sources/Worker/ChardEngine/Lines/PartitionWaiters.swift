@@ -76,7 +76,10 @@ final class PartitionWaiters: Sendable {
         since: MonotonicTime,
         now: MonotonicTime
     ) -> Duration {
-        let check = min(max(Duration.nanoseconds(now.nanoseconds(since: since) / 5), .milliseconds(5)), .milliseconds(100))
+        let check = min(
+            max(Duration.nanoseconds(now.nanoseconds(since: since) / 5), .milliseconds(5)),
+            .milliseconds(100)
+        )
         let time = obstacle.isSlot ? check : min(obstacle.time, longestSleep)
         return time + time * Int(now.nanoseconds / 1000 % 100) / 1000
     }
