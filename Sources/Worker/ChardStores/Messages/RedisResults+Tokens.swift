@@ -7,11 +7,14 @@ extension RedisResults: TokenStore {
     private static let tokenTimeout = Duration.seconds(2)
 
     package func claim(_ token: MessageToken, of key: String) async throws -> Bool {
-        let claims = commands.globalPrefix + (commands.isCluster ? "{chard-tokens}" : "chard-tokens")
+        // A prefix with a hash tag needs no second one, which would take the key out of the ACL pattern `PREFIXchard-*`.
+        let (plain, tagged) = (commands.globalPrefix + "chard-tokens", commands.globalPrefix + "{chard-tokens}")
+        let claims = commands.isCluster && !RedisSlot.hasTag(plain) ? tagged : plain
+        let former = commands.isCluster && claims != tagged ? tagged : ""
         let reply = try await client.evaluate(
             Self.claimTokenScript,
             keys: [claims, claims + ":before"],
-            arguments: [key, token.isRepeat ? "r" : "f", token.copy, TokenTable.generation],
+            arguments: [key, token.isRepeat ? "r" : "f", token.copy, TokenTable.generation, former],
             timeout: Self.tokenTimeout
         )
         return reply.integer != 0
@@ -43,10 +46,19 @@ extension RedisResults: TokenStore {
 
     /// The rule of ``MessageToken/claiming(from:)``. A claim is `r` for a repeat or else `f`, and then its holder's copy.
     ///
-    /// Keys: the newest claims, the earlier ones. Arguments: the message, `r` or `f`, the copy, the claims per hash.
+    /// Keys: the newest claims, the earlier ones. Arguments: the message, `r` or `f`, the copy, the claims per hash,
+    /// and the name of the claims in format 5, if it differs. That is no key, because the user may lack permission for it.
     private static let claimTokenScript = RedisScript(
         """
         local kind, holder = ARGV[2], redis.call('HGET', KEYS[1], ARGV[1]) or redis.call('HGET', KEYS[2], ARGV[1])
+        if not holder and ARGV[5] ~= '' then
+          for _, former in ipairs({ARGV[5], ARGV[5] .. ':before'}) do
+            if not holder and (not redis.acl_check_cmd or redis.acl_check_cmd('HGET', former, ARGV[1])) then
+              local found = redis.pcall('HGET', former, ARGV[1])
+              holder = type(found) == 'string' and found
+            end
+          end
+        end
         if holder then
           local copy = string.sub(holder, 2) .. '.'
           if string.sub(holder, 1, 1) == 'r' then kind = 'r' end
