@@ -32,6 +32,7 @@ package final class InferenceService: Sendable {
     /// Those of the settings, or those that were found since.
     private let instancesInUse: Mutex<[ModelInstance]>
     /// The instances and options that the log has a warning about.
+    private let onDenial: RedisDenialHandler?
     let warnedOptions = Mutex<Set<String>>([])
     private let batchers = Mutex<[String: EmbeddingBatcher]>([:])
 
@@ -42,9 +43,11 @@ package final class InferenceService: Sendable {
         _ configuration: InferenceConfiguration,
         redis: RedisURL?,
         logger: Logger,
+        onDenial: RedisDenialHandler? = nil,
         onCount: @escaping @Sendable (InferenceCount, Int) -> Void = { _, _ in }
     ) {
         self.onCount = onCount
+        self.onDenial = onDenial
         self.configuration = configuration
         instancesInUse = Mutex(configuration.instances)
         self.logger = logger
@@ -155,7 +158,7 @@ package final class InferenceService: Sendable {
     }
 
     private func makeParts() -> Parts {
-        let redis = redisURL.map { RedisClient(url: $0) }
+        let redis = redisURL.map { RedisClient(url: $0, options: .init(onDenial: onDenial)) }
         let (pool, watch) = makePool(redis: redis)
         return Parts(
             pool: pool,

@@ -63,7 +63,7 @@ final class GatewayContext: Sendable {
         self.settings = settings
         self.celery = celery
         self.clock = clock
-        var options = RedisClientOptions(timeout: settings.timeout)
+        var options = RedisClientOptions(timeout: settings.timeout, onDenial: celery.onDenial)
         options.connection.clientName = "chard-gateway"
         options.connection.awaitsReplica = results.client.url.hasSuccessors
         redis = RedisClient(url: results.client.url, options: options)

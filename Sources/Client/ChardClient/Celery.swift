@@ -26,6 +26,9 @@ public final class Celery: Sendable {
     package let stores: Stores?
     /// What keeps this process from working, for its health and its log.
     package let troubles: FailureTracker
+    /// The commands that Redis has denied, including those whose callers continue without them.
+    package let denials: FailureTracker
+    package let onDenial: RedisDenialHandler
     /// Nil unless messages are signed or encrypted.
     package let envelopes: Envelopes?
     package let middleware = MiddlewareList()
@@ -53,10 +56,18 @@ public final class Celery: Sendable {
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
         troubles = FailureTracker(logger: self.logger)
+        denials = FailureTracker(logger: self.logger)
+        onDenial = { [denials] in denials.note("using Redis", $0, isBypassed: true) }
         let url = stores == nil ? configuration.resultBackend.url : nil
-        results = url.map { url in
+        results = url.map { [onDenial] url in
             let isBroker = configuration.broker.urls.contains { $0.redis?.endpoint == url.endpoint }
-            return RedisResults(configuration.resultBackend, url: url, keys: configuration.encryption.keys, isBroker: isBroker)
+            return RedisResults(
+                configuration.resultBackend,
+                url: url,
+                keys: configuration.encryption.keys,
+                isBroker: isBroker,
+                onDenial: onDenial
+            )
         }
         configuration.encryption.ring?.onProblem { [logger = self.logger] in logger.error("\($0)") }
         origin = "gen\(processID)@\(Hostname.full)"

@@ -21,6 +21,7 @@ package struct StateOptions: Sendable {
     package var metricsInterval: Duration = .seconds(1)
     /// How long one call may take in all. Default 10 s.
     package var timeout: Duration = .seconds(10)
+    package var onDenial: RedisDenialHandler?
 
     package init() {}
 

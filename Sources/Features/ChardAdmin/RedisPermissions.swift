@@ -32,6 +32,10 @@ package enum RedisPermissions {
         let settings = configuration.resultBackend
         let commands = RedisResultCommands(keyPrefix: settings.keyPrefix, expires: nil)
         var names = ["celery-task-meta-", "celery-taskset-meta-", "chard-"].map { commands.prefix + $0 }
+        // In a cluster, keys that are used together begin with a hash tag.
+        if settings.url?.isCluster == true, !RedisSlot.hasTag(commands.prefix) {
+            names.append("{" + commands.prefix + "chard-")
+        }
         if !configuration.beat.entries.isEmpty { names.append(settings.keyPrefix + configuration.beat.keyPrefix) }
         if let partitions = configuration.catalogue.partitions {
             names.append(settings.keyPrefix + partitions.keyPrefix)

@@ -83,7 +83,11 @@ package final class Relay: HealthSource {
         }
     }
 
-    package func health() -> ProcessHealth { status.health }
+    package func health() -> ProcessHealth {
+        var health = status.health
+        health.checks += celery.permissionChecks
+        return health
+    }
 
     package func metrics() -> [HealthMetric] { status.metrics }
 }

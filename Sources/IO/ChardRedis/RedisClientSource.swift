@@ -5,6 +5,7 @@ final class RedisClientSource: ReactorSource {
     private let link: any RedisLink
     private let inbox: RedisInbox<RedisCall>
     private let onStateChange: (@Sendable (RedisConnectionState) -> Void)?
+    private let onDenial: RedisDenialHandler?
     /// Calls that wait for a connection, in order.
     private var waiting: [RedisCall] = []
     /// Calls that the link has.
@@ -18,6 +19,7 @@ final class RedisClientSource: ReactorSource {
         link = url.link(options: options.connection, waker: waker)
         self.inbox = inbox
         onStateChange = options.onStateChange
+        onDenial = options.onDenial
         link.handler = { [unowned self] in take($0) }
         link.onStateChange = { [unowned self] in stateChanged(to: $0) }
         inbox.attach(waker)
@@ -68,7 +70,7 @@ final class RedisClientSource: ReactorSource {
         guard let call = sent.remove(reply.token) else { return }
         switch reply.outcome {
         case .answered:
-            call.waiter.finish(.success(reply.values))
+            call.waiter.finish(.success(reply.errors.isEmpty ? reply.values : explainDenials(in: reply, to: call)))
         case .lost(written: false) where !isClosed && !call.waiter.isFinished:
             // The server has not seen it: it goes out again, in its old order, before the calls that came later.
             returned.append(call)
@@ -77,6 +79,19 @@ final class RedisClientSource: ReactorSource {
             call.waiter.finish(.failure(isClosed ? .closed : lossError))
             if sent.isEmpty { takeBackReturned() }
         }
+    }
+
+    private func explainDenials(in reply: RedisBatchReply, to call: RedisCall) -> [RedisValue] {
+        let failures = reply.errors.filter { RedisDenial.isDenial($0.error) }
+        guard !failures.isEmpty else { return reply.values }
+        let commands = RESPReader.commands(in: call.bytes)
+        var values = reply.values
+        for failure in failures where failure.index < min(commands.count, values.count) {
+            let denial = RedisDenial(failure.error, command: commands[failure.index])
+            if case .error = values[failure.index] { values[failure.index] = .error(denial.error.description) }
+            if denial.hasKeys { onDenial?(.server(denial.error)) }
+        }
+        return values
     }
 
     private func takeBackReturned() {

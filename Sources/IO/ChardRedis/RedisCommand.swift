@@ -53,3 +53,11 @@ package struct RedisCommand: Sendable, Hashable {
         self.bytes = buffer
     }
 }
+
+extension RedisCommand {
+    /// Commands whose first argument is no key (redis.io, "Commands").
+    static let keyless: Set = [
+        "ACL", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "DBSIZE", "DISCARD", "ECHO", "EXEC", "FLUSHALL", "FLUSHDB",
+        "INFO", "KEYS", "LASTSAVE", "MULTI", "PING", "RANDOMKEY", "ROLE", "SCAN", "SCRIPT", "TIME", "UNWATCH", "WAIT",
+    ]
+}

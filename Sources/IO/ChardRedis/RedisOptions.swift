@@ -36,9 +36,16 @@ package struct RedisClientOptions: Sendable {
     package var maxWaitingCalls = 100_000
     /// Told once per change of the connection's state, on the reactor's thread: must not block.
     package var onStateChange: (@Sendable (RedisConnectionState) -> Void)?
+    /// Called when the user may not run a command on a key, even if the caller ignores the error. Must not block.
+    package var onDenial: RedisDenialHandler?
 
-    package init(connection: RedisConnectionOptions = .init(), timeout: Duration = .seconds(10)) {
+    package init(
+        connection: RedisConnectionOptions = .init(),
+        timeout: Duration = .seconds(10),
+        onDenial: RedisDenialHandler? = nil
+    ) {
         self.connection = connection
         self.timeout = timeout
+        self.onDenial = onDenial
     }
 }

@@ -133,7 +133,8 @@ final class RedisSubscriberSource: ReactorSource {
         guard var channel = channels[topic], channel.generation == generation else { return }
         if let error = reply.firstError {
             channels[topic] = nil
-            return end(channel, with: .server(error))
+            let denial = RedisDenial(.init(index: 0, error: error), in: topic.subscribeCommand.bytes)
+            return end(channel, with: .server(denial?.error ?? error))
         }
         let waiters = channel.waiters
         let wasConfirmed = channel.wasConfirmed

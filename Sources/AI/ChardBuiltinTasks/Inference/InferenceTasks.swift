@@ -26,6 +26,7 @@ struct InferenceTasks: Sendable {
             configuration,
             redis: celery.configuration.resultBackend.url,
             logger: celery.logger,
+            onDenial: celery.onDenial,
             onCount: Self.counting(in: metrics)
         )
         progressInterval = settings.progressInterval

@@ -73,7 +73,11 @@ extension WorkerConfiguration {
     /// The vectors of `vectors:`, with the state of their layout in the Redis of `state:`, else of the results; throws
     /// one line for a person when no store is named. Without any Redis the layout of the settings is in force, and
     /// nothing can be moved.
-    package func vectors(logger: Logger, wrapping wrap: (any VectorStore) -> any VectorStore = { $0 }) throws -> Vectors {
+    package func vectors(
+        logger: Logger,
+        onDenial: RedisDenialHandler? = nil,
+        wrapping wrap: (any VectorStore) -> any VectorStore = { $0 }
+    ) throws -> Vectors {
         let settings = section(VectorSettings.self)
         guard let options = settings.options else {
             throw VectorError(.layout, "vectors.stores is not set in \(file ?? "queues.yaml")")
@@ -92,7 +96,7 @@ extension WorkerConfiguration {
             options: options,
             coordination: redis.map {
                 RedisVectorCoordination(
-                    client: RedisClient(url: $0),
+                    client: RedisClient(url: $0, options: .init(onDenial: onDenial)),
                     prefix: stateName(settings.keyPrefix),
                     namespace: stateNamespace()
                 )

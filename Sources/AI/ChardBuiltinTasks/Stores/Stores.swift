@@ -22,7 +22,7 @@ final class Stores: TaskStores {
         layout = configuration.section(ShardSettings.self).layout
         availability = StoreAvailability(layout, troubles: celery.troubles)
         // Throws only when no store is named.
-        shards = try? configuration.vectors(logger: celery.logger, wrapping: availability.watching)
+        shards = try? configuration.vectors(logger: celery.logger, onDenial: celery.onDenial, wrapping: availability.watching)
         state = celery.stateStore
         inference = InferenceTasks(celery, metrics: state?.metrics)
     }

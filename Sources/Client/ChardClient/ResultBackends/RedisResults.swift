@@ -14,7 +14,13 @@ package final class RedisResults: ResultReader {
     private let subscriber = Mutex<RedisSubscriber?>(nil)
     private let url: RedisURL
 
-    init(_ settings: ResultBackendSettings, url: RedisURL, keys: KeyRing? = nil, isBroker: Bool = false) {
+    init(
+        _ settings: ResultBackendSettings,
+        url: RedisURL,
+        keys: KeyRing? = nil,
+        isBroker: Bool = false,
+        onDenial: RedisDenialHandler? = nil
+    ) {
         self.url = url
         commands = RedisResultCommands(
             keyPrefix: settings.keyPrefix,
@@ -30,7 +36,7 @@ package final class RedisResults: ResultReader {
             isOrdered: settings.chordOrdered,
             isCluster: url.isCluster
         )
-        var options = RedisClientOptions(timeout: settings.timeout)
+        var options = RedisClientOptions(timeout: settings.timeout, onDenial: onDenial)
         options.connection.clientName = "chard"
         options.connection.awaitsReplica = url.hasSuccessors
         options.connection.scripts =

@@ -38,6 +38,7 @@ extension Celery {
             options.sessionTTL = settings.sessionTTL
             options.compressAbove = settings.compressAbove
             options.keys = configuration.encryption.keys
+            options.onDenial = onDenial
             store = StateStore(url: url, options: options, node: nodename, logger: logger)
             return store
         }

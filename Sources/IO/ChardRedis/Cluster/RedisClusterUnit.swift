@@ -50,13 +50,6 @@ private struct CommandReader {
 
     init(bytes: [UInt8]) { self.bytes = bytes }
 
-    /// Commands whose first argument is no key (redis.io, "Commands").
-    private static let keyless: Set = [
-        "ACL", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "DBSIZE", "DISCARD", "ECHO", "EXEC", "FLUSHALL", "FLUSHDB",
-        "INFO",
-        "KEYS", "LASTSAVE", "MULTI", "PING", "RANDOMKEY", "ROLE", "SCAN", "SCRIPT", "TIME", "UNWATCH", "WAIT",
-    ]
-
     mutating func next() -> Command? {
         guard position < bytes.count else { return nil }
         let start = position
@@ -72,7 +65,7 @@ private struct CommandReader {
                 key = argument()
                 arguments = 3
             }
-        } else if end >= 1, !Self.keyless.contains(name) {
+        } else if end >= 1, !RedisCommand.keyless.contains(name) {
             key = argument()
             arguments = 1
         }

@@ -166,7 +166,10 @@ final class ConsumerLoop: ReactorSource {
             retry(batch, after: .zero)
         case .answered where reply.firstError != nil:
             if FullServer.isCause(of: reply.firstError), storeInFullServer(batch) { return }
-            if let error = reply.firstError { parts.troubles.note("storing results", RedisError.server(error)) }
+            if let failure = reply.errors.first {
+                let error = RedisDenial(failure, in: batch.commands)?.error ?? failure.error
+                parts.troubles.note("storing results", RedisError.server(error))
+            }
             retry(batch, after: .seconds(1))
         case .answered where reply.nullCount > 0:
             storeGuarded(batch)
