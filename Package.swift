@@ -193,14 +193,14 @@ let tests: Layers = [
         """,
     ],
     "AI": [
-        "ChardAIClientsTests": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardTestServers",
+        "ChardAIClientsTests": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardTestRandom ChardTestServers",
         "ChardAITests": "ChardAI ChardAITesting",
         "ChardBuiltinTasksTests": """
         CeleryProtocol ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardTenantStore OrderedCollections
         """,
         "ChardInferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardRedis ChardTestWaiting Logging",
         "ChardInferenceTests": """
-        CeleryProtocol ChardAIClients ChardHTTP ChardInference ChardIO ChardTestWaiting Logging
+        CeleryProtocol ChardAIClients ChardHTTP ChardInference ChardIO ChardTestRandom ChardTestWaiting Logging
         """,
         "ChardShardingTests": "ChardSharding",
         "ChardTenantStoreIntegrationTests": """
@@ -226,7 +226,7 @@ let tests: Layers = [
         "ChardDurableProcessesTests": "CeleryProtocol ChardDurableProcesses OrderedCollections",
         "ChardHistoryTests": """
         CeleryProtocol CeleryWorker ChardAlerts ChardAMQP ChardCrypto ChardHistory ChardIO ChardMonitorModel
-        ChardTestHistory GRDB Logging OrderedCollections
+        ChardTestHistory ChardTestRandom GRDB Logging OrderedCollections
         """,
         "ChardMonitorModelTests": """
         CeleryProtocol CeleryWorker ChardHTTP ChardMonitorModel ChardRabbitMQManagement OrderedCollections
@@ -261,7 +261,7 @@ let tests: Layers = [
         """,
         "ChardStoresTests": """
         CeleryProtocol ChardClient ChardConfig ChardEngine ChardMemory ChardRedis ChardSettings ChardStores
-        ChardTestSettings OrderedCollections
+        ChardTestRandom ChardTestSettings OrderedCollections
         """,
         "ChardTestingTests": "CeleryWorker ChardState ChardTesting",
         "SimulationTests": """
@@ -276,7 +276,7 @@ let tests: Layers = [
         ChardTestSettings ProcessEngine Logging OrderedCollections
         """,
         "ChardStateIntegrationTests": "ChardRedis ChardState ChardTestPorts ChardTestPrograms ChardTestWaiting Logging",
-        "ChardStateTests": "ChardRedis ChardState",
+        "ChardStateTests": "ChardRedis ChardState ChardTestRandom",
     ],
     "Brokers": [
         "ChardAMQPTests": "CChardRabbitMQ ChardAMQP ChardIO ChardTestPrograms Logging",
@@ -290,7 +290,7 @@ let tests: Layers = [
         "ChardRabbitMQTests": "CeleryProtocol ChardAMQP ChardClient ChardConfig ChardRabbitMQ ChardSettings",
     ],
     "Core": [
-        "CeleryProtocolTests": "CeleryProtocol OrderedCollections",
+        "CeleryProtocolTests": "CeleryProtocol ChardTestRandom OrderedCollections",
         "ChardSettingsTests": """
         CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardClient ChardConfig ChardHTTP ChardIO ChardPython
         ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings ChardSettingsSchema
@@ -321,6 +321,7 @@ let tests: Layers = [
         """,
         "ChardTestPorts": "",
         "ChardTestPrograms": "ChardChildProcesses",
+        "ChardTestRandom": "",
         "ChardTestServers": "ChardHTTP ChardIO ChardNIOTLS ChardTestPrograms NIOCore NIOPosix",
         "ChardTestSettings": """
         CeleryProtocol ChardAMQP ChardClient ChardMemory ChardRedis ChardSettings ChardStores ChardTestWaiting Logging

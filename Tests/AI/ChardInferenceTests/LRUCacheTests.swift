@@ -1,4 +1,5 @@
 import ChardIO
+import ChardTestRandom
 import Testing
 
 @testable import ChardInference
@@ -24,7 +25,7 @@ import Testing
 
     @Test func keepsItsBytesInBounds() {
         var cache = LRUCache(maxBytes: 10_000)
-        var random = SystemRandomNumberGenerator()
+        var random = SeededGenerator()
         var kept: [String: [UInt8]] = [:]
         for _ in 0..<5_000 {
             let key = "\(Int.random(in: 0..<60, using: &random))"

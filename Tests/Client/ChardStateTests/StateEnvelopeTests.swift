@@ -1,3 +1,4 @@
+import ChardTestRandom
 import Testing
 
 @testable import ChardState
@@ -24,7 +25,7 @@ struct StateEnvelopeTests {
     }
 
     @Test func whatDoesNotShrinkStaysPlain() throws {
-        var generator = SystemRandomNumberGenerator()
+        var generator = SeededGenerator()
         let noise = (0..<5_000).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
         let (envelope, read) = try read(stored(noise, above: 0))
         #expect(envelope.encoding == .plain)

@@ -10,7 +10,7 @@ struct VersionTests {
         ]
         let versions = texts.compactMap(SemanticVersion.init)
         #expect(versions.map(\.description) == texts)
-        #expect(versions.shuffled().sorted() == versions)
+        #expect(versions.reversed().sorted() == versions)
     }
 
     @Test(arguments: [

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardTestHistory
+import ChardTestRandom
 import Foundation
 import GRDB
 import OrderedCollections
@@ -166,13 +167,13 @@ import Testing
             $0.maxTasks = 50
             $0.maxAge = .seconds(1000)
         }
-        var generator = SystemRandomNumberGenerator()
+        var generator = SeededGenerator()
         for round in 0..<10 {
             let events = (0..<40).flatMap { number -> [CeleryMap] in
                 let id = "\(round / 2)-\(number)"
                 let life = Fixture.run(id, "n", at: Fixture.now + Double(round))
                 let end = Fixture.event(
-                    ["failed", "retried", "revoked"].randomElement() ?? "",
+                    ["failed", "retried", "revoked"].randomElement(using: &generator) ?? "",
                     id,
                     at: Fixture.now + 50
                 )

@@ -1,4 +1,5 @@
 import ChardStores
+import ChardTestRandom
 import Testing
 
 @testable import ChardStores
@@ -35,7 +36,7 @@ struct PartitionAssignmentTests {
     /// Workers come and go in all ways for a while; what must hold after every single step.
     @Test(arguments: [1, 2, 7, 10, 64])
     func onlyAffectedPartitionsMove(count: Int) {
-        var random = SystemRandomNumberGenerator()
+        var random = SeededGenerator()
         var workers: [String] = []
         var assignment = PartitionAssignment()
         for step in 0..<300 {

@@ -1,3 +1,4 @@
+import ChardTestRandom
 import Foundation
 import Testing
 
@@ -30,7 +31,7 @@ struct JSONVectorTests {
     }
 
     @Test func randomFloatsSurvive() throws {
-        var generator = SystemRandomNumberGenerator()
+        var generator = SeededGenerator()
         let patterns = (0..<30_000).map { _ in Float(bitPattern: UInt32.random(in: 0...UInt32.max, using: &generator))
         }
         try Self.check(patterns.filter(\.isFinite))

@@ -1,3 +1,4 @@
+import ChardTestRandom
 import Foundation
 import OrderedCollections
 import Testing
@@ -55,7 +56,7 @@ import Testing
     }
 
     @Test func agreeOnRandomArguments() {
-        var random = SystemRandomNumberGenerator()
+        var random = SeededGenerator()
         let names = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "z"]
         var accepted = 0
         for _ in 0..<4_000 {

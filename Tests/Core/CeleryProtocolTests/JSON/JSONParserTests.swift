@@ -1,3 +1,4 @@
+import ChardTestRandom
 import OrderedCollections
 import Testing
 
@@ -83,7 +84,7 @@ import Testing
     }
 
     @Test func randomBytesNeverCrash() {
-        var random = SystemRandomNumberGenerator()
+        var random = SeededGenerator()
         let alphabet = Array(#"[]{}",:\u0dE+-.123 truefalsnNIity_"#.utf8) + [0x80, 0xC3, 0xFF, 0x0A]
         for _ in 0..<20_000 {
             let bytes = (0..<Int.random(in: 0...24, using: &random)).map { _ in
