@@ -1,4 +1,5 @@
 """What can't be run: what its sender sees, what the log says, and where the message ends. The worker goes on."""
+import contextlib
 import datetime
 import json
 import pickle
@@ -9,7 +10,7 @@ from celery import chord
 from celery.result import AsyncResult
 
 from support import bombs, loglines, messages
-from support.broker import RawProperties
+from support.broker import Bare, RawProperties
 from support.waiting import eventually
 
 WAIT = 30
@@ -20,9 +21,9 @@ chard_only = pytest.mark.chard
 class Case:
     """One worker on one queue; sends a message and asserts where it ends."""
 
-    def __init__(self, worker, queue, bare, app):
-        self.worker, self.queue, self.bare, self.app = worker, queue, bare, app
-        self.process = worker(queue)
+    def __init__(self, process, queue, bare, app):
+        self.process, self.queue, self.bare, self.app = process, queue, bare, app
+        self.earlier_log = process.log()
 
     def send(self, body, headers=None, properties=None, **basic):
         self.sent = body if isinstance(body, bytes) else body.encode()
@@ -50,7 +51,7 @@ class Case:
         return result.result
 
     def log_says(self, text):
-        self.process.wait_for_log(text)
+        self.process.wait_for_log(text, count=self.earlier_log.count(text) + 1)
 
     def goes_on(self):
         """The worker still runs and took the message: nothing ready, nothing unacknowledged."""
@@ -65,9 +66,25 @@ class Case:
         assert eventually(lambda: self.bare.consumers(self.queue) == 0, 60) and self.bare.ready(self.queue) == 0
 
 
+@pytest.fixture(scope="module")
+def acknowledging(_shared, services):
+    """After the last case, the shared worker must have acknowledged the messages of all."""
+    yield
+    with contextlib.closing(Bare(services.broker)) as bare:
+        Case(_shared.get(), _shared.queue, bare, None).returns_nothing_at_its_end()
+
+
 @pytest.fixture
-def case(worker, queue, bare, make_app):
-    return Case(worker, queue, bare, make_app(queue))
+def case(shared, acknowledging, bare, app):
+    if bare.ready(f"{shared.queue}.dead"):
+        bare.channel.queue_purge(f"{shared.queue}.dead")
+    return Case(shared.process, shared.queue, bare, app)
+
+
+@pytest.fixture
+def own_case(worker, queue, bare, make_app):
+    """With a new worker, whose peak memory no earlier case has raised."""
+    return Case(worker(queue), queue, bare, make_app(queue))
 
 
 UNDECODABLE = {
@@ -94,7 +111,6 @@ def test_undecodable(case, body):
     case.log_says("Can't decode message body")
     case.sender_sees(task_id, "DecodeError", "JSONDecodeError", "ValueError")
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 INVALID = {
@@ -124,7 +140,6 @@ def test_invalid_body(case, body):
     case.log_says("invalid task message")
     case.sender_sees(task_id, "InvalidTaskError", "TypeError", "ValueError")
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 @chard_only
@@ -142,7 +157,6 @@ def test_body_that_is_no_task_at_all(case):
     case.send(b'{"event": "user-created", "id": 7}', None, **JSON)
     case.is_dead("invalid")
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 @chard_only
@@ -160,7 +174,6 @@ def test_missing_id(case):
     case.is_dead("invalid")
     case.log_says("invalid task message")
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 @chard_only
@@ -181,7 +194,6 @@ def test_pickle_is_refused(case, content_type):
     error = case.sender_sees(task_id, "ContentDisallowed")
     assert "pickle" in str(error)
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 @chard_only
@@ -238,7 +250,6 @@ def test_unknown_task(case):
     error = case.sender_sees(task_id, "NotRegistered")
     assert error.args == ("no.such.task",)
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 def test_unknown_task_at_the_client(app):
@@ -332,7 +343,6 @@ def test_deep_nesting(case):
     case.is_dead("undecodable")
     case.sender_sees(task_id, "DecodeError", "RecursionError", "ValueError")
     case.goes_on()
-    case.returns_nothing_at_its_end()
 
 
 @chard_only
@@ -354,73 +364,73 @@ def test_deep_nesting_elsewhere(case, content_type, body):
     b"\x93\xdd\xff\xff\xff\xff", b"\x93\x91\xdb\xff\xff\xff\xff", b"\x93\xdf\xff\xff\xff\xff\x01",
     b"\x93\x91\xc6\x7f\xff\xff\xff", b"\xc1", b"\x93\x90\x80",
 ], ids=["array", "text", "map", "bin", "reserved", "cut"])
-def test_msgpack_that_promises_more_than_it_has(case, body):
-    before = case.process.peak_memory()
-    case.send(body, messages.headers(messages.new_id()), content_type="application/x-msgpack")
-    case.is_dead("undecodable")
-    assert case.process.peak_memory() - before < 64 << 20
-    case.goes_on()
+def test_msgpack_that_promises_more_than_it_has(own_case, body):
+    before = own_case.process.peak_memory()
+    own_case.send(body, messages.headers(messages.new_id()), content_type="application/x-msgpack")
+    own_case.is_dead("undecodable")
+    assert own_case.process.peak_memory() - before < 64 << 20
+    own_case.goes_on()
 
 
 @chard_only
-def test_yaml_aliases_do_not_multiply(case):
+def test_yaml_aliases_do_not_multiply(own_case):
     """Billion laughs."""
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]" for n in range(1, 12)]
     body = "- []\n- " + "\n  ".join(lines) + "\n- null\n"
-    before = case.process.peak_memory()
-    case.send(body, messages.headers(messages.new_id()), content_type="application/x-yaml")
-    case.bare.take(f"{case.queue}.dead", timeout=60)
-    assert case.process.peak_memory() - before < 200 << 20
-    case.goes_on()
+    before = own_case.process.peak_memory()
+    own_case.send(body, messages.headers(messages.new_id()), content_type="application/x-yaml")
+    own_case.bare.take(f"{own_case.queue}.dead", timeout=60)
+    assert own_case.process.peak_memory() - before < 200 << 20
+    own_case.goes_on()
 
 
 @chard_only
-def test_large_body_is_just_a_task(case, tmp_path):
+def test_large_body_is_just_a_task(own_case, tmp_path):
     """64 MiB is within the limits: it runs, whole."""
     size = 64 << 20
     file = tmp_path / "large"
     task_id = messages.new_id()
-    case.send(json.dumps([[str(file), "x" * size], {}, None]), messages.headers(task_id, "examples.append"), **JSON)
-    assert AsyncResult(task_id, app=case.app).get(timeout=240) is None
+    own_case.send(json.dumps([[str(file), "x" * size], {}, None]), messages.headers(task_id, "examples.append"), **JSON)
+    assert AsyncResult(task_id, app=own_case.app).get(timeout=240) is None
     assert file.stat().st_size == size + 1
-    case.goes_on()
-    assert case.process.peak_memory() < 600 << 20
+    own_case.goes_on()
+    assert own_case.process.peak_memory() < 600 << 20
     file.unlink()
 
 
 @chard_only
-def test_large_wrong_body(case):
+def test_large_wrong_body(own_case):
     """64 MiB of what is no task's argument: a TypeError, no dead letter, no copy of it in the log or the result."""
     task_id = messages.new_id()
-    case.send(json.dumps([[1, 2], {"junk": "x" * (64 << 20)}, None]), messages.headers(task_id), **JSON)
-    error = case.sender_sees(task_id, "TypeError", timeout=240)
+    own_case.send(json.dumps([[1, 2], {"junk": "x" * (64 << 20)}, None]), messages.headers(task_id), **JSON)
+    error = own_case.sender_sees(task_id, "TypeError", timeout=240)
     assert "junk" in str(error) and len(str(error)) < 10_000
-    case.goes_on()
-    assert not case.bare.ready(f"{case.queue}.dead")
+    own_case.goes_on()
+    assert not own_case.bare.ready(f"{own_case.queue}.dead")
 
 
 @chard_only
-def test_large_body_of_brackets(case):
+def test_large_body_of_brackets(own_case):
     """Many small things in 8 MiB must not take memory out of proportion."""
     task_id = messages.new_id()
-    case.send(b"[[[" + b"[]," * (5 << 19) + b"[]]], {}, null]", messages.headers(task_id, "examples.ignore"), **JSON)
-    result = AsyncResult(task_id, app=case.app)
-    eventually(lambda: result.ready() or case.bare.ready(f"{case.queue}.dead"), 200, what="its end")
-    case.goes_on()
-    assert case.process.peak_memory() < 400 << 20
+    own_case.send(b"[[[" + b"[]," * (5 << 19) + b"[]]], {}, null]", messages.headers(task_id, "examples.ignore"), **JSON)
+    result = AsyncResult(task_id, app=own_case.app)
+    eventually(lambda: result.ready() or own_case.bare.ready(f"{own_case.queue}.dead"), 200, what="its end")
+    own_case.goes_on()
+    assert own_case.process.peak_memory() < 400 << 20
 
 
 @chard_only
 @pytest.mark.parametrize("compression", bombs.BOMBS)
-def test_compressed_bomb(case, compression):
+def test_compressed_bomb(own_case, compression):
     body, task_id = bombs.BOMBS[compression](), messages.new_id()
-    case.send(body, messages.headers(task_id, compression=compression), **JSON)
-    case.is_dead("undecodable")
-    case.sender_sees(task_id, "DecodeError", "ValueError")
-    assert case.process.peak_memory() < 500 << 20
-    case.goes_on()
-    case.returns_nothing_at_its_end()
+    own_case.send(body, messages.headers(task_id, compression=compression), **JSON)
+    own_case.is_dead("undecodable")
+    own_case.sender_sees(task_id, "DecodeError", "ValueError")
+    assert own_case.process.peak_memory() < 500 << 20
+    own_case.goes_on()
+    own_case.returns_nothing_at_its_end()
 
 
 @chard_only
@@ -459,17 +469,17 @@ def test_wrong_arguments_are_not_dead_letters(case):
 
 
 @chard_only
-def test_a_thousand_bad_messages_in_a_row(case):
+def test_a_thousand_bad_messages_in_a_row(own_case):
     """A whole backlog of rubbish between good ones: all rubbish kept, all good ones run."""
     good = []
     for number in range(1000):
         if number % 10 == 0:
-            good.append(case.bare.send_task(case.queue, "examples.add", (number, 1)))
-        case.send(list(UNDECODABLE.values())[number % len(UNDECODABLE)], messages.headers(messages.new_id()), **JSON)
+            good.append(own_case.bare.send_task(own_case.queue, "examples.add", (number, 1)))
+        own_case.send(list(UNDECODABLE.values())[number % len(UNDECODABLE)], messages.headers(messages.new_id()), **JSON)
     for number, task_id in enumerate(good):
-        assert AsyncResult(task_id, app=case.app).get(timeout=WAIT) == number * 10 + 1
-    eventually(lambda: case.bare.ready(f"{case.queue}.dead") == 1000, WAIT, what="a thousand dead letters")
-    case.returns_nothing_at_its_end()
+        assert AsyncResult(task_id, app=own_case.app).get(timeout=WAIT) == number * 10 + 1
+    eventually(lambda: own_case.bare.ready(f"{own_case.queue}.dead") == 1000, WAIT, what="a thousand dead letters")
+    own_case.returns_nothing_at_its_end()
 
 
 # --- settings ---------------------------------------------------------------------------------------------------------

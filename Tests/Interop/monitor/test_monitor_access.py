@@ -11,7 +11,7 @@ import pytest
 from conftest import CHARD, clean_environment
 
 from support import oidc
-from support.monitor import LISTENING, Client
+from support.monitor import LISTENING, Client, Monitor
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
@@ -40,11 +40,19 @@ def routes(monitor):
 @pytest.fixture(scope="module")
 def closed(services, tmp_path_factory):
     """A monitor with users, tokens and JSON Web Tokens."""
-    from support.monitor import Monitor
     settings = {"access": {"users": USERS, "jwt": JWT, "login_rate": 1000000, "request_rate": 100000, "tokens": {
         "script": {"token": "a-fixed-token-of-a-script", "role": "operator"}}}}
     monitor = Monitor(CHARD, tmp_path_factory.mktemp("closed"), clean_environment(), services.broker, services.backend,
                       services.management, settings)
+    yield monitor
+    monitor.stop()
+
+
+@pytest.fixture(scope="module")
+def plain(services, tmp_path_factory):
+    """A monitor without settings, for the tests that change nothing."""
+    monitor = Monitor(CHARD, tmp_path_factory.mktemp("plain"), clean_environment(), services.broker, services.backend,
+                      services.management)
     yield monitor
     monitor.stop()
 
@@ -426,9 +434,9 @@ def test_nobody_is_led_elsewhere(closed, next):
     assert "x" not in answer.headers
 
 
-def test_no_link_makes_the_monitor_say_something(monitor):
-    assert "Pay here" not in monitor.get("/?notice=Pay+here&failed=1").text
-    assert "Pay here" not in monitor.get("/", headers={"Cookie": "chard_notice=UGF5IGhlcmU.AAAA"}).text
+def test_no_link_makes_the_monitor_say_something(plain):
+    assert "Pay here" not in plain.get("/?notice=Pay+here&failed=1").text
+    assert "Pay here" not in plain.get("/", headers={"Cookie": "chard_notice=UGF5IGhlcmU.AAAA"}).text
 
 
 # --- without a login --------------------------------------------------------------------------------------------------
@@ -483,10 +491,10 @@ def test_it_warns_when_it_is_open(new_monitor):
     assert "authentication is off" in monitor.log()
 
 
-def test_a_port_in_use_is_said_in_one_line(services, tmp_path, monitor):
-    said = start(tmp_path, services, "--port", str(monitor.port))
+def test_a_port_in_use_is_said_in_one_line(services, tmp_path, plain):
+    said = start(tmp_path, services, "--port", str(plain.port))
     lines = [line for line in said.splitlines() if "in use" in line]
-    assert f"port {monitor.port} is in use" in lines[-1]
+    assert f"port {plain.port} is in use" in lines[-1]
 
 
 @pytest.mark.parametrize("access, said", [
@@ -504,19 +512,19 @@ def test_settings_that_would_leave_it_open_are_refused(services, tmp_path, acces
 
 # --- abuse ------------------------------------------------------------------------------------------------------------
 
-def test_whatever_it_answers_forbids_browsers_to_do_more_with_it(monitor):
+def test_whatever_it_answers_forbids_browsers_to_do_more_with_it(plain):
     for path in ("/", "/nothing", "/favicon.ico", "/static/style.css"):
-        answer = monitor.get(path, None)
+        answer = plain.get(path, None)
         assert "frame-ancestors 'none'" in answer.headers["content-security-policy"], path
         assert "default-src 'self'" in answer.headers["content-security-policy"], path
         assert answer.headers["x-content-type-options"] == "nosniff", path
 
 
-def test_a_method_that_a_path_does_not_know_is_refused_by_name(monitor):
-    answer = monitor.post("/", {}, 405)
+def test_a_method_that_a_path_does_not_know_is_refused_by_name(plain):
+    answer = plain.post("/", {}, 405)
     assert answer.headers["allow"] == "GET, HEAD"
     assert "GET, HEAD" in answer.text
-    assert monitor.request("HEAD", "/").body == b""
+    assert plain.request("HEAD", "/").body == b""
 
 
 @pytest.mark.parametrize("path", [
@@ -524,30 +532,30 @@ def test_a_method_that_a_path_does_not_know_is_refused_by_name(monitor):
     "/static//etc/passwd", "/static/%2fetc%2fpasswd", "/static/pages/layout.html", "/static/style.css%00.png",
     "/static/....//pages/layout.html", "/static/..\\pages\\layout.html", "//etc/passwd", "/%2e%2e/%2e%2e/etc/passwd",
 ])
-def test_no_path_leads_out(monitor, path):
-    answer = monitor.get(path, None)
+def test_no_path_leads_out(plain, path):
+    answer = plain.get(path, None)
     assert answer.status in (400, 404) and "root:" not in answer.text and "{{" not in answer.text, answer
 
 
-def test_static_files_are_asked_for_once(monitor):
-    first = monitor.get("/static/style.css")
+def test_static_files_are_asked_for_once(plain):
+    first = plain.get("/static/style.css")
     assert first.headers["content-type"].startswith("text/css")
-    again = monitor.get("/static/style.css", 304, {"If-None-Match": first.headers["etag"]})
+    again = plain.get("/static/style.css", 304, {"If-None-Match": first.headers["etag"]})
     assert again.body == b""
-    assert b"Chart" in monitor.get("/static/chart.js").body
+    assert b"Chart" in plain.get("/static/chart.js").body
 
 
-def test_too_much_is_refused(monitor):
-    with monitor.socket() as socket:
+def test_too_much_is_refused(plain):
+    with plain.socket() as socket:
         socket.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n" + b"X-Long: " + b"x" * 100_000 + b"\r\n\r\n")
         assert socket.recv(100).startswith(b"HTTP/1.1 4")
-    with monitor.socket() as socket:
+    with plain.socket() as socket:
         socket.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n" + b"X: y\r\n" * 5000 + b"\r\n")
         assert socket.recv(100).startswith(b"HTTP/1.1 4")
-    with monitor.socket() as socket:
+    with plain.socket() as socket:
         socket.sendall(b"POST /actions/x HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99999999999\r\n\r\nx")
         assert socket.recv(100).startswith(b"HTTP/1.1 413")
-    monitor.get("/healthcheck")
+    plain.get("/healthcheck")
 
 
 def test_a_form_that_never_ends_is_refused(monitor):
