@@ -1,6 +1,7 @@
 """Documents of two tenants, a search, a generated answer and a training, through tasks of all four queues.
 
     python Examples/celery_client/stores.py                    exit status 1 if a result is not what it should be
+    python Examples/celery_client/stores.py rows               only rows and a generated answer, which need no embedding model
     python Examples/celery_client/stores.py train              starts a training, prints its id once it has a checkpoint
     python Examples/celery_client/stores.py result ID          waits for it and prints how it ended
 
@@ -62,6 +63,17 @@ def stores():
              expected=lambda result: result["collections"].get(notes) == 3 and result["rows"] >= 3)
 
 
+def rows() -> None:
+    agent = str(uuid.uuid4())
+    for tenant, notes in TENANTS.items():
+        call("data.processing.ingest", tenant_id=tenant, rows=[{"agent_id": agent, "data": {"note": notes[0]}}])
+        call("data.processing.query", tenant_id=tenant, agent_id=agent,
+             shows=lambda result: [row["data"] for row in result["rows"]],
+             expected=lambda result: [row["data"]["note"] for row in result["rows"]] == notes[:1])
+    call("ai.inference.generate", model=os.environ.get("CHAT_MODEL", "chard-test"), options={"num_predict": 40},
+         prompt="What grows in the cold?", expected=lambda result: bool(result["text"]))
+
+
 def train():
     sent = app.signature("ai.training.train", args=["logistic"], kwargs={"parameters": {"epochs": 60, "seconds_per_epoch": 0.1}})
     result = sent.apply_async()
@@ -92,6 +104,8 @@ if __name__ == "__main__":
     words = sys.argv[1:]
     if words == ["train"]:
         train()
+    elif words == ["rows"]:
+        rows()
     elif words[:1] == ["result"]:
         wait_for(words[1])
     else:
