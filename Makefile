@@ -1,6 +1,6 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test lint test-cluster test-versions test-combinations test-fleet conformance soak fuzz bench bench-instructions build package wheel format clean install services-up services-down services-status
+.PHONY: help run demo test test-all test-races lint test-cluster test-versions test-combinations test-fleet conformance soak fuzz bench bench-instructions build package wheel format clean install services-up services-down services-status
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -11,8 +11,14 @@ run: ## Start RabbitMQ, Redis and a worker, send tasks from Python, and keep run
 demo: ## Like run, but exit afterwards, with status 0 if every result is correct
 	@scripts/run --demo $(if $(MODEL),--model=$(MODEL))
 
-test: ## Run the main test suite, or only tests whose names contain a word (options: TESTS='retry revoke')
+test: ## Run the quick tests, or any tests whose names contain a word (options: TESTS='retry revoke')
 	@scripts/test $(if $(TESTS),named $(TESTS))
+
+test-all: ## Run the quick tests and those with faults, load, a browser or more servers, as CI does
+	@scripts/test all
+
+test-races: ## Repeat the changed or the named tests under load, with random pauses (options: TESTS=retry ROUNDS=5 BASE=main)
+	@ROUNDS='$(ROUNDS)' BASE='$(BASE)' scripts/test races $(TESTS)
 
 lint: ## Check the style of files added since the first release, and the types and imports of python/
 	@scripts/lint

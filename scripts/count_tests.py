@@ -2,7 +2,7 @@
 """Adds up test reports: count_tests.py [--skipped=PART...] [--strict] FOLDER STEP:STATUS:REASON...
 
 Reads every JUnit report in FOLDER, and writes each test's duration to FOLDER/durations.tsv. Prints the slowest tests and files,
-what was skipped, what failed and, as the last line, "N passed, N failed[, N skipped]".
+what was skipped, what ran again after a failure of Celery, what failed and, as the last line, "N passed, N failed[, N skipped]".
 A step whose exit status is not 0 although no report of it names a failure counts as one failure of its own, and so does one
 that ran no test at all. With --strict, so does a skipped test.
 The exit status is 0 only when something passed and nothing failed.
@@ -57,6 +57,7 @@ def print_slowest(what: str, times: list[tuple[float, str]]) -> None:
 def main(folder, steps, skipped_parts, is_strict):
     counts = {"passed": 0, "failed": 0, "skipped": 0}
     failed_in, ran, times, failures = set(), set(), [], []
+    repeats = []
     files, skips = collections.Counter(), collections.Counter()
     for report in sorted(pathlib.Path(folder).glob("*.xml")):
         try:
@@ -67,7 +68,7 @@ def main(folder, steps, skipped_parts, is_strict):
         cases = [case for case in tree.iter("testcase") if case.get("name")]  # an interrupted test has none
         if cases:
             ran.add(step)
-        if step == "swift":                                   # their own times include the wait for their turn
+        if step.startswith("swift"):                                 # their own times include the wait for their turn
             times.append((sum(map(seconds, tree.iter("testsuite"))), f"the {len(cases)} Swift tests together"))
         else:
             times += [(seconds(case), f"{case.get('classname')}.{case.get('name')}") for case in cases]
@@ -75,6 +76,8 @@ def main(folder, steps, skipped_parts, is_strict):
                 files[file_of(case)] += seconds(case)
         for case in cases:
             result = outcome(case)
+            for note in case.iterfind("properties/property[@name='repeated']"):
+                repeats.append(f"{case.get('classname')}.{case.get('name')}: {note.get('value')[:200]}")
             if result == "skipped" and is_strict and not INEVITABLE.search(skip_reason(case)):
                 counts["failed"] += 1
                 failures.append(f"{case.get('classname')}.{case.get('name')}: did not run: {skip_reason(case)}")
@@ -98,6 +101,8 @@ def main(folder, steps, skipped_parts, is_strict):
     print_slowest("files", [(time, name) for name, time in files.items()])
     for part in [*skipped_parts, *(f"{count} of {name}: {reason}" for (name, reason), count in sorted(skips.items()))]:
         print(f"skipped: {part}")
+    for repeat in repeats:
+        print(f"repeated: {repeat}")
     for failure in failures:
         print(f"failed: {failure}")
     skipped = f", {counts['skipped']} skipped" if counts["skipped"] else ""

@@ -16,13 +16,15 @@ from celery.utils.nodenames import anon_nodename
 from celery.worker import state
 
 import expectations
+import frozen_chord
 from bridge import Bridge, RedisBridge, RevokedStamps
 from external import ExternalWorker
+from support import repeats
 
 KIND = os.environ.get("CONFORMANCE_KIND", "chard")
 # The name that the suite computes for the worker thread in its own process.
 WORKER = ExternalWorker(KIND, anon_nodename(), os.environ["CONFORMANCE_LOG"])
-outcomes, seconds, reasons = {}, {}, {}
+outcomes, seconds, reasons, repeated = {}, {}, {}, {}
 
 
 def short(nodeid):
@@ -88,6 +90,10 @@ def scheduled_waits_for_the_task(request):
 
 # --- which tests, and how long ----------------------------------------------------------------------------------------
 
+def pytest_configure(config):
+    config.pluginmanager.register(repeats)
+
+
 def pytest_addoption(parser):
     parser.addoption("--part", default="1/1", help="N/M: the N-th of M parts of the tests")
     parser.addoption("--fixed", action="store_true", help="only tests that took little time in the control run")
@@ -118,13 +124,12 @@ def pytest_collection_modifyitems(config, items):
 def limited(item, least):
     """Ends what a test does when its time is up, and again every few seconds, for subtests catch that and go on."""
     limit = expectations.limit(short(item.nodeid)) * (1 if KIND == "chard" else 5)
-    begun = item.__dict__.setdefault("begun", time.monotonic())
 
     def give_up(*_):
         pytest.fail(f"the test took longer than {limit:g} s")
 
     before = signal.signal(signal.SIGALRM, give_up)
-    signal.setitimer(signal.ITIMER_REAL, max(begun + limit - time.monotonic(), least), 5)
+    signal.setitimer(signal.ITIMER_REAL, max(item.begun + limit - time.monotonic(), least), 5)
     try:
         yield
     finally:
@@ -134,7 +139,7 @@ def limited(item, least):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_setup(item):
-    item.log_position = WORKER.position()
+    item.log_position, item.begun, item.has_failed = WORKER.position(), time.monotonic(), False
     with limited(item, 60):                                       # the first one starts the worker
         return (yield)
 
@@ -142,14 +147,20 @@ def pytest_runtest_setup(item):
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item):
     with limited(item, 5):
-        return (yield)
+        try:
+            return (yield)
+        except Exception as error:
+            # With Swift tasks, Chard counts the parts itself, and loses none.
+            if KIND != "chard" and short(item.nodeid) == frozen_chord.TEST and frozen_chord.has_lost_a_part(error):
+                raise repeats.CeleryFailure("Celery's sender lost a part of a frozen chord") from error
+            raise
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown(item):
     with limited(item, 30):
         # A test that failed may leave messages or a busy worker behind: the next one must not suffer for it.
-        if getattr(item, "has_failed", False) and WORKER.process is not None:
+        if item.has_failed and WORKER.process is not None:
             fresh_worker(item._request.getfixturevalue("celery_session_app"))
         return (yield)
 
@@ -168,6 +179,8 @@ def pytest_runtest_makereport(item, call):
 def pytest_runtest_logreport(report):
     test_id = short(report.nodeid)
     seconds[test_id] = seconds.get(test_id, 0) + report.duration
+    if reason := dict(report.user_properties).get("repeated"):
+        repeated[test_id] = reason
     if report.failed:
         outcomes[test_id] = "failed"
     elif report.skipped:
@@ -182,6 +195,7 @@ def pytest_sessionfinish(session):
     results = {
         test_id: {"outcome": outcome, "seconds": round(seconds[test_id], 1)}
         | ({"reason": reasons[test_id]} if test_id in reasons else {})
+        | ({"repeated": repeated[test_id]} if test_id in repeated else {})
         for test_id, outcome in outcomes.items()
     }
     pathlib.Path(os.environ["CONFORMANCE_RESULTS"]).write_text(json.dumps(results, indent=0) + "\n")

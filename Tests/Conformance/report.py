@@ -71,6 +71,9 @@ def main(words):
     else:
         bad = compare(results, json.loads(control_path.read_text()))
     # .ci/run repeats these lines at the end of its log.
+    for test_id, result in results.items():
+        if "repeated" in result:
+            print(f"repeated: {test_id}: {result['repeated']}")
     for test_id in bad:
         print(f"failed: {test_id} (worker: {os.environ.get('CONFORMANCE_KIND', 'chard')})")
     count = {name: sum(result["outcome"] == name for result in results.values())

@@ -24,11 +24,12 @@ import pytest
 import redis as redis_client
 from celery import Celery
 
-from support import catalogue, zstd
+from support import catalogue, repeats, tiers, zstd
 from support.browser import Browser
 from support.isolation import Isolation
 from support.management import Management
 from support.monitor import Monitor
+from support.pauses import Pauses
 from support.private_redis import PrivateRedis
 from support.process import WorkerProcess
 from support.proxy import FaultProxy
@@ -90,9 +91,15 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--phases", help="run only these, separated by commas: lanes, alone, load, heavy, versions, combinations, fleet")
     parser.addoption("--share", help="N/M: run every M-th file, from the N-th; for machines that share the work")
+    parser.addoption("--tier", choices=("quick", "rest"), help="run only the tests that quick.txt lists, or only the others")
+    parser.addoption("--pauses", metavar="SEED", help="stop the workers briefly at random")
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(repeats)
+    if seed := config.getoption("pauses", None):
+        config.pluginmanager.register(Pauses(seed))
+    tiers.is_quick_run = config.getoption("tier", None) == "quick"
     if config.getoption("numprocesses", 0) and not (config.getoption("phases") == "lanes" and "CHARD_TEST_SERVICES" in os.environ):
         raise pytest.UsageError("-n needs --phases lanes and a running broker, because the processes share it: "
                                 "use scripts/test interop")
@@ -103,7 +110,13 @@ def keep(config: pytest.Config, items: list[pytest.Item], is_wanted: Callable[[p
     items[:] = filter(is_wanted, items)
 
 
+@pytest.hookimpl(tryfirst=True)                           # before -k hides tests that quick.txt lists
 def pytest_collection_modifyitems(config, items):
+    if tier := config.getoption("tier", None):
+        quick = tiers.quick_ids([item.nodeid for item in items], tiers.entries(tiers.LIST.read_text()))
+        if wrong := [item.nodeid for item in items if item.nodeid in quick and phase(item) != "lanes"]:
+            raise pytest.UsageError(f"quick.txt may list only tests of the phase `lanes`: remove {', '.join(wrong)}")
+        keep(config, items, lambda item: (item.nodeid in quick) == (tier == "quick"))
     if phases := config.getoption("phases", None):
         keep(config, items, lambda item: phase(item) in phases.split(","))
     items.sort(key=lambda item: (LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST), item.path.name))
@@ -155,8 +168,8 @@ def pytest_terminal_summary(terminalreporter):
     for reports in terminalreporter.stats.values():
         for report in reports:
             if getattr(report, "when", "") == "call":
-                for _, fact in report.user_properties:
-                    terminalreporter.write_line(f"fact: {report.nodeid.split('::')[-1]}: {fact}")
+                for kind, fact in report.user_properties:
+                    terminalreporter.write_line(f"{kind}: {report.nodeid.split('::')[-1]}: {fact}")
     count = {name: len(terminalreporter.stats.get(name, [])) for name in ("passed", "failed", "error", "skipped")}
     terminalreporter.write_line("interop ({}): {} passed, {} failed, {} skipped".format(
         KIND, count["passed"], count["failed"] + count["error"], count["skipped"]))
@@ -322,7 +335,7 @@ class Workers:
         for process in self.all:
             if process.running:
                 try:
-                    process.stop()
+                    process.end()
                 except AssertionError as error:
                     problems.append(str(error))
                     process.kill()
@@ -545,6 +558,7 @@ def redis_chard(tmp_path: Path, redis_broker: PrivateRedis) -> Command:
 @pytest.fixture(scope="session")
 def chromium(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
     """One for all tests of a lane; support.page_fixtures gives each a window that shares nothing with the others."""
+    tiers.forbid_in_quick_run("a browser")
     browser = Browser(tmp_path_factory.mktemp("browser"), clean_environment())
     yield browser
     browser.close()

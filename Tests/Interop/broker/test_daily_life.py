@@ -2,7 +2,6 @@
 
 `make test-versions` runs it with each generation of servers, so nothing here may depend on one.
 """
-import random
 import time
 import urllib.parse
 import uuid
@@ -166,7 +165,7 @@ def test_rows_of_a_tenant_are_kept(worker: Start, queue: str, make_app: Callable
     shards = {"partition_width": 10, "servers": {"a": {"url": url, "tenants": "0..99999"}}}
     worker({queue: QUEUES["processing"]}, program=[CHARD, "worker"], top={"shards": shards})
     chard("shards", "migrate", "--config", tmp_path / "queues-1.yaml")
-    app, tenant, agent = make_app(queue), random.randrange(100_000), str(uuid.uuid4())
+    app, tenant, agent = make_app(queue), 4711, str(uuid.uuid4())
     rows = [{"agent_id": agent, "data": {"number": number}} for number in range(3)]
     for task, arguments in (("ingest", {"rows": rows}), ("query", {"agent_id": agent})):
         answer = app.send_task(f"data.processing.{task}", kwargs={"tenant_id": tenant, **arguments}).get(timeout=WAIT)

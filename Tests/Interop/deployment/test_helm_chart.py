@@ -16,7 +16,7 @@ import yaml
 from conftest import CHARD, clean_environment
 from support.services import ROOT
 
-pytestmark = [pytest.mark.chard, pytest.mark.offline]
+pytestmark = pytest.mark.chard
 CHART = ROOT / "deploy" / "helm" / "chard"
 HELM = shutil.which("helm", path=f"{ROOT}/.run/helm/bin:{ROOT}/.run/kube/tools/bin") or shutil.which("helm")
 needs_helm = pytest.mark.skipif(not HELM, reason="Helm is not installed: run scripts/install helm")

@@ -11,8 +11,6 @@ import yaml
 from support.services import ROOT
 from support.stack_files import copy_files, prepare
 
-pytestmark = pytest.mark.offline
-
 
 @pytest.fixture(scope="module")
 def prepared(tmp_path_factory):

@@ -13,7 +13,7 @@ from conftest import CHARD
 from support.services import ROOT
 from test_docs import PAGES
 
-pytestmark = [pytest.mark.chard, pytest.mark.offline]
+pytestmark = pytest.mark.chard
 BUILD = ROOT / ".build" / "debug.yaml"
 
 

@@ -5,10 +5,8 @@ import runpy
 import subprocess
 from pathlib import Path
 
-import pytest
 from support.services import ROOT
 
-pytestmark = pytest.mark.offline
 TYPED = ROOT / "Tests/Python/typed"
 
 

@@ -1,4 +1,4 @@
-"""Tests/GUARANTEES.md has a row for each guarantee, and names only tests that `make test` runs."""
+"""Tests/GUARANTEES.md has a row for each guarantee, and names only tests that `make test-all` runs."""
 import importlib
 import re
 import sys

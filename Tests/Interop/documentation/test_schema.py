@@ -13,7 +13,7 @@ from jsonschema import Draft7Validator
 from support.services import ROOT
 from test_docs import EXAMPLE, PAGES
 
-pytestmark = [pytest.mark.chard, pytest.mark.offline]
+pytestmark = pytest.mark.chard
 
 VALID = [
     "x-shared: &shared {concurrency: 2}\nqueues: {a: *shared, b: {<<: *shared, prefetch: 4}, c: }",

@@ -8,9 +8,9 @@ import uuid
 
 import pytest
 from support.gateway import KEY, Gateway, digest
-from support.proc import is_alive
+from support.proc import descendants, is_alive
 from support.process import WorkerProcess
-from support.python_apps import PYTHON, descendants
+from support.python_apps import PYTHON
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard

@@ -9,8 +9,8 @@ import redis
 from billiard.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
 from conftest import clean_environment
 from psycopg.conninfo import conninfo_to_dict
-from support.proc import is_alive
-from support.python_apps import WAIT, descendants, ended
+from support.proc import descendants, is_alive
+from support.python_apps import WAIT, ended
 from support.services import ROOT
 from support.waiting import eventually, stays
 

@@ -15,6 +15,7 @@ from support.differential import allowed
 from support.differential.comparison import differences
 from support.differential.run import Run
 from support.differential.scenarios import ON_REDIS, SCENARIOS
+from support.repeats import CeleryFailure
 from support.services import ROOT
 
 pytestmark = pytest.mark.chard
@@ -55,10 +56,12 @@ def runs(request, tmp_path, new_redis, pool, celery, broker):
 def test_the_app_sees_what_it_sees_under_celery(runs, scenario, pool, celery, broker, tmp_path):
     with ThreadPoolExecutor() as threads:
         plays = [threads.submit(SCENARIOS[scenario][0], run) for run in runs]
-    for run, play in zip(runs, plays, strict=True):
+    # Chard first, so that a failure of the control cannot hide one of Chard.
+    for run, play in reversed(list(zip(runs, plays, strict=True))):
         if error := play.exception():
             log = run.worker.tail(20) if run.worker else ""
-            raise AssertionError(f"the scenario failed under {run.kind}; see {run.folder}\n{log}") from error
+            failure = CeleryFailure if run.kind == "celery" else AssertionError
+            raise failure(f"the scenario failed under {run.kind}; see {run.folder}\n{log}") from error
     assert [run.celery_version() for run in runs] == [celery, celery]
     if problems := allowed.check(differences(*runs), scenario, pool, celery, broker):
         legend = f"From Celery {celery} to Chard; - is only in Celery, + only in Chard. Records and logs: {tmp_path}"

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from support import proc
-from support.python_apps import WAIT, descendants, ended
+from support.proc import descendants
+from support.python_apps import WAIT, ended
 from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard

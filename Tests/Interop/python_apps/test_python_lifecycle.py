@@ -5,9 +5,9 @@ import signal
 from datetime import datetime
 
 import pytest
-from support.proc import is_alive
+from support.proc import descendants, is_alive
 from support.process import WorkerProcess
-from support.python_apps import WAIT, descendants, ended
+from support.python_apps import WAIT, ended
 from support.services import ROOT
 from support.waiting import eventually
 

@@ -8,9 +8,9 @@ import urllib.request
 import pytest
 from support.ports import own_port
 from support.probes import fetch
-from support.proc import is_alive
+from support.proc import descendants, is_alive
 from support.process import WorkerProcess
-from support.python_apps import WAIT, descendants, ended
+from support.python_apps import WAIT, ended
 from support.waiting import eventually
 
 pytestmark = pytest.mark.chard

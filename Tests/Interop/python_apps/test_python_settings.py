@@ -12,7 +12,7 @@ sys.path += [str(ROOT / "python"), str(ROOT / "Tests/Python")]
 import test_redis_settings  # noqa: E402, F401
 from test_settings import check, isolated  # noqa: E402, F401
 
-pytestmark = [pytest.mark.chard, pytest.mark.offline]
+pytestmark = pytest.mark.chard
 
 globals().update(
     (name, test)

@@ -7,7 +7,8 @@ import signal
 from pathlib import Path
 
 import pytest
-from support.python_apps import WAIT, descendants, ended
+from support.proc import descendants
+from support.python_apps import WAIT, ended
 from support.services import ROOT
 from support.waiting import eventually
 

@@ -11,7 +11,8 @@ import pytest
 from billiard.exceptions import WorkerLostError
 from support.event_monitor import EventMonitor
 from support.memory_cgroup import memory_cgroup
-from support.python_apps import WAIT, descendants, ended
+from support.proc import descendants
+from support.python_apps import WAIT, ended
 from support.waiting import eventually
 
 pytestmark = [pytest.mark.chard, pytest.mark.any_broker]

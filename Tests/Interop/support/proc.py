@@ -13,6 +13,13 @@ def is_alive(pid):
         return False
 
 
+def is_stopped(pid):
+    try:
+        return bool(re.search(r"^State:\s+T", Path(f"/proc/{pid}/status").read_text(), re.M))
+    except OSError:
+        return False
+
+
 def children(pid):
     """The children of all its threads, including zombies."""
     found = []
@@ -21,6 +28,10 @@ def children(pid):
             with contextlib.suppress(OSError):
                 found += map(int, Path(f"/proc/{pid}/task/{thread}/children").read_text().split())
     return found
+
+
+def descendants(pid):
+    return [one for child in children(pid) for one in (child, *descendants(child))]
 
 
 def memory(pid, field="VmRSS"):

@@ -1,22 +1,42 @@
 """One worker process: started, watched through its log, ended by its own pid."""
+import contextlib
 import os
 import re
 import signal
 import subprocess
+import threading
+from pathlib import Path
 
 from servers.process import send_signal
 
-from . import loglines
+from . import loglines, tiers
+from .proc import descendants
+from .repeats import blamed_on_celery
 from .waiting import eventually
 
 
+def runs_celery(command):
+    """Whether it is one of Celery's own programs, as a script, as a module or through python_worker.py."""
+    words = [Path(word).name for word in map(str, command[:3])]
+    return bool({"celery", "python_worker.py"} & set(words[:2])) or words[1:] == ["-m", "celery"]
+
+
 class WorkerProcess:
+    #: Those that may still run.
+    started = []
+
     def __init__(self, command, log_path, env, own_group=False):
         self.command, self.log_path, self.own_group = command, log_path, own_group
+        self.is_celery = runs_celery(command)
+        #: Keeps the end of a random pause from undoing the test's own SIGSTOP.
+        self.signalling = threading.Lock()
+        if self.is_celery:
+            tiers.forbid_in_quick_run("Celery's worker, which has races of its own")
         with open(log_path, "ab") as log:
             self.process = subprocess.Popen(
                 command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env, start_new_session=own_group,
                 cwd=log_path.parent)
+        WorkerProcess.started = [*(one for one in self.started if one.process.returncode is None), self]
 
     @property
     def pid(self):
@@ -52,7 +72,8 @@ class WorkerProcess:
             raise AssertionError(f"{error}\n--- log of the worker ---\n{self.tail()}") from None
 
     def wait_ready(self, timeout=60.0):
-        self.wait_for_log(loglines.READY, timeout)
+        with blamed_on_celery(self.is_celery):
+            self.wait_for_log(loglines.READY, timeout)
         return self
 
     def counted(self, pattern):
@@ -77,21 +98,36 @@ class WorkerProcess:
         return 0
 
     def signal(self, number):
-        send_signal(self.pid, number)
+        with self.signalling:
+            send_signal(self.pid, number)
 
     def wait(self, timeout=60.0):
         """Waits for the end and returns the exit status."""
-        try:
-            return self.process.wait(timeout)
-        except subprocess.TimeoutExpired:
-            raise AssertionError(f"worker {self.pid} still runs after {timeout:g} s:\n{self.tail()}") from None
+        with blamed_on_celery(self.is_celery):
+            try:
+                return self.process.wait(timeout)
+            except subprocess.TimeoutExpired:
+                raise AssertionError(f"worker {self.pid} still runs after {timeout:g} s:\n{self.tail()}") from None
 
     def stop(self, timeout=60.0):
         """TERM, and it must end with status 0."""
         if self.running:
             self.signal(signal.SIGTERM)
         status = self.wait(timeout)
-        assert status == 0, f"worker ended with {status}:\n{self.tail()}"
+        with blamed_on_celery(self.is_celery):
+            assert status == 0, f"worker ended with {status}:\n{self.tail()}"
+
+    def end(self, timeout=60.0):
+        """For a teardown. Chard must stop gracefully. Celery's worker is killed, because its shutdown can hang."""
+        return self.kill_all() if self.is_celery else self.stop(timeout)
+
+    def kill_all(self):
+        """As if its machine had failed."""
+        others = descendants(self.pid) if self.running else []
+        self.kill()
+        for pid in others:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
 
     def kill(self):
         """SIGKILL; a Python worker's children go with it, for without their parent they would linger."""

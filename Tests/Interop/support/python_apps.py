@@ -11,7 +11,6 @@ from pathlib import Path
 import yaml
 from celery import Celery
 
-from .proc import children
 from .process import WorkerProcess
 from .redis_bare import bare_client, is_redis
 from .waiting import eventually
@@ -122,7 +121,7 @@ class PythonApp:
         try:
             for worker in self.workers:
                 if worker.running:
-                    worker.stop(30)
+                    worker.end(30)
         finally:
             for worker in self.workers:
                 worker.kill()
@@ -136,10 +135,6 @@ def forget_results(app):
     """A result that is garbage collected later would unsubscribe, and so wait for a Redis that is gone."""
     consumer = getattr(vars(app._local).get("backend"), "result_consumer", None)
     getattr(consumer, "subscribed_to", set()).clear()
-
-
-def descendants(pid):
-    return [one for child in children(pid) for one in (child, *descendants(child))]
 
 
 def ended(result):

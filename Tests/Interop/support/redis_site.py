@@ -1,8 +1,6 @@
 """A Python app on a Redis broker, with Chard's and Celery's workers, for the tests of the guarantees."""
 import contextlib
 import json
-import os
-import signal
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -13,7 +11,7 @@ from redis.retry import Retry
 
 from .private_redis import PrivateRedis
 from .process import WorkerProcess
-from .python_apps import PYTHON, PythonApp, descendants
+from .python_apps import PYTHON, PythonApp
 from .waiting import eventually
 
 #: Enough for a lease to end, and for an overloaded machine.
@@ -54,9 +52,6 @@ class RedisSite:
         self._sender.conf.update(conf)
 
     def close(self) -> None:
-        for name, worker in self.workers.items():
-            if name.startswith("celery"):
-                worker.kill()
         self._sender.close()
         if self._backend:
             self._backend.close()
@@ -80,12 +75,7 @@ class RedisSite:
 
     def kill(self, name: str) -> None:
         """As if its machine had failed."""
-        worker = self.workers[name]
-        others = descendants(worker.pid)
-        worker.kill()
-        for pid in others:
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        self.workers[name].kill_all()
 
     # Tasks
 

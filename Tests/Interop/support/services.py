@@ -12,6 +12,7 @@ from servers.instance import Instance
 from servers.server import variable
 from servers.stores import VENV
 
+from . import tiers
 from .management import Management
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -83,6 +84,8 @@ class Services:
 
     def url(self, name: str) -> str:
         """Where a server is, or a set of them, by its name in scripts/services. It starts when it is first asked for."""
+        if not name.startswith("postgres"):
+            tiers.forbid_in_quick_run(name)
         if name not in self._asked:
             self._up(name)
             self._asked.add(name)
@@ -90,7 +93,7 @@ class Services:
 
     def store(self, name: str) -> str:
         """The `url` of one that needs `scripts/install stores`; without that the test is skipped."""
-        if variable(name) not in self.environment and not VENV.exists():
+        if not name.startswith("postgres") and variable(name) not in self.environment and not VENV.exists():
             pytest.skip(f"no {name}: scripts/install stores")
         return self.url(name)
 

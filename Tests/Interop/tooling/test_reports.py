@@ -27,7 +27,13 @@ case $1 in
 esac
 """
 BUILD = """#!/bin/sh
-[ "$BROKEN" != "$1" ]
+[ "$BROKEN" != "$1" ] || exit 1
+mkdir -p .run/rest-results
+[ "$1" != rest ] || printf 'repeated: test_b: Celery hung\\n1000 passed, 0 failed\\n' >.run/rest-results/summary
+"""
+TIERS = """#!/bin/sh
+echo "tiers: checked"
+[ "$BROKEN" != tiers ]
 """
 
 
@@ -67,7 +73,7 @@ def run_ci(folder, broken, *part):
     """The exit status and the lines of .ci/run, with stand-ins of which `broken` fails."""
     shutil.copytree(ROOT / ".ci", folder / ".ci")
     (folder / "scripts").mkdir()
-    for name, text in {"make": MAKE, "install": "#!/bin/sh\n", "test": BUILD}.items():
+    for name, text in {"make": MAKE, "install": "#!/bin/sh\n", "test": BUILD, "check_tiers.py": TIERS}.items():
         (folder / "scripts" / name).write_text(text)
         (folder / "scripts" / name).chmod(0o755)
     environment = {"PATH": f"{folder}/scripts:{os.environ['PATH']}", "BROKEN": broken}
@@ -79,18 +85,22 @@ def run_ci(folder, broken, *part):
 def test_lint_is_not_counted_as_tests_but_fails_the_run(tmp_path, findings):
     status, lines = run_ci(tmp_path, "lint" if findings else "")
     assert status == findings
-    assert lines[-4:] == [
+    assert lines[-6:] == [
         "skipped: 2 of test_a: no Helm",
         "skipped: 4 of Celery's suite: needs a database",
+        "repeated: test_b: Celery hung",
+        "tiers: checked",
         f"lint: 1300 checks, {findings} with findings",
-        "140 passed, 0 failed, 6 skipped",
+        "1140 passed, 0 failed, 6 skipped",
     ]
 
 
 @pytest.mark.parametrize(
     ("broken", "part", "last_line"),
     [
-        ("conformance", [], "100 passed, 4 failed, 2 skipped"),
+        ("conformance", [], "1100 passed, 4 failed, 2 skipped"),
+        ("rest", [], "140 passed, 1 failed, 6 skipped"),
+        ("tiers", [], "1140 passed, 0 failed, 6 skipped"),
         ("build", [], "0 passed, 1 failed, 0 skipped"),
         ("conformance", ["conformance"], "0 passed, 4 failed, 0 skipped"),
         ("lanes", ["lanes", "1/2"], "0 passed, 1 failed, 0 skipped"),

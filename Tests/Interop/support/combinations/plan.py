@@ -133,7 +133,7 @@ def all_runs():
 
 
 def fixed_runs():
-    """The part for `make test`: one run for each accident, chosen to cover the most pairs."""
+    """The part for `make test-all`: one run for each accident, chosen to cover the most pairs."""
     chosen, missing = [], required()
     for accident in ACCIDENTS:
         seen = {value for run in chosen for value in run.values}

@@ -232,6 +232,7 @@ def lost_connection(run):
     run.until(lambda: run.is_consuming() and not run.bare.ready(run.queue), "the worker to consume")
     run.open("running at connection loss")
     run_to_end(run, "after connection loss")
+    run.wait_for("ConsumerStep.start", count=2)
     run.control("shutdown", reply=False)
     run.finish()
 

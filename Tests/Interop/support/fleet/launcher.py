@@ -16,8 +16,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from ..proc import is_alive
-from ..python_apps import descendants
+from ..proc import descendants, is_alive
 
 CELERY = str(Path(sys.executable).with_name("celery"))
 PRELOADED = """

@@ -17,7 +17,7 @@ from .generator import generate
 from .launcher import Launched
 from .outcome import KINDS, Outcome
 
-#: The seeds and brokers of `make test`. test_fleet_plan.py checks that they contain the situations that matter.
+#: The seeds and brokers of `make test-all`. test_fleet_plan.py checks that they have the situations that matter.
 FIXED = (
     *((seed, "redis") for seed in (140, 194, 1585, 983, 95, 9)),
     *((seed, "rabbitmq") for seed in (462, 9)),

@@ -1,0 +1,19 @@
+"""Recognises a race in Celery's own sender, which can lose a part of a frozen chord that is applied again.
+
+The sender removes the earlier run's mark only before its last part, and Celery's script drops a part that ends sooner.
+"""
+
+import traceback
+
+TEST = "test_canvas.py::test_chord::test_reapplying_frozen_chord_dispatches_body_again"
+
+
+def has_lost_a_part(error):
+    """Whether the test's first run has worked, and its second still waits for a part although another was counted."""
+    frames = (frame.f_locals for frame, _ in traceback.walk_tb(error.__traceback__))
+    second = next((variables["second"] for variables in frames if "second" in variables), None)
+    if second is None:
+        return False
+    backend, group = second.backend, second.parent.id
+    size = backend.client.get(backend.get_key_for_group(group, ".s"))
+    return bool(size) and 0 < backend.client.zcard(backend.get_key_for_group(group, ".j")) < int(size)
