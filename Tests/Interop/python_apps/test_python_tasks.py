@@ -1,5 +1,6 @@
 """What a Python task expects of its worker, under `chard -A`."""
 
+import contextlib
 import datetime
 import decimal
 import json
@@ -9,9 +10,10 @@ import uuid
 import pytest
 from billiard.exceptions import TimeLimitExceeded, WorkerLostError
 from celery import chord, group
+from conftest import CHARD, clean_environment
 from support.event_monitor import EventMonitor
 from support.proc import is_alive
-from support.python_apps import WAIT, ended
+from support.python_apps import WAIT, PythonApp, ended
 from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
@@ -48,6 +50,23 @@ def watched(how):
     finally:
         note("finally")
 """
+
+
+@pytest.fixture(scope="module")
+def shared_app(tmp_path_factory, services):
+    app = PythonApp(tmp_path_factory.mktemp("watched"), services.broker, services.backend, CHARD, clean_environment())
+    with contextlib.closing(app):
+        worker = app.write(WATCHED).start("-c", "1")
+        yield app
+        assert worker.running, worker.tail()
+
+
+@pytest.fixture
+def watched(shared_app, request):
+    """The app with WATCHED and its running worker. A test must wait for every note that it causes."""
+    request.node.workers = shared_app.workers
+    (shared_app.folder / "notes").unlink(missing_ok=True)
+    return shared_app
 
 
 def test_a_task_has_its_request_and_any_json_value_comes_back(proj):
@@ -103,11 +122,10 @@ def test_retries_replacements_and_workflows_are_continued_by_python(proj):
     assert proj.notes("flaky") == [[0], [1], [2]]
 
 
-def test_on_success_sees_the_stored_result(proj):
-    proj.write(WATCHED).start("-c", "1")
-    proj.call("watched", "return")
-    assert proj.noted("after_return") == [["SUCCESS"]]
-    assert proj.notes("on_success") == [["SUCCESS"]]
+def test_on_success_sees_the_stored_result(watched):
+    watched.call("watched", "return")
+    assert watched.noted("after_return") == [["SUCCESS"]]
+    assert watched.notes("on_success") == [["SUCCESS"]]
 
 
 def test_a_postrun_receiver_sees_the_stored_result(proj):
@@ -124,18 +142,18 @@ def test_a_postrun_receiver_sees_the_stored_result(proj):
     "how, error",
     [("raise", KeyError), ("hang", TimeLimitExceeded), ("kill", WorkerLostError), ("exit", WorkerLostError)],
 )
-def test_each_handler_runs_once_however_a_task_fails(proj, how, error):
-    proj.write(WATCHED).start("-c", "1")
-    result = ended(proj.send("watched", how, time_limit=1 if how == "hang" else None, link_error=proj.s("errback")))
+def test_each_handler_runs_once_however_a_task_fails(watched, how, error):
+    time_limit = 1 if how == "hang" else None
+    result = ended(watched.send("watched", how, time_limit=time_limit, link_error=watched.s("errback")))
     assert type(result.result) is error
-    proj.noted("after_return")
-    proj.noted("task_failure")
-    assert proj.call("add", 1, 2) == 3
+    watched.noted("after_return")
+    watched.noted("task_failure")
+    assert watched.call("add", 1, 2) == 3
     name = error.__name__
-    assert proj.notes("errback") == proj.notes("task_failure") == [[name]]
-    assert proj.notes("on_failure") == [[name, True]]
-    assert proj.notes("after_return") == [["FAILURE"]]
-    assert len(proj.notes("began")) == 1
+    assert watched.notes("errback") == watched.notes("task_failure") == [[name]]
+    assert watched.notes("on_failure") == [[name, True]]
+    assert watched.notes("after_return") == [["FAILURE"]]
+    assert len(watched.notes("began")) == 1
 
 
 def test_a_soft_limit_raises_in_the_task_and_never_in_the_next(proj):
@@ -157,19 +175,18 @@ def test_a_soft_limit_raises_in_the_task_and_never_in_the_next(proj):
     assert {ended(nap).state for _, nap in pairs} == {"SUCCESS"}
 
 
-def test_terminate_runs_finally_blocks_and_revoking_sends_the_signal(proj):
-    proj.write(WATCHED).start("-c", "1")
-    running = proj.send("watched", "hang")
-    [[child]] = proj.noted("began")
-    waiting = proj.send("watched", "return")
-    proj.client.control.revoke(waiting.id, reply=True, limit=1, timeout=WAIT)
+def test_terminate_runs_finally_blocks_and_revoking_sends_the_signal(watched):
+    running = watched.send("watched", "hang")
+    [[child]] = watched.noted("began")
+    waiting = watched.send("watched", "return")
+    watched.client.control.revoke(waiting.id, reply=True, limit=1, timeout=WAIT)
     running.revoke(terminate=True)
     assert ended(running).state == ended(waiting).state == "REVOKED"
-    proj.noted("finally")
+    watched.noted("finally")
     eventually(lambda: not is_alive(child))
-    assert proj.call("add", 1, 2) == 3
-    assert sorted(proj.noted("task_revoked", 2)) == [[False, False], [True, False]]
-    assert len(proj.notes("began")) == 1
+    assert watched.call("add", 1, 2) == 3
+    assert sorted(watched.noted("task_revoked", 2)) == [[False, False], [True, False]]
+    assert len(watched.notes("began")) == 1
 
 
 def test_an_expired_task_fails_its_chord(proj):
