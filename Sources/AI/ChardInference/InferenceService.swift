@@ -31,8 +31,8 @@ package final class InferenceService: Sendable {
 
     /// Those of the settings, or those that were found since.
     private let instancesInUse: Mutex<[ModelInstance]>
-    /// The instances and options that the log has a warning about.
     private let onDenial: RedisDenialHandler?
+    /// The instances and options that the log has a warning about.
     let warnedOptions = Mutex<Set<String>>([])
     private let batchers = Mutex<[String: EmbeddingBatcher]>([:])
 

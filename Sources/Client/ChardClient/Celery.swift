@@ -27,7 +27,7 @@ public final class Celery: Sendable {
     /// What keeps this process from working, for its health and its log.
     package let troubles: FailureTracker
     /// The commands that Redis has denied, including those whose callers continue without them.
-    package let denials: FailureTracker
+    package let denials: DeniedCommands
     package let onDenial: RedisDenialHandler
     /// Nil unless messages are signed or encrypted.
     package let envelopes: Envelopes?
@@ -56,8 +56,8 @@ public final class Celery: Sendable {
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
         troubles = FailureTracker(logger: self.logger)
-        denials = FailureTracker(logger: self.logger)
-        onDenial = { [denials] in denials.note("using Redis", $0, isBypassed: true) }
+        denials = DeniedCommands(logger: self.logger)
+        onDenial = { [denials] in denials.record($0) }
         let url = stores == nil ? configuration.resultBackend.url : nil
         results = url.map { [onDenial] url in
             let isBroker = configuration.broker.urls.contains { $0.redis?.endpoint == url.endpoint }

@@ -85,7 +85,7 @@ package final class Relay: HealthSource {
 
     package func health() -> ProcessHealth {
         var health = status.health
-        health.checks += celery.permissionChecks
+        health.warnings = celery.denials.warnings
         return health
     }
 

@@ -26,7 +26,7 @@ extension Beat: HealthSource {
             condition.problem ?? condition.unsent.min { $0.key < $1.key }.map { "\($0.key) could not be sent: \($0.value)" }
         }
         let check = ProcessHealth.Check("schedule", problem.map { .failing($0) } ?? .fine)
-        return ProcessHealth(checks: [check] + sender.celery.permissionChecks, isStopping: shutdown.hasBegun)
+        return ProcessHealth(checks: [check], isStopping: shutdown.hasBegun, warnings: sender.celery.denials.warnings)
     }
 
     public func metrics() -> [HealthMetric] {

@@ -163,7 +163,8 @@ def use_the_monitor(monitor, task_id):
 USERS = {
     "stack": (redis_users.of_the_stack(), PREFIX),
     "manual": ({"app": redis_users.of_the_manual()}, ""),
-    "manual with a prefix": ({"app": redis_users.of_the_manual(PREFIX)}, PREFIX),
+    "manual with a hash tag": ({"app": redis_users.of_the_manual(PREFIX)}, PREFIX),
+    "manual with a prefix": ({"app": redis_users.of_the_manual("shop:")}, "shop:"),
 }
 
 
@@ -183,7 +184,7 @@ def test_no_program_is_denied_a_command(site, services, make_app, users, prefix)
     beat, autoscaler = site.start("beat", "beat"), site.start("autoscaler", "autoscale")
 
     run_tasks(site)
-    if prefix:
+    if prefix == PREFIX:  # Celery needs all of its keys in one slot
         send_with_celery(
             make_app(backend=site.url("chard", "redis"), result_backend_transport_options={"global_keyprefix": prefix})
         )
@@ -228,6 +229,16 @@ def test_health_and_check_name_a_missing_permission(site):
     del site.settings["partitions"]
     worker = site.start("worker", "worker").wait_ready()
     site.chard("call", "system.health.ping")
-    status, checks = eventually(lambda: "redis_permissions" in (now := readiness(worker))[1] and now, WAIT)
-    assert status == 503 and "missing permission: ~{chard-*" in checks["redis_permissions"]
+    _, checks = eventually(lambda: "redis_permissions" in (now := readiness(worker))[1] and now, WAIT)
+    assert re.match(r"warning: .*missing permission: ~\{chard-\*.*, last \d+ s ago", checks["redis_permissions"])
     assert "lacks permissions: keys {chard-*" in site.chard("check", status=1)
+
+
+def test_a_worker_that_lacks_only_an_optional_permission_stays_ready(site):
+    site.add_users({"app": [rule for rule in redis_users.of_the_manual() if "metrics:" not in rule]}, "")
+    site.settings["inference"] = {"instances": [site.services.store("models1")]}
+    worker = site.start("worker", "worker").wait_ready()
+    assert site.call("ai.inference.chat", model="chard-test", messages=[{"role": "user", "content": "Hi"}])
+    status, checks = eventually(lambda: "redis_permissions" in (now := readiness(worker))[1] and now, WAIT)
+    assert status == 200 and "missing permission: ~metrics:*" in checks["redis_permissions"]
+    worker.wait_for_log("grant it with ACL SETUSER", WAIT)

@@ -19,7 +19,7 @@ def of_the_manual(prefix=""):
     page = (ROOT / "docs/security/permissions.md").read_text()
     rules = re.search(r"ACL SETUSER app (.*)", page)[1].split()
     if prefix:
-        patterns = re.search(r"`(~PREFIX.*?)`", page)[1].replace("PREFIX", prefix).split()
+        patterns = " ".join(re.findall(r"`(~\{?PREFIX.*?)`", page)).replace("PREFIX", prefix).split()
         return [*(rule for rule in rules if rule[0] not in "~&"), *patterns]
     patterns, others = re.search(r"Sessions also need `(.*?)`, and likewise for (.*?)\.", page).groups()
     for kind in "session:", *re.findall(r"`(.*?)`", others):

@@ -43,8 +43,8 @@ final class GatewayHealth: HealthSource {
         var checks: [ProcessHealth.Check] = []
         for part in gateway.parts { checks += await part.checks() }
         checks.append(ProcessHealth.Check("work", gateway.context.celery.troubles.verdict))
-        checks += gateway.context.celery.permissionChecks
-        return ProcessHealth(checks: checks, isStopping: load.isStopping.load(ordering: .relaxed))
+        let isStopping = load.isStopping.load(ordering: .relaxed)
+        return ProcessHealth(checks: checks, isStopping: isStopping, warnings: gateway.context.celery.denials.warnings)
     }
 
     func reply(to path: HealthAnswer.Path) async -> Reply {

@@ -24,10 +24,17 @@ public struct ProcessHealth: Sendable, Hashable {
     public var checks: [Check]
     /// It was told to end and finishes what it has begun: not `/ready`.
     public var isStopping: Bool
+    /// What an operator should fix although it fails no probe, by the name under which it appears among the checks.
+    package var warnings: [String: String] = [:]
 
     public init(checks: [Check], isStopping: Bool = false) {
         self.checks = checks
         self.isStopping = isStopping
+    }
+
+    package init(checks: [Check], isStopping: Bool, warnings: [String: String]) {
+        self.init(checks: checks, isStopping: isStopping)
+        self.warnings = warnings
     }
 
     public var isLive: Bool { !checks.contains { if case .hung = $0.verdict { true } else { false } } }

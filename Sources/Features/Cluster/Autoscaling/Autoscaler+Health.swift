@@ -11,7 +11,7 @@ extension Autoscaler: HealthSource {
         if case .failing(let problem) = condition.standing { checks[0].verdict = .failing(problem) }
         checks.append(.init(platform.title.lowercased(), condition.platformProblem.map { .failing($0) } ?? .fine))
         checks.append(.init("figures", condition.figuresProblem.map { .impaired($0) } ?? .fine))
-        return ProcessHealth(checks: checks + celery.permissionChecks, isStopping: condition.isStopping)
+        return ProcessHealth(checks: checks, isStopping: condition.isStopping, warnings: celery.denials.warnings)
     }
 
     package func metrics() -> [HealthMetric] {

@@ -58,6 +58,7 @@ package struct HealthAnswer: Sendable {
                 : !report.isHealthy ? "failing" : report.isStopping ? "stopping" : report.isReady ? "ok" : "impaired")
         var checks: CeleryMap = [:]
         for check in report.checks { checks[check.name] = .string(word(check.verdict)) }
+        for (name, warning) in report.warnings { checks[name] = .string("warning: \(warning)") }
         if certificates.verdict == .fine, let warning = certificates.warning {
             checks["certificates"] = .string("warning: \(warning)")
         }

@@ -24,10 +24,9 @@ extension WorkerCore {
         checks.append(.init("thread", silence.map(Self.verdict(ofSilence:)) ?? .fine))
         checks.append(.init("runners", runnersVerdict))
         checks.append(.init("work", troubles.verdict))
-        checks += celery.permissionChecks
         if let python = pythonVerdict { checks.append(.init("python", python)) }
         if let redis = await redis { checks.append(.init("result_backend", redis)) }
-        return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun)
+        return ProcessHealth(checks: checks, isStopping: shutdown.hasBegun, warnings: celery.denials.warnings)
     }
 
     private var brokerVerdict: ProcessHealth.Verdict {
