@@ -9,7 +9,7 @@ import Testing
 enum ServersUnderTest {
     static let redis = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_URL"]
     static let models = ProcessInfo.processInfo.environment["CHARD_TEST_MODELS_2"]
-    static let reason: Comment = "CHARD_TEST_REDIS_URL or CHARD_TEST_MODELS_2 is not set; `make test` sets both"
+    static let reason: Comment = "CHARD_TEST_REDIS_URL or CHARD_TEST_MODELS_2 is not set; `make test-all` sets both"
     static let areThere = redis != nil && models != nil
 
     static func redisURL() throws -> RedisURL { try RedisURL(try #require(redis)) }

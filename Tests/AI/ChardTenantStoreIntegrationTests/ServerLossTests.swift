@@ -5,7 +5,7 @@ import Foundation
 import Testing
 
 @Suite(
-    .enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"),
+    .enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test-all` sets them"),
     .enabled(if: PrivatePostgres.isInstalled, "PostgreSQL is not installed in /usr/lib/postgresql")
 )
 struct ServerLossTests {

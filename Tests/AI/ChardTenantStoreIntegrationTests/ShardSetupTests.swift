@@ -4,7 +4,7 @@ import ChardTenantStore
 import Foundation
 import Testing
 
-@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))
+@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test-all` sets them"))
 struct ShardSetupTests {
     @Test func manyMayMigrateAtOnceAndAgain() async throws {
         try await TestShards.with(isSetUp: false) { shards in

@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// What hand-written SQL can do as the role the workers have, on a server whose URL names a superuser.
-@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))
+@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test-all` sets them"))
 struct TenantIsolationTests {
     private static func tenant(_ tenant: Int) -> PostgresStatement {
         PostgresStatement("SELECT set_config('chard.tenant_id', $1, true)", [.text("\(tenant)")])

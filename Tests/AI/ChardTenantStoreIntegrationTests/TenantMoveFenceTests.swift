@@ -4,7 +4,7 @@ import ChardTenantStore
 import ChardTestWaiting
 import Testing
 
-@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))
+@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test-all` sets them"))
 struct TenantMoveFenceTests {
     /// Advisory lock 1 stops the mover at the fence, and lock 2 stops the write after its fifth row.
     @Test func aWriteThatStraddlesTheFenceMovesWhole() async throws {

@@ -4,7 +4,7 @@ import ChardTenantStore
 import Foundation
 import Testing
 
-@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))
+@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test-all` sets them"))
 struct TenantMoveTests {
     private func move(_ range: TenantRange, to server: String, _ shards: TestShards) async throws -> TenantMoveReport {
         let move = try TenantMove(range, to: server, layout: shards.layout, logger: TestShards.logger)

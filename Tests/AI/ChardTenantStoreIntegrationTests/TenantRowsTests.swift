@@ -5,7 +5,7 @@ import ChardTenantStore
 import Foundation
 import Testing
 
-@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test` sets them"))
+@Suite(.enabled(if: TestShards.isThere, "CHARD_TEST_POSTGRES_1 and _2 are not set; `make test-all` sets them"))
 struct TenantRowsTests {
     @Test(arguments: [3, 400]) func rowsGoToTheirServerAndComeBackInPages(_ count: Int) async throws {
         try await TestShards.with { shards in

@@ -8,7 +8,7 @@ import Testing
 @Suite(
     .enabled(
         if: Database.server != nil,
-        "CHARD_TEST_POSTGRES_1 is not set; `make test` starts a PostgreSQL and sets it"
+        "CHARD_TEST_POSTGRES_1 is not set; `make test-all` starts a PostgreSQL and sets it"
     )
 )
 struct ProcessClientTests {

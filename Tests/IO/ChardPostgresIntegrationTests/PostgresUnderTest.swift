@@ -9,7 +9,7 @@ import Testing
 enum PostgresUnderTest {
     static let text = ProcessInfo.processInfo.environment["CHARD_TEST_POSTGRES_1"]
     static let isMissing = text == nil
-    static let reason: Comment = "CHARD_TEST_POSTGRES_1 is not set; `make test` starts a PostgreSQL and sets it"
+    static let reason: Comment = "CHARD_TEST_POSTGRES_1 is not set; `make test-all` starts a PostgreSQL and sets it"
 
     static var url: PostgresURL {
         get throws { try PostgresURL(try #require(text)) }

@@ -11,7 +11,7 @@ import Testing
 enum VectorServers {
     static let environment = ProcessInfo.processInfo.environment
     static let noServers: Comment =
-        "CHARD_TEST_CHROMA_1, _2, CHARD_TEST_QDRANT or CHARD_TEST_REDIS_URL is not set; `make test` sets them"
+        "CHARD_TEST_CHROMA_1, _2, CHARD_TEST_QDRANT or CHARD_TEST_REDIS_URL is not set; `make test-all` sets them"
     static let areThere = ["CHARD_TEST_CHROMA_1", "CHARD_TEST_CHROMA_2", "CHARD_TEST_QDRANT", "CHARD_TEST_REDIS_URL"]
         .allSatisfy { environment[$0] != nil }
     static let canBreak = areThere && environment["CHARD_TEST_SERVICES"] != nil

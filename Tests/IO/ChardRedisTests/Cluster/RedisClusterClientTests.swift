@@ -77,7 +77,7 @@ struct RedisClusterClientTests {
 /// The cluster that the test run was given.
 enum RedisClusterUnderTest {
     static let text = ProcessInfo.processInfo.environment["CHARD_TEST_REDIS_CLUSTER"]
-    static let reason: Comment = "CHARD_TEST_REDIS_CLUSTER is not set; `make test` starts a cluster and sets it"
+    static let reason: Comment = "CHARD_TEST_REDIS_CLUSTER is not set; `make test-all` starts a cluster and sets it"
 
     static var url: RedisURL {
         get throws { try RedisURL(try #require(text)) }

@@ -20,9 +20,9 @@ import Testing
 
     @Test func activeTask() throws {
         let core = try TestRun.core()
+        let before = Double(WallClock.microseconds) / 1e6
         let run = TestRun.make(try TaskMessage.sample())
         core.runs.running.insert(run)
-        let before = Double(WallClock.microseconds) / 1e6
         let info = try #require(Self.answer(core, "active")?.arrayValue?.first?.mapValue)
         #expect(
             Array(info.keys) == [
@@ -38,7 +38,7 @@ import Testing
         )
         #expect(info["worker_pid"] == .int(Int(core.celery.processID)))
         let start = try #require(info["time_start"]?.doubleValue)
-        #expect(abs(start - before) < 5)
+        #expect(start > before - 1 && start < Double(WallClock.microseconds) / 1e6 + 1)
 
         let safe = Self.answer(core, "dump_active", ["safe": true])?.arrayValue?.first
         #expect(safe?["args"] == "(1, 2)" && safe?["kwargs"] == "{}")
