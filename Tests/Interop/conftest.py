@@ -112,10 +112,12 @@ def keep(config: pytest.Config, items: list[pytest.Item], is_wanted: Callable[[p
 
 @pytest.hookimpl(tryfirst=True)                           # before -k hides tests that quick.txt lists
 def pytest_collection_modifyitems(config, items):
-    if tier := config.getoption("tier", None):
+    tier = config.getoption("tier", None)
+    if tier or config.getoption("share", None):           # so that a CI without tiers checks quick.txt too
         quick = tiers.quick_ids([item.nodeid for item in items], tiers.entries(tiers.LIST.read_text()))
         if wrong := [item.nodeid for item in items if item.nodeid in quick and phase(item) != "lanes"]:
             raise pytest.UsageError(f"quick.txt may list only tests of the phase `lanes`: remove {', '.join(wrong)}")
+    if tier:
         keep(config, items, lambda item: (item.nodeid in quick) == (tier == "quick"))
     if phases := config.getoption("phases", None):
         keep(config, items, lambda item: phase(item) in phases.split(","))

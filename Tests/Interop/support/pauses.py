@@ -17,7 +17,7 @@ PAUSE, INTERVAL = (0.01, 0.3), (0, 0.3)
 
 class Pauses:
     def __init__(self, seed):
-        self.seed, self.count = seed, 0
+        self.seed = seed
 
     def pause_one(self, chance, ended):
         workers = [worker for worker in WorkerProcess.started if worker.running and not worker.is_celery]
@@ -28,7 +28,6 @@ class Pauses:
             pid = chance.choice([worker.pid, *descendants(worker.pid)])
             if not is_stopped(pid):  # or the test has frozen it on purpose
                 os.kill(pid, signal.SIGSTOP)
-                self.count += 1
                 ended.wait(chance.uniform(*PAUSE))
                 os.kill(pid, signal.SIGCONT)
 
