@@ -113,6 +113,17 @@ def test_optimising_a_module_keeps_its_interface_only_if_nothing_else_has_change
     assert (str(interface) in compiler("One", *optimised)) == bool(change)
 
 
+@pytest.mark.parametrize("changed", ["Imported", "Unrelated"])
+def test_a_changed_interface_reaches_the_modules_that_import_it_indirectly(tmp_path: Path, changed: str) -> None:
+    compiler, modules = Compiler(tmp_path), tmp_path / "Modules"
+    for name in "One", "Imported", "Unrelated":
+        (modules / f"{name}.swiftmodule").touch()
+        os.utime(modules / f"{name}.swiftmodule", (2, 2) if name == changed else (1, 1))
+    (tmp_path / "One.build/One.d").write_text(f"One.o : Sources/One.swift {modules}/Imported.swiftmodule\n")
+    compiler("One")
+    assert ((modules / "One.swiftmodule").stat().st_mtime > 2) == (changed == "Imported")
+
+
 @pytest.mark.parametrize("part", ["swift", "interop"])
 def test_a_build_that_fails_early_is_named_last_and_leaves_no_servers(tmp_path: Path, part: str) -> None:
     scripts = tmp_path / "scripts"
