@@ -37,10 +37,14 @@ def blocks(language: str) -> list[Example]:
 # Swift
 
 
+def build_command(module: str) -> list[str]:
+    commands = re.findall(r"^    args: (\[.*\])$", BUILD.read_text("utf-8"), re.M)
+    return next(words for words in map(json.loads, commands) if words[1:3] == ["-module-name", module])
+
+
 def flags(module: str) -> tuple[Path, list[str]]:
     """The compiler, and the build's flags with which the module finds other modules."""
-    commands = re.findall(r"^    args: (\[.*\])$", BUILD.read_text("utf-8"), re.M)
-    words = next(words for words in map(json.loads, commands) if words[1:3] == ["-module-name", module])
+    words = build_command(module)
     kept = []
     for word, value in zip(words, words[1:], strict=False):
         if word in ("-Xcc", "-I", "-target", "-module-cache-path", "-swift-version"):
@@ -79,8 +83,10 @@ def in_its_place(example: Example, number: int) -> str:
 @pytest.mark.skipif(not BUILD.exists(), reason="nothing was built here")
 def test_swift_is_compiled(tmp_path: Path) -> None:
     """All but manifests: Tests/Deployment/test_dependency.py builds the package that they make."""
+    words = build_command("ChardCLI")
+    package = words[words.index("-package-name") + 1]
     for folder in (ROOT / "Sources/Worker/ChardTesting", ROOT / "Sources/AI/ChardAITesting"):
-        swiftc(ROOT.name.lower(), "-emit-module", "-module-name", folder.name, "-I", tmp_path, "-emit-module-path",
+        swiftc(package, "-emit-module", "-module-name", folder.name, "-I", tmp_path, "-emit-module-path",
                tmp_path / f"{folder.name}.swiftmodule", "-enable-upcoming-feature", "NonisolatedNonsendingByDefault",
                *folder.rglob("*.swift"))
     files = []
