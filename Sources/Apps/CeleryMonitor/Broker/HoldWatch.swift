@@ -15,6 +15,8 @@ final class HoldWatch: Sendable {
     private let redaction: Redaction
     private let changes: ChangeHub
     private let state = Mutex(HeldCounts())
+    /// The queues that had tasks at the last count.
+    private let occupied = Mutex<Set<String>>([])
 
     init(celery: Celery, broker: BrokerWatch, interval: Duration, redaction: Redaction, changes: ChangeHub) {
         (flow, index) = (try? FlowControl(celery), BrokerLineIndex(celery))
@@ -61,10 +63,20 @@ final class HoldWatch: Sendable {
         let depths = Dictionary(picture.queues.map { ($0.name, $0.knownReady) }) { first, _ in first }
         // Without the management API, the picture has no holding queues.
         let asksBroker = picture.isPartial || picture.time == 0
-        return try await HeldCounts(pauses: pauses, lines: lines) { name in
-            if let depth = depths[name] ?? nil { return depth }
+        let wereOccupied = occupied.withLock { $0 }
+        func depth(of name: String) async throws -> Int {
+            // A new queue's first statistics may be older than its first task, so the broker confirms a fall to zero.
+            if let depth = depths[name] ?? nil, depth > 0 || !wereOccupied.contains(name) { return depth }
             return asksBroker || depths.keys.contains(name) ? try await broker.status(name)?.messages ?? 0 : 0
         }
+        var areOccupied: Set<String> = []
+        let counts = try await HeldCounts(pauses: pauses, lines: lines) { name in
+            let count = try await depth(of: name)
+            if count > 0 { areOccupied.insert(name) }
+            return count
+        }
+        occupied.withLock { $0 = areOccupied }
+        return counts
     }
 }
 
