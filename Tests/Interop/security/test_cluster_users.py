@@ -242,3 +242,14 @@ def test_a_worker_that_lacks_only_an_optional_permission_stays_ready(site):
     status, checks = eventually(lambda: "redis_permissions" in (now := readiness(worker))[1] and now, WAIT)
     assert status == 200 and "missing permission: ~metrics:*" in checks["redis_permissions"]
     worker.wait_for_log("grant it with ACL SETUSER", WAIT)
+
+
+def test_health_names_a_permission_that_the_apps_own_backend_lacks(proj, redis, backend_url):
+    redis.execute_command("ACL", "SETUSER", "app", "on", ">secret", "~*chard*", "&*", "+@all")
+    # Python stores pickled results itself.
+    proj.write(backend=backend_url.replace("//", "//app:secret@"), result_serializer="pickle")
+    worker = proj.start("-c", "1", CHARD_HEALTH_PORT="0")
+    proj.bare.send_task("celery", "add", (1, 2))
+    eventually(lambda: "needs ~celery-*" in readiness(worker)[1]["work"], WAIT, what="the missing permission")
+    redis.execute_command("ACL", "SETUSER", "app", "~*")
+    worker.wait_for_log("succeeded", WAIT)

@@ -7,12 +7,18 @@ import Synchronization
 
 /// Sends requests to the app's main process (`python/chard_worker/_main/helper.py`).
 package struct PythonHelper: Sendable {
-    struct Failure: Error, CustomStringConvertible {
+    struct Failure: ErrorWithRemedy, CustomStringConvertible {
         let description: String
         /// Whether the same request may succeed later.
         let isTransient: Bool
         /// Whether the app's backend is known to be unavailable, so that waiting will help.
         var isOutage = false
+
+        /// redis-py hides the server's message, so the denied key is unknown.
+        var remedy: String? {
+            guard description.contains("NoPermissionError") else { return nil }
+            return "the app's Redis user needs ~celery-* &celery-* after any prefix, see docs/security/permissions.md"
+        }
     }
 
     package let pool: PythonPool
