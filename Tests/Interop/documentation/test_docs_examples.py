@@ -110,7 +110,8 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
     run(compiler.with_name("swift-symbolgraph-extract"), "-module-name", module, "-minimum-access-level", "public",
         "-skip-inherited-docs", "-emit-extension-block-symbols", "-output-dir", tmp_path, *known)
     run(compiler.with_name("docc"), "convert", "--additional-symbol-graph-dir", tmp_path, "--fallback-display-name",
-        module, "--output-dir", tmp_path / "archive", "--analyze", "--warnings-as-errors")
+        module, "--output-dir", tmp_path / "archive", "--analyze", "--warnings-as-errors",
+        "--no-transform-for-static-hosting")
 
 
 # Commands
