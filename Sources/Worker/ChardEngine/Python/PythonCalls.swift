@@ -19,10 +19,6 @@ final class PythonCalls: Sendable {
         var tokens: SendTokens?
     }
 
-    private struct BackendUnavailable: Error, CustomStringConvertible {
-        let description: String
-    }
-
     private let context: TaskContext
     private let steps: PythonStepCalls
     private let publisher: PythonPublisher
@@ -88,7 +84,8 @@ final class PythonCalls: Sendable {
     /// The child keeps the task's outcome until the app's backend is back. That time does not count against time limits.
     private func pauseForBackend(_ reason: String) {
         pauseTimeLimits()
-        context.services.celery.troubles.note(PythonFailureHandler.storing, BackendUnavailable(description: reason))
+        let failure = PythonHelper.Failure(description: reason, isTransient: true, isOutage: true)
+        context.services.celery.troubles.note(PythonFailureHandler.storing, failure)
     }
 
     private func pauseTimeLimits() {
