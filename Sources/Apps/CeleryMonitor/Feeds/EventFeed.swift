@@ -147,8 +147,13 @@ final class EventFeed: Sendable {
                 return began
             }
             defer { fleet.listen() }
-            guard began == nil, let since, time - since > 3 else { return await missed(until: time) }
-            await add(ListeningGap(from: since, to: time, reason: "the monitor was not running or not connected"))
+            if began == nil, let since, time - since > 3 {
+                await add(ListeningGap(from: since, to: time, reason: "the monitor was not running or not connected"))
+            } else {
+                await missed(until: time)
+            }
+            // The next monitor needs this time for its gap, however soon this one is killed.
+            do { try await history.listened(until: time) } catch { logger.debug("\(error)") }
         case .unheard(let reason): fleet.deafen(reason)
         case .lost(let time, let reason):
             fleet.deafen(reason)
