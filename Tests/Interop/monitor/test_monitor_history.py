@@ -128,16 +128,23 @@ def test_events_in_any_order_become_what_celery_makes_of_them(remembering, tell_
     rng, now, state = random.Random(5), time.time() - 60, State(max_tasks_in_memory=10_000)
     history = remembering(enable_events=False)
     history.start()
+
+    def withheld():
+        return history.rows("SELECT 1 FROM texts WHERE '***' IN (result, traceback) OR exception LIKE '%***%'")
+
     lives = [life(str(uuid.uuid4()), now + n / 100, rng) for n in range(300)]
     events = [event for one in lives for event in one]
     expected = len(events)
     rng.shuffle(events)
     for start in range(0, len(events), 40):
         tell_events(events[start:start + 40])
+        if start == 400:
+            eventually(withheld, 60, what="output that is withheld, because its task's arguments have not arrived")
     tell_events(events[:100])                                  # told again: counts for nothing
     for event in events:
         state.event({**event, "local_received": now})
     eventually(lambda: sum(history.counted().values()) >= expected, 60, what="all events in the history")
+    eventually(lambda: not withheld(), 60, what="the withheld output, which is restored after the events are counted")
     found = history.tasks()
     assert len(found) == len(state.tasks) == 300
     for id, task in state.tasks.items():
