@@ -285,7 +285,8 @@ let tests: Layers = [
         OrderedCollections
         """,
         "ChardRabbitMQManagementTests": """
-        ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings ChardTestServers NIOCore NIOPosix
+        ChardAMQP ChardHTTP ChardIO ChardRabbitMQManagement ChardRedis ChardSettings ChardTestServers ChardTestWaiting
+        NIOCore NIOPosix
         """,
         "ChardRabbitMQTests": "CeleryProtocol ChardAMQP ChardClient ChardConfig ChardRabbitMQ ChardSettings",
     ],

@@ -1,5 +1,6 @@
 import ChardRabbitMQManagement
 import ChardSettings
+import ChardTestWaiting
 import Foundation
 import Testing
 
@@ -27,7 +28,9 @@ struct RabbitMQManagementTests {
         #expect(overview.version.split(separator: ".").count >= 3)
         let nodes = try await management.nodes()
         #expect(nodes.contains { $0.name == overview.node && $0.running })
-        #expect(nodes.allSatisfy { $0.memoryLimit != nil && $0.diskFreeLimit != nil })
+        try await eventually("the limits, which a new node reports with its first statistics", within: .seconds(60)) {
+            try await management.nodes().allSatisfy { $0.memoryLimit != nil && $0.diskFreeLimit != nil }
+        }
         #expect(try await management.alarm() == nil)
     }
 
