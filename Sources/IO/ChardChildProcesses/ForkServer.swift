@@ -208,20 +208,25 @@ package final class ForkServer: Sendable {
             pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
         }
         let first = polled.count
-        var nextCheck = MonotonicTime.distantFuture
+        // When to read /proc for each fork whose socket has closed, by its number.
+        var checks: [UInt32: MonotonicTime] = [:]
         while true {
             waker.beginTurn()
             if let changed = takeChanges() {
                 forks = changed
                 polled.replaceSubrange(first..., with: forks.map(\.interest))
+                checks = checks.filter { check in forks.contains { $0.number == check.key } }
             }
             guard waker.beginPolling() else { continue }
-            Descriptors.poll(&polled, until: nextCheck)
+            Descriptors.poll(&polled, until: checks.values.min() ?? .distantFuture)
             waker.beginTurn()
             if polled[2].revents != 0 { waker.drain() }
             for index in first..<polled.count where polled[index].revents != 0 {
-                polled[index] = forks[index - first].turn(polled[index], &buffer)
-                if polled[index].fd < 0 { nextCheck = min(nextCheck, MonotonicTime.now.advanced(by: Self.reportDelay)) }
+                let fork = forks[index - first]
+                polled[index] = fork.turn(polled[index], &buffer)
+                if polled[index].fd < 0, checks[fork.number] == nil {
+                    checks[fork.number] = MonotonicTime.now.advanced(by: Self.reportDelay)
+                }
             }
             let hasEnded = polled[1].revents != 0
             if hasEnded || polled[0].revents != 0 {
@@ -231,14 +236,13 @@ package final class ForkServer: Sendable {
                 if !isOpen, process.endDescriptor < 0 { return }
             }
             if hasEnded { return }
-            if nextCheck != .distantFuture, MonotonicTime.now >= nextCheck {
-                let closed = forks.indices.filter { polled[first + $0].fd < 0 }.map { forks[$0] }
-                for fork in closed {
-                    if let status = fork.pid.flatMap(ChildProcess.statusOfZombie) {
-                        ended(fork.number, status, &buffer)
-                    }
+            for (number, time) in checks where MonotonicTime.now >= time {
+                checks[number] = MonotonicTime.now.advanced(by: Self.reportDelay)
+                if let pid = forks.first(where: { $0.number == number })?.pid,
+                    let status = ChildProcess.statusOfZombie(pid)
+                {
+                    ended(number, status, &buffer)
                 }
-                nextCheck = closed.isEmpty ? .distantFuture : MonotonicTime.now.advanced(by: Self.reportDelay)
             }
         }
     }
