@@ -106,3 +106,15 @@ def test_tasks_with_the_booked_times_of_an_earlier_release_run_once(proj):
         proj.send("limited", number, headers={"x-chard-slot": slot})
     proj.start("-c", "1", RATE="50/s")
     assert labels(proj, 10) == list(range(10))
+
+
+@pytest.mark.parametrize("source", ["option", "option without a backend", "control command"])
+def test_a_rate_limited_backlog_keeps_its_order(proj, source):
+    proj.write(TASKS, backend=None if source == "option without a backend" else ...)
+    if source == "control command":
+        proj.start("-c", "1")
+        proj.client.control.rate_limit("limited", "400/s", reply=True, limit=1, timeout=30)
+    else:
+        proj.start("-c", "1", RATE="400/s")
+    send_all(proj, "limited", 600)
+    assert labels(proj, 600) == list(range(600))

@@ -15,6 +15,7 @@ final class SettingsFollower: WorkerComponent {
     let context: WorkerContext
     private let pool: WorkerPool
     private let rateLimits: RateLimits
+    private let flow: FlowSupervisor
     private let log: RunLog
     /// Those that were followed last, by their paths.
     private let followed = Mutex<[String: String]>([:])
@@ -23,6 +24,7 @@ final class SettingsFollower: WorkerComponent {
         context = core.context
         pool = core.pool
         rateLimits = core.rateLimits
+        flow = core.flow
         log = core.log
     }
 
@@ -52,7 +54,7 @@ final class SettingsFollower: WorkerComponent {
         case .logLevel(let level): setLogLevel(level)
         case .concurrency(let count): pool.resize(to: count)
         case .autoscale(let range): setAutoscale(range)
-        case .rateLimit(let task, let limit): rateLimits.set(task: task, rateLimit: limit.value)
+        case .rateLimit(let task, let limit): flow.setRateLimit(limit.value, of: task)
         }
     }
 

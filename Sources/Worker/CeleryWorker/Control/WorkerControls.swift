@@ -70,7 +70,7 @@ struct WorkerControls: Sendable {
     }
     /// Changes how often a task may start; nil for no limit. Nobody limits rates while this is nil.
     var setRateLimit: Action<(task: String, limit: RateLimit?)>? = {
-        $0.rateLimits.set(task: $1.task, rateLimit: $1.limit)
+        $0.flow.setRateLimit($1.limit, of: $1.task)
     }
 
     // MARK: The rest

@@ -14,7 +14,7 @@ struct FlowComponents: Sendable {
         keys = FlowKeys(context, python: resources.pythonHost)
         let waiters = LineWaiters(resources, table)
         slots = FlowSlots(resources, state, table, waiters)
-        parking = Parking(resources, state, table)
+        parking = Parking(resources, state, table, rates)
         let keyed = KeyedPermits(resources: resources, flow: state, slots: slots, rates: rates, waiters: waiters)
         let permits = Permits(flow: state, table: table, slots: slots, rates: rates, keyed: keyed, clock: context.clock)
         lines = WaitingLines(resources, table, parking, permits)

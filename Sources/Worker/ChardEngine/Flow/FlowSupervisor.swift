@@ -22,6 +22,12 @@ package final class FlowSupervisor: EngineComponent {
 
     package func keepOrderIfNeeded() { parts.parking.keepOrderIfNeeded() }
 
+    /// Changes a task's rate limit until the worker ends. Nil for no limit.
+    package func setRateLimit(_ limit: RateLimit?, of task: String) {
+        parts.lines.permits.rates.set(task: task, rateLimit: limit)
+        keepOrderIfNeeded()
+    }
+
     package func close() { state.holdingQueues.close() }
 
     /// The lane has a consumer again.
@@ -36,8 +42,8 @@ package final class FlowSupervisor: EngineComponent {
 
     /// Loads the pauses before anything is consumed. If Redis does not respond, `run` loads them later.
     package func start() async {
-        guard state.store != nil else { return warnOfMissingFlow() }
         keepOrderIfNeeded()
+        guard state.store != nil else { return warnOfMissingFlow() }
         warnOfDroppedUpdates()
         for text in pool.consumed.compactMap(FlowKeyCheck.warning) { logger.warning("\(text)") }
         _ = try? await withTimeout(.seconds(2), "loading pauses", clock: clock) {

@@ -53,7 +53,7 @@ package final class RateLimits: Sendable {
     }
 
     /// Changes a task's limit from now on, until the worker ends; nil for no limit.
-    package func set(task: String, rateLimit: RateLimit?) {
+    func set(task: String, rateLimit: RateLimit?) {
         state.withLock { state in
             state.overrides[task] = rateLimit.map { .on($0) } ?? .off
             state.ledgers[task] = nil

@@ -34,10 +34,11 @@ final class Parking: EngineComponent {
     let listing = ParkedTaskListing()
     private let flow: FlowState
     private let table: LineTable
+    private let rates: RateLimits
     private let assignments = Mutex(Assignments())
 
-    init(_ resources: EngineResources, _ flow: FlowState, _ table: LineTable) {
-        (self.resources, self.flow, self.table) = (resources, flow, table)
+    init(_ resources: EngineResources, _ flow: FlowState, _ table: LineTable, _ rates: RateLimits) {
+        (self.resources, self.flow, self.table, self.rates) = (resources, flow, table, rates)
     }
 
     /// The line must count them as on their way already. The caller holds the table's lock, so this only queues them.
@@ -52,11 +53,12 @@ final class Parking: EngineComponent {
         if let ticket = delivery.ticket, flow.releasePlace(ticket) { startParking() }
     }
 
-    /// Starts tracking the order of arrival if a gate may take long to park a message. Other workers avoid that cost.
+    /// Starts tracking the order of arrival if a limit or a pause may park a message. Other workers avoid that cost.
     func keepOrderIfNeeded() {
         let rules = pool.lanes.all.lazy.flatMap(\.tasks.values).compactMap(\.rules.flow)
         let hasLimit = rules.contains { $0.concurrency != nil || $0.throttle != nil }
-        if hasLimit || !flow.overrides.isEmpty { keepOrder() }
+        let hasRateLimit = rates.isOverridden || pool.lanes.all.contains(where: \.hasRateLimits)
+        if hasLimit || hasRateLimit || !flow.overrides.isEmpty { keepOrder() }
     }
 
     func keepOrder() {

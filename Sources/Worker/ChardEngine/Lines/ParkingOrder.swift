@@ -2,7 +2,7 @@ import DequeModule
 
 /// Keeps the messages that are to be parked in the order of their arrival.
 ///
-/// Gates finish out of order: early messages ask Redis for a slot, while later ones already know that there is none. So each
+/// Gates finish out of order: runners and `Screening` apply them at the same time, and some messages wait for Redis. So each
 /// message gets a ticket when a runner or `Screening` takes it, and none is parked before an earlier, undecided one.
 struct ParkingOrder<Message> {
     /// The tickets of the messages that may still be parked, oldest first.
