@@ -16,6 +16,8 @@ struct WaitingLine {
     /// The messages in memory, and when they are to be parked.
     var held: Deque<TaskRun> = []
     var heldUntil = MonotonicTime.distantFuture
+    /// Set while `Screening` moves messages to it, which later ones must not overtake.
+    var expectsMessages = false
     /// Set while it may have parked messages.
     var holdingQueue: Int?
     /// The messages on their way there, and the number of batches that have arrived.
@@ -76,7 +78,9 @@ struct WaitingLine {
     var hasMessages: Bool { !held.isEmpty || !ahead.isEmpty || holdingQueue != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
     /// Whether a new message has to wait behind others.
-    var isWaiting: Bool { !held.isEmpty || !ahead.isEmpty || isParked }
+    var isWaiting: Bool { !held.isEmpty || !ahead.isEmpty || isParked || expectsMessages }
+    /// Whether its first message is known. An expected one may precede those in memory, but not the parked ones.
+    var hasFirst: Bool { expectsMessages ? holdingQueue != nil : hasMessages }
 
     func isUnused(at now: MonotonicTime) -> Bool {
         !isWaiting && !isCalled && slots.isEmpty && spare == nil && fetched.count == 0 && now >= emptyUntil
@@ -91,7 +95,7 @@ struct WaitingLine {
     mutating func beginCall(at now: MonotonicTime) -> Bool {
         since = isWaiting ? since ?? now : nil
         guard !isCalled, !isAmongWaiters,
-            spare != nil || hasMessages && !isBlocked && now >= notBefore && slots.count < limit
+            spare != nil || hasFirst && !isBlocked && now >= notBefore && slots.count < limit
         else {
             return false
         }
@@ -112,6 +116,11 @@ struct WaitingLine {
         let lost = Duration.nanoseconds(now.nanoseconds(since: max(turn.time, lastSlot)))
         guard turn.key.line.isRate, lost > Self.slowCall, !turn.state.withLock(\.wasOutranked) else { return }
         if now >= keepsSlotUntil { keepsSlotUntil = now.advanced(by: lost * 3) }
+    }
+
+    mutating func expectMessages() {
+        if !isWaiting { rank = nil }
+        expectsMessages = true
     }
 
     mutating func unblock() { (isBlocked, wakeUps) = (false, wakeUps + 1) }

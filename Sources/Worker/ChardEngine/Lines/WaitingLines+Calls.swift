@@ -62,18 +62,18 @@ extension WaitingLines {
     }
 
     private func decide(_ turn: Turn, _ lane: Lane, since: MonotonicTime?) async -> Permits.Decision {
-        guard lane.isConsumed.load(ordering: .relaxed), !pool.isHeldUp(lane),
-            !broker.isDraining.load(ordering: .relaxed),
-            table.read(turn.key, \.hasMessages) == true
-        else {
+        let isServed =
+            lane.isConsumed.load(ordering: .relaxed) && !pool.isHeldUp(lane)
+            && !broker.isDraining.load(ordering: .relaxed)
+        let mayMove = table.update(turn.key) { line in
+            if isServed, line.hasFirst { return true }
             // Starts that were missed for these reasons are not made up for.
-            table.update(turn.key) { line in
-                line.since = .distantFuture
-                // An empty line is not blocked, so that its next message calls it.
-                if !line.hasMessages { line.unblock() }
-            }
-            return .blocked(nil)
+            line.since = .distantFuture
+            // An empty line is not blocked, so that its next message calls it.
+            if !line.hasFirst { line.unblock() }
+            return false
         }
+        guard mayMove else { return .blocked(nil) }
         if since == .distantFuture { table.update(turn.key) { $0.since = nil } }
         do {
             return try await permits.acquire(turn, in: lane, since: since)

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardIO
 import DequeModule
+import OrderedCollections
 import Synchronization
 
 /// Applies gates while all slots are busy. It finds the prefetched messages that could not start in a slot either, and sends
@@ -116,7 +117,7 @@ package final class Screening: EngineComponent {
     private func screen(_ candidates: [Candidate], lane: Int, firstWaiting: Int) async {
         var staying = staying.withLock { $0.removeValue(forKey: lane) } ?? Staying()
         staying.forget(before: firstWaiting)
-        var (leaving, found, crowded) = ([Leaving](), [Int: PriorityDispatch.Finding](), Set<FlowLine>())
+        var (leaving, found, crowded) = ([Leaving](), [Int: PriorityDispatch.Finding](), OrderedSet<FlowLine>())
         for (number, entry) in candidates {
             guard let run = intake.slotlessRun(of: entry, lane: lane) else { continue }
             if let isOrdered = await isStoppedByGate(run) {
@@ -139,12 +140,15 @@ package final class Screening: EngineComponent {
                     continue
                 }
                 // The earlier ones join the line too, which keeps their order.
-                crowded.insert(line)
+                crowded.append(line)
                 staying.runs[line] = nil
                 leaving += (earlier + [(number, run)]).map { Leaving(number: $0.number, run: $0.run, line: line) }
             }
         }
         self.staying.withLock { [staying] in $0[lane] = staying }
+        let targets = crowded.map { LineKey(lane: lane, line: $0) }
+        for key in targets { lines.table.update(key) { $0.expectMessages() } }
+        defer { for key in targets { lines.table.update(key) { $0.expectsMessages = false } } }
         let removed = pool.runners.finishScreening(
             lane: lane,
             removing: Set(leaving.map(\.number)),
