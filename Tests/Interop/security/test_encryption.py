@@ -305,6 +305,30 @@ def test_a_message_waits_for_its_key(site):
     assert "late" in site.chard("result", task, "--wait=60")[0]
 
 
+def test_a_message_that_waits_for_its_key_does_not_block_a_rate_limited_backlog(site, proj):
+    older, newer = site.folder / "older-keys", site.folder / "newer-keys"
+    site.chard("encryption", "add-key", "--key-file", older)
+    key = site.chard("encryption", "add-key", "--key-file", newer)[0].strip()
+    proj.write("""
+        from chard_worker import encryption
+
+        if "KEYS" in os.environ:
+            encryption.setup(app, os.environ["KEYS"])
+
+        @app.task(name="limited", rate_limit="50/s")
+        def limited(label):
+            note("ran", label)
+    """)
+    worker = proj.start("-c", "1", KEYS=str(older))
+    proj.run("call", "limited", "--args", '["late"]', KEYS=str(newer))
+    eventually(lambda: f"the key {key}" in worker.log(), what="the report of the missing key")
+    for number in range(20):
+        proj.send("limited", number)
+    assert [fact[0] for fact in proj.noted("ran", 20)] == list(range(20))
+    older.write_text(older.read_text() + newer.read_text())
+    assert proj.noted("ran", 21)[-1][0] == "late"
+
+
 def test_a_key_is_retired_after_its_data_is_encrypted_again(site, ids):
     """Last in this file: dead letters and the monitor's history keep the retired key."""
     site.chard("beat", "set", "weekly", f"{{task: echo, schedule: {{every: 7d}}, args: [{MARKER}]}}")

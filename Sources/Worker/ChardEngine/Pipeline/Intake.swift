@@ -56,6 +56,8 @@ package final class Intake: WorkerComponent {
             message = if let decoded = entry.message { decoded } else { try context.decode(delivery) }
         } catch {
             let lacksKey = error.envelopeFault == .cipher(isTemporary: true)
+            // Later messages are parked while it waits for its key.
+            parts.lines.parking.releasePlace(of: delivery)
             if lacksKey, await KeyWait(resources: parts.runs.resources).untilKeyArrives(for: delivery) {
                 return await handle(entry, lane: index, in: task)
             }
