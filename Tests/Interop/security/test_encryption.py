@@ -321,7 +321,7 @@ def test_a_message_that_waits_for_its_key_does_not_block_a_rate_limited_backlog(
     """)
     worker = proj.start("-c", "1", KEYS=str(older))
     proj.run("call", "limited", "--args", '["late"]', KEYS=str(newer))
-    eventually(lambda: f"the key {key}" in worker.log(), what="the report of the missing key")
+    worker.wait_for_log(f"the key {key}")
     for number in range(20):
         proj.send("limited", number)
     assert [fact[0] for fact in proj.noted("ran", 20)] == list(range(20))

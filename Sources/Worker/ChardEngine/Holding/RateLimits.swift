@@ -39,7 +39,10 @@ package final class RateLimits: Sendable {
         return Limit(task: known.task.name, rate: rate, scope: known.rules.rateLimitScope)
     }
 
-    var isOverridden: Bool { hasOverrides.load(ordering: .relaxed) }
+    /// Whether a task of these lanes has a limit, or may have got one while the worker runs.
+    func mayApply(in lanes: [Lane]) -> Bool {
+        hasOverrides.load(ordering: .relaxed) || lanes.contains(where: \.hasRateLimits)
+    }
 
     /// What holds for a task now.
     ///

@@ -135,7 +135,7 @@ final class LineFinder: EngineComponent {
     // MARK: Without Redis
 
     private func lookAtIndex(_ lanes: [Lane]) async throws {
-        let hasLimits = lanes.contains(where: \.hasRateLimits) || lines.permits.rates.isOverridden
+        let hasLimits = lines.permits.rates.mayApply(in: lanes)
         let (hasIndex, isDeclared, next) = state.withLock { ($0.hasIndex, $0.hasDeclaredIndex, $0.nextLook) }
         guard broker.connection.problem == nil, hasLimits || hasIndex != false,
             !lines.table.isEmpty || clock.now >= next

@@ -38,7 +38,10 @@ final class Parking: EngineComponent {
     private let assignments = Mutex(Assignments())
 
     init(_ resources: EngineResources, _ flow: FlowState, _ table: LineTable, _ rates: RateLimits) {
-        (self.resources, self.flow, self.table, self.rates) = (resources, flow, table, rates)
+        self.resources = resources
+        self.flow = flow
+        self.table = table
+        self.rates = rates
     }
 
     /// The line must count them as on their way already. The caller holds the table's lock, so this only queues them.
@@ -57,8 +60,7 @@ final class Parking: EngineComponent {
     func keepOrderIfNeeded() {
         let rules = pool.lanes.all.lazy.flatMap(\.tasks.values).compactMap(\.rules.flow)
         let hasLimit = rules.contains { $0.concurrency != nil || $0.throttle != nil }
-        let hasRateLimit = rates.isOverridden || pool.lanes.all.contains(where: \.hasRateLimits)
-        if hasLimit || hasRateLimit || !flow.overrides.isEmpty { keepOrder() }
+        if hasLimit || rates.mayApply(in: pool.lanes.all) || !flow.overrides.isEmpty { keepOrder() }
     }
 
     func keepOrder() {

@@ -117,7 +117,9 @@ package final class Screening: EngineComponent {
     private func screen(_ candidates: [Candidate], lane: Int, firstWaiting: Int) async {
         var staying = staying.withLock { $0.removeValue(forKey: lane) } ?? Staying()
         staying.forget(before: firstWaiting)
-        var (leaving, found, crowded) = ([Leaving](), [Int: PriorityDispatch.Finding](), OrderedSet<FlowLine>())
+        var leaving: [Leaving] = []
+        var found: [Int: PriorityDispatch.Finding] = [:]
+        var crowded: OrderedSet<FlowLine> = []
         for (number, entry) in candidates {
             guard let run = intake.slotlessRun(of: entry, lane: lane) else { continue }
             if let isOrdered = await isStoppedByGate(run) {
