@@ -204,8 +204,8 @@ let tests: Layers = [
         """,
         "ChardShardingTests": "ChardSharding",
         "ChardTenantStoreIntegrationTests": """
-        CeleryProtocol ChardAIClients ChardPostgres ChardRedis ChardSharding ChardTenantStore ChardTestPorts
-        ChardTestPrograms ChardTestWaiting Logging
+        CeleryProtocol ChardAI ChardAIClients ChardAITesting ChardPostgres ChardRedis ChardSharding ChardTenantStore
+        ChardTestPorts ChardTestPrograms ChardTestRandom ChardTestWaiting Logging
         """,
         "ChardTenantStoreTests": """
         CeleryProtocol ChardAIClients ChardAITesting ChardPostgres ChardSharding ChardTenantStore Logging

@@ -22,8 +22,7 @@ package final class Relay: HealthSource {
         self.celery = celery
         self.interval = interval
         logger = celery.logger
-        var options = PostgresPoolOptions(size: 1, acquireTimeout: .seconds(30))
-        options.preparesStatements = false
+        let options = PostgresPoolOptions(size: 1, acquireTimeout: .seconds(30))
         table = OutboxTable(pool: PostgresPool(url, options: options, logger: celery.logger))
         lockPool = PostgresPool(url, options: options, logger: celery.logger)
         status = RelayStatus(logger: celery.logger)

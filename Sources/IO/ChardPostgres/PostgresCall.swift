@@ -13,9 +13,9 @@ struct PostgresCall: Sendable {
     let timeout: Duration
     let waiter: PostgresWaiter<[PostgresRows]>
 
-    func makeExchange(endpoint: String) -> any PostgresExchange {
+    func makeExchange(endpoint: String, settings: PostgresEncodedStatement?) -> any PostgresExchange {
         switch work {
-        case .statements(let statements): PostgresPipelineExchange(statements, endpoint: endpoint)
+        case .statements(let statements): PostgresPipelineExchange(statements, settings: settings, endpoint: endpoint)
         case .script(let sql): PostgresScriptExchange(sql, endpoint: endpoint)
         case .copy(let sql, let feed): PostgresCopyExchange(sql, feed, endpoint: endpoint)
         }

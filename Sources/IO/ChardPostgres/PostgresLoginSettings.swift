@@ -27,24 +27,7 @@ struct PostgresLoginSettings {
         if PostgresURL.variable("PGGSSENCMODE") == nil { list.append(("gssencmode", "disable")) }
         list += [("keepalives_idle", "15"), ("keepalives_interval", "5"), ("keepalives_count", "3")]
         list.append(("tcp_user_timeout", "20000"))
-        var given = url.parameters
-        if !options.settings.isEmpty {
-            // Of two values for a setting the server takes the last, and Chard depends on its own.
-            let theirs = given["options"] ?? PostgresURL.variable("PGOPTIONS")
-            given["options"] = (theirs.map { "\($0) " } ?? "") + serverOptions
-        }
+        let given = url.parameters
         return list.filter { given[$0.0] == nil } + given.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-    }
-
-    private var serverOptions: String {
-        options.settings.sorted { $0.key < $1.key }.map { "-c \($0.key)=\(escape($0.value))" }.joined(separator: " ")
-    }
-
-    /// The server splits at spaces that have no backslash before them.
-    private func escape(_ value: String) -> String {
-        value.reduce(into: "") { text, character in
-            if character.isWhitespace || character == "\\" { text.append("\\") }
-            text.append(character)
-        }
     }
 }

@@ -67,10 +67,11 @@ package final class PostgresPool: Sendable {
     ///
     /// - Throws: Also when the COMMIT fails: `mayHaveHappened` tells whether the transaction may stand nevertheless.
     package nonisolated(nonsending) func transaction<Result: Sendable>(
+        begin: String = "BEGIN",
         _ body: (PostgresConnection) async throws -> Result
     ) async throws -> Result {
         try await withConnection { connection in
-            _ = try await connection.query("BEGIN")
+            _ = try await connection.query(begin)
             let result: Result
             do {
                 result = try await body(connection)

@@ -15,9 +15,8 @@ package struct PostgresPoolOptions: Sendable {
     package var idleTimeout: Duration = .seconds(300)
     /// How many calls may wait for their turn; more throw `.poolExhausted` at once. Default 100,000.
     package var maxWaitingCalls = 100_000
-    /// Whether statements that repeat are prepared. A transaction pooler such as PgBouncer may need `false`. Default true.
-    package var preparesStatements = true
-    /// Server settings of every connection, such as `search_path` or `synchronous_commit`.
+    /// Server settings of every connection, such as `search_path` or `synchronous_commit`. Behind a pooler, they hold
+    /// in each transaction that begins with a query or a pipeline.
     package var settings: [String: String]
 
     package init(

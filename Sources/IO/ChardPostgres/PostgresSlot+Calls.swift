@@ -19,7 +19,8 @@ extension PostgresSlot {
     /// Begins a call, unless its task does not wait any more.
     func begin(_ call: PostgresCall, now: MonotonicTime) {
         guard case .ready(let link) = phase, call.waiter.begin() else { return }
-        let exchange = call.makeExchange(endpoint: url.endpoint)
+        let needsSettings = session?.isPooled == true && link.transactionStatus == PQTRANS_IDLE
+        let exchange = call.makeExchange(endpoint: url.endpoint, settings: needsSettings ? transactionSettings : nil)
         active = PostgresActiveCall(exchange, waiter: call.waiter, timeout: call.timeout, now: now)
         advance(link, now: now)
     }
@@ -42,6 +43,7 @@ extension PostgresSlot {
         case .done(let outcome):
             active = nil
             call.finish(outcome)
+            if let setup { finishSetUp(setup.rows, outcome, now: now) }
         case .unusable(var error):
             active = nil
             error.mayHaveHappened = true

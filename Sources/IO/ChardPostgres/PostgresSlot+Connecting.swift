@@ -5,8 +5,7 @@ internal import Logging
 extension PostgresSlot {
     private var connectTimeout: Duration { url.connectTimeout ?? options.connectTimeout }
 
-    /// Whether commits waited for a replica when this connection was opened.
-    var isSynchronous: Bool { (try? setup?.rows.first?.first?.bool(0)) ?? false }
+    var isSynchronous: Bool { session?.isSynchronous ?? false }
 
     /// Starts to open a connection.
     func connect(now: MonotonicTime) {
@@ -53,7 +52,6 @@ extension PostgresSlot {
         case PGRES_POLLING_OK where link.becomeNonBlocking():
             phase = .ready(link)
             hasChanged = true
-            dispatcher.connected()
             setUp(link, now: now)
             logger.debug("connected to PostgreSQL at \(url.endpoint), server process \(link.serverProcess)")
         case PGRES_POLLING_OK, PGRES_POLLING_FAILED:
@@ -63,16 +61,25 @@ extension PostgresSlot {
         }
     }
 
-    /// Lets the server stop a statement within seconds when this process is gone or has given up the connection; else
-    /// it would run on to its end and keep its locks. PostgreSQL knows that since version 14.
     private func setUp(_ link: PostgresLink, now: MonotonicTime) {
-        let setting = "client_connection_check_interval"
-        var script = "SELECT current_setting('synchronous_standby_names') <> ''"
-        if link.serverVersion >= 140_000, options.settings[setting] == nil { script += "; SET \(setting) = '2s'" }
-        let exchange = PostgresScriptExchange(script, endpoint: url.endpoint)
+        let exchange = PostgresScriptExchange(PostgresSession.script(for: link, options), endpoint: url.endpoint)
         setup = exchange
         active = PostgresActiveCall(exchange, waiter: nil, timeout: options.connectTimeout, now: now)
         advance(link, now: now)
+    }
+
+    /// A connection without its settings is not used.
+    func finishSetUp(_ answers: [PostgresRows], _ outcome: Result<[PostgresRows], PostgresError>, now: MonotonicTime) {
+        setup = nil
+        session = PostgresSession(answers)
+        if let session {
+            cache = PostgresStatementCache(isEnabled: !session.isPooled)
+            dispatcher.connected()
+        } else if case .failure(let error) = outcome {
+            failConnecting(error, now: now)
+        } else {
+            failConnecting("unexpected replies", now: now)
+        }
     }
 
     private func failConnecting(_ link: PostgresLink, now: MonotonicTime) {

@@ -27,14 +27,17 @@ final class PostgresSlot: ReactorSource {
     unowned var dispatcher: PostgresDispatcher!
 
     var phase = Phase.closed
-    var cache: PostgresStatementCache
+    var cache = PostgresStatementCache(isEnabled: false)
+    /// Nil until the first call on the current connection has ended.
+    var session: PostgresSession?
+    let transactionSettings: PostgresEncodedStatement?
     /// Whose turn it is, while it is somebody's.
     var turn: PostgresTurn?
     private var lastTurn: UInt64 = 0
     /// Calls of the turn that wait for the one before.
     var pending = Deque<PostgresCall>()
     var active: PostgresActiveCall?
-    /// The first call on the current connection.
+    /// The first call on the current connection, while it runs.
     var setup: PostgresScriptExchange?
     /// A request to cancel that the server has not taken yet, and until when it has time.
     var canceller: (PostgresCanceller, limit: MonotonicTime)?
@@ -51,7 +54,7 @@ final class PostgresSlot: ReactorSource {
         self.logger = logger
         self.waker = waker
         resolver = HostResolver(waker: waker)
-        cache = PostgresStatementCache(isEnabled: options.preparesStatements)
+        transactionSettings = PostgresSession.transactionSettings(options)
     }
 
     /// Asks anew where the server is, which may have moved.
@@ -166,7 +169,9 @@ final class PostgresSlot: ReactorSource {
     /// Gives up the connection, whatever it does.
     func drop() {
         phase = .closed
-        cache = PostgresStatementCache(isEnabled: options.preparesStatements)
+        cache = PostgresStatementCache(isEnabled: false)
+        session = nil
+        setup = nil
         canceller = nil
         hasChanged = true
     }

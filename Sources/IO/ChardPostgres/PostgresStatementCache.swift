@@ -1,3 +1,5 @@
+import ChardIO
+
 /// The statements that are prepared on one connection.
 ///
 /// A statement is prepared when it comes for the second time, so that those that come once (DDL) cost nothing. When the
@@ -8,7 +10,6 @@ struct PostgresStatementCache {
     private let isEnabled: Bool
     private var names: [PostgresEncodedStatement.Key: String] = [:]
     private var seenOnce: Set<PostgresEncodedStatement.Key> = []
-    private var lastNumber = 0
     /// Whether the server still has statements that are not wanted any more.
     private(set) var needsClearing = false
 
@@ -22,8 +23,8 @@ struct PostgresStatementCache {
     init(isEnabled: Bool = true) { self.isEnabled = isEnabled }
 
     mutating func way(for key: PostgresEncodedStatement.Key) -> Way {
-        guard isEnabled else { return .once }
         if let name = names[key] { return .prepared(name: name) }
+        guard isEnabled, !needsClearing else { return .once }
         guard seenOnce.contains(key) else {
             if seenOnce.count >= Self.capacity { seenOnce.removeAll() }
             seenOnce.insert(key)
@@ -33,8 +34,9 @@ struct PostgresStatementCache {
             needsClearing = true
             return .once
         }
-        lastNumber += 1
-        return .prepare(name: "chard\(lastNumber)")
+        // Named by its content, so that it cannot mean another statement in a session that is shared after all.
+        let hash = Digest.sha256(Array("\(key.types) \(key.sql)".utf8))
+        return .prepare(name: "chard_" + Digest.hex(hash.prefix(16)))
     }
 
     /// The server has prepared it.

@@ -30,7 +30,7 @@ struct PostgresTLSTests {
     @Test func olderSpellingsAndServerOptions() throws {
         #expect(try sent("ssl=true")["sslmode"] == "require")
         #expect(try sent("sslmode=verify-full&ssl=true")["sslmode"] == "verify-full")
-        #expect(try sent("options=-c%20b%3D2")["options"] == "-c b=2 -c a=1")
+        #expect(try sent("options=-c%20b%3D2")["options"] == "-c b=2")
     }
 
     @Test(arguments: ["sslmod=require", "ssl=yes", "client_encoding=LATIN1", "connect_timeout=x", "sslcrl=%00"])

@@ -54,12 +54,12 @@ struct PostgresURLTests {
         #expect(error?.description.contains("hid") == false)
     }
 
-    @Test func settingsAreEscapedForTheServer() throws {
+    @Test func settingsAreNotSentAtLogin() throws {
         let url = try PostgresURL("postgres://u:p@h/d")
         let options = PostgresPoolOptions(settings: ["search_path": "a, b\\c", "work_mem": "1MB"])
         let list = PostgresLoginSettings(url: url, options: options).list(addresses: ["10.0.0.1", "::1"])
         func value(_ name: String) -> [String] { list.filter { $0.name == name }.map(\.value) }
-        #expect(value("options") == ["-c search_path=a,\\ b\\\\c -c work_mem=1MB"])
+        #expect(value("options").isEmpty, "PgBouncer rejects them")
         #expect(value("host") == ["h,h"] && value("hostaddr") == ["10.0.0.1,::1"])
     }
 

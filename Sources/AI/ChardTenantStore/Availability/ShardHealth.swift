@@ -77,7 +77,7 @@ package final class ShardHealth: Sendable {
                     statementTimeout: .seconds(10),
                     settings: ["application_name": "chard probe"]
                 )
-                (options.idleTimeout, options.preparesStatements) = (.seconds(5), false)
+                options.idleTimeout = .seconds(5)
                 let silent = Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() }
                 let pool = PostgresPool(url, options: options, logger: silent)
                 opened = pool

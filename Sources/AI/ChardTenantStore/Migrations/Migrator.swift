@@ -15,23 +15,19 @@ package struct Migrator: Sendable {
     /// - Returns: The names of the steps that were run now.
     /// - Throws: `TenantError.newerSchema`, `TenantError.conflict`, or `PostgresError`.
     package func run() async throws -> [String] {
-        try await pool.withConnection { connection in
-            _ = try await connection.query(
-                "SELECT pg_advisory_lock(\(AdvisoryLock.migrations), 0)",
-                timeout: .seconds(600)
-            )
-            do {
-                let names = try await applyMissing(on: connection)
-                try await unlock(connection)
-                return names
-            } catch {
-                try? await unlock(connection)
-                throw error
-            }
+        var names: [String] = []
+        while let name = try await pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED", applyNext) {
+            names.append(name)
         }
+        return names
     }
 
-    private func applyMissing(on connection: PostgresConnection) async throws -> [String] {
+    /// The lock lasts for one transaction, because a pooler would pass a session's lock on to other clients.
+    private func applyNext(on connection: PostgresConnection) async throws -> String? {
+        _ = try await connection.query(
+            "SELECT pg_advisory_xact_lock(\(AdvisoryLock.migrations), 0)",
+            timeout: .seconds(600)
+        )
         try await ExistingTable.check(on: connection, at: pool.url)
         try await connection.script(
             """
@@ -46,17 +42,12 @@ package struct Migrator: Sendable {
         guard current <= Migration.all.count else {
             throw TenantError.newerSchema(server: pool.url.endpoint, found: current, known: Migration.all.count)
         }
-        let missing = Migration.all.filter { $0.version > current }
-        for step in missing {
-            // Names are of this source, never of a user.
-            let note = "INSERT INTO chard.migrations (version, name) VALUES (\(step.version), '\(step.name)')"
-            try await connection.script("BEGIN;\n\(step.sql);\n\(note);\nCOMMIT", timeout: .seconds(600))
-        }
-        return missing.map(\.name)
-    }
-
-    private func unlock(_ connection: PostgresConnection) async throws {
-        // After a failed script the session is still inside its transaction.
-        try await connection.script("ROLLBACK; SELECT pg_advisory_unlock(\(AdvisoryLock.migrations), 0)")
+        guard let step = Migration.all.first(where: { $0.version > current }) else { return nil }
+        try await connection.script(step.sql, timeout: .seconds(600))
+        _ = try await connection.query(
+            "INSERT INTO chard.migrations (version, name) VALUES ($1, $2)",
+            [.int(step.version), .text(step.name)]
+        )
+        return step.name
     }
 }

@@ -1,8 +1,6 @@
 import ChardPostgres
 
 extension MoveServer {
-    /// Set in each transaction, because a pooler may drop the settings of a login.
-    ///
     /// Values get one exact text form on both servers. A policy that would hide rows causes an error. Commits are
     /// durable. The triggers of `MoveWatch` ignore the mover.
     private static let settings: PostgresStatement = """
@@ -25,8 +23,8 @@ extension MoveServer {
     }
 
     func transaction<Result: Sendable>(_ body: (PostgresConnection) async throws -> Result) async throws -> Result {
-        try await pool.transaction { connection in
-            _ = try await connection.pipeline(["SET TRANSACTION ISOLATION LEVEL READ COMMITTED", Self.settings])
+        try await pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED") { connection in
+            _ = try await connection.pipeline([Self.settings])
             return try await body(connection)
         }
     }

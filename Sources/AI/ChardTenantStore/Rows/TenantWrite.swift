@@ -10,8 +10,7 @@ struct TenantWrite: Sendable {
     let tenant: Int
     let task: String
 
-    /// For the transaction that it begins. The role was asked for at login, but a pooler may have dropped that, and then no
-    /// guard would hold.
+    /// For the transaction that it begins. It sets the role too, so that isolation rests on nothing in the session.
     static func setTenant(_ tenant: Int) -> PostgresStatement {
         PostgresStatement(
             "SELECT set_config('chard.tenant_id', $1, true), set_config('role', 'chard_tenant', true)",

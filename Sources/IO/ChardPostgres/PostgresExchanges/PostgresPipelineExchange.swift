@@ -17,7 +17,9 @@ final class PostgresPipelineExchange: PostgresExchange {
         case sync
     }
 
-    private let statements: [PostgresEncodedStatement]
+    private var statements: [PostgresEncodedStatement]
+    /// Where the settings were inserted. The caller does not get their answer.
+    private var settingsIndex: Int?
     private let endpoint: String
     private var sent = 0
     private var isBegun = false
@@ -30,10 +32,17 @@ final class PostgresPipelineExchange: PostgresExchange {
     private var rows: [PostgresRows] = []
     private var failure: PostgresError?
 
-    init(_ statements: [PostgresEncodedStatement], endpoint: String) {
+    /// - Parameter settings: Runs first in the transaction that the statements begin.
+    init(_ statements: [PostgresEncodedStatement], settings: PostgresEncodedStatement?, endpoint: String) {
         self.statements = statements
         self.endpoint = endpoint
-        rows.reserveCapacity(statements.count)
+        if let settings {
+            // BEGIN cannot choose the isolation level after a query.
+            let index = statements.first?.sql.hasPrefix("BEGIN") == true ? 1 : 0
+            self.statements.insert(settings, at: index)
+            settingsIndex = index
+        }
+        rows.reserveCapacity(self.statements.count)
     }
 
     func advance(_ link: PostgresLink, _ cache: inout PostgresStatementCache) -> PostgresProgress {
@@ -41,6 +50,7 @@ final class PostgresPipelineExchange: PostgresExchange {
             try send(link, &cache)
             guard try receive(link, &cache) else { return .waiting }
             if let failure { return .done(.failure(failure)) }
+            if let settingsIndex { rows.remove(at: settingsIndex) }
             return .done(.success(rows))
         } catch {
             return .unusable(error)

@@ -40,15 +40,13 @@ extension Dependency {
     /// A connection for checks only, so that slow pages do not look like a failing server.
     package static func pool(_ url: PostgresURL) -> PostgresPool {
         let limit = DependencyWatch.callTimeout
-        var options = PostgresPoolOptions(
+        let options = PostgresPoolOptions(
             size: 1,
             acquireTimeout: limit,
             connectTimeout: limit,
             statementTimeout: limit,
             settings: ["application_name": "chard monitor"]
         )
-        // The URL may lead to PgBouncer.
-        options.preparesStatements = false
         return PostgresPool(url, options: options, logger: Logger(label: "checks") { _ in SwiftLogNoOpLogHandler() })
     }
 
