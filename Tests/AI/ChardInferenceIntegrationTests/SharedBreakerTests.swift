@@ -87,6 +87,21 @@ struct SharedBreakerTests {
         }
     }
 
+    @Test func oneWorkerEndsTheWaitForAll() async throws {
+        let workers = try workers(3, openFor: .seconds(3600))
+        defer { for worker in workers { worker.redis.close() } }
+        for _ in 0..<20 { workers[0].breaker.record(success: false) }
+        try await eventually("the breaker is open in Redis") {
+            await workers[1].breaker.refresh()
+            return workers[1].breaker.view.phase != .closed
+        }
+        // This worker has not read the open breaker yet.
+        await workers[2].breaker.allowProbe()
+        #expect(await workers[1].breaker.takeProbe() != nil)
+        await workers[2].breaker.allowProbe()
+        #expect(await workers[2].breaker.takeProbe() == nil)
+    }
+
     @Test func withoutRedisAWorkerGoesByItsOwnCounts() async throws {
         let redis = RedisClient(url: try RedisURL("redis://127.0.0.1:1/0"))
         defer { redis.close() }

@@ -523,6 +523,15 @@ def test_the_breaker_opens_for_all_workers_and_closes_after_one_probe(start, sen
     assert breaker(redis, start, models[0]) == "closed"
 
 
+def test_a_restarted_instance_does_not_wait_for_its_breaker(start, send, models):
+    worker = start(breaker={"min_calls": 1, "open_for": "1h"}, instances=[models[0].url], retry={"max_retries": 0})
+    models[0].kill()
+    assert not answers(send, worker)
+    worker.wait_for_log(re_open(models[0]), WAIT)
+    models[0].start()
+    eventually(lambda: answers(send, worker), WAIT, every=0.1, what="the breaker to close")
+
+
 def re_open(server):
     return f"circuit breaker for {server.url} opened"
 

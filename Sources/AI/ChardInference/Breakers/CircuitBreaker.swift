@@ -84,6 +84,13 @@ package struct CircuitBreaker: Sendable, Hashable, Codable {
         }
     }
 
+    /// Makes the probe due now. Returns false if the breaker is not waiting for that.
+    package mutating func allowProbe(now: Int64) -> Bool {
+        guard case .open(let until) = phase, until > now else { return false }
+        phase = .open(until: now)
+        return true
+    }
+
     private mutating func open(now: Int64, _ settings: BreakerSettings) {
         phase = .open(until: now + settings.openFor.milliseconds)
         buckets = []

@@ -67,6 +67,11 @@ final class SharedBreaker: Sendable {
         }
     }
 
+    /// Ends the wait of an open breaker, for all workers.
+    func allowProbe() async {
+        _ = await change { breaker, now in breaker.allowProbe(now: now) }
+    }
+
     /// Reads what other workers have made of it.
     func refresh() async {
         guard let store else { return }

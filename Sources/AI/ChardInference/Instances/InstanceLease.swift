@@ -8,6 +8,7 @@ struct InstanceLease: Sendable {
     /// - Parameter success: What the call says of the instance; nil: nothing.
     func end(success: Bool?) async {
         pool.release(member)
+        if success == false { member.callFailed() }
         if let probe {
             await member.breaker.endProbe(probe, success: success)
         } else if let success {

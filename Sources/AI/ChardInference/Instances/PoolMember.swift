@@ -39,6 +39,7 @@ final class PoolMember: Sendable {
     let loadTimeout: Duration
     private let state = Mutex(Findings())
     private let waiting = Mutex(Waiting())
+    private let checks = SingleFlight<Void, Never>()
 
     init(number: Int, server: any ModelServer, breaker: SharedBreaker, loadTimeout: Duration = .zero) {
         self.loadTimeout = loadTimeout
@@ -67,11 +68,23 @@ final class PoolMember: Sendable {
     /// - Parameter age: A check that ended within this time counts.
     func check(ifOlderThan age: Duration = .zero) async {
         if let checked = findings.checked, age > .zero, checked.advanced(by: age) > .now { return }
+        _ = try? await checks.value(for: "") { _ in await self.runCheck() }
+    }
+
+    /// Starts a health check, which tells an outage from a server that is up but fails calls. The periodic checks can
+    /// miss a short outage.
+    func callFailed() {
+        if findings.isHealthy != false { Task { await self.check() } }
+    }
+
+    private func runCheck() async {
         do {
-            let models = try await server.models()
-            state.withLock {
-                $0 = Findings(isHealthy: true, checked: .now, models: Dictionary(grouping: models, by: ModelName.key))
+            let models = Dictionary(grouping: try await server.models(), by: ModelName.key)
+            let wasDown = state.withLock { findings in
+                defer { findings = Findings(isHealthy: true, checked: .now, models: models) }
+                return findings.isHealthy == false
             }
+            if wasDown { await breaker.allowProbe() }
         } catch is CancellationError {
             return
         } catch {
