@@ -82,6 +82,7 @@ struct Chard: AsyncParsableCommand {
     static func main() async {
         OwnProcess.actAsInitIfFirst()
         ProcessImage.rememberPath()
+        StandardOutput.flushEachLine()
         WorkerConfiguration.register(sections: Sections.all)
         do {
             let (given, variables) = (Array(CommandLine.arguments.dropFirst()), ProcessInfo.processInfo.environment)
@@ -97,8 +98,8 @@ struct Chard: AsyncParsableCommand {
             } else {
                 try command.run()
             }
-            guard fflush(nil) == 0 else {
-                throw CeleryError.notRunning("cannot write the output: \(String(cString: strerror(errno)))")
+            if let reason = StandardOutput.finish() {
+                throw CeleryError.notRunning("cannot write the output: \(reason)")
             }
             await PythonApp.current?.finishCommand()
         } catch {

@@ -29,6 +29,7 @@ extension Celery {
     /// Reads the command line of a worker program, runs `body` and ends the process.
     package static func runProgram(_ body: (WorkerCommand) async throws -> Void) async -> Never {
         OwnProcess.actAsInitIfFirst()
+        StandardOutput.flushEachLine()
         do {
             // The word is optional, so that the program can replace `chard` in a service's command.
             var words = Array(CommandLine.arguments.dropFirst())

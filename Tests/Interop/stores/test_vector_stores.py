@@ -74,7 +74,7 @@ def test_a_killed_rebalance_goes_on(stores, command):
     rebalance = command(both, "rebalance")
     eventually(lambda: sum(map(len, stores["two"].everything().values())) > 100, what="points at the new store")
     rebalance.kill()
-    rebalance.communicate()
+    assert rebalance.communicate()[0], "the steps before the kill were not written to the pipe"
     status = json.loads(command.run(both, "status", "--json"))
     assert status["pending"]["stores"] == ["one", "two"], "the kill came too late to show anything"
     assert "with its original settings" in command.run({"two": {}, "one": {}}, "rebalance", status=1)

@@ -38,7 +38,6 @@ struct EventsCommand: AsyncParsableCommand {
             } else if let line = lines.text(event) {
                 print(line)
             }
-            fflush(nil)
         }
     }
 }

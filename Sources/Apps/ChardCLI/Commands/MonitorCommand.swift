@@ -71,7 +71,6 @@ struct MonitorCommand: AsyncParsableCommand {
             logger: celery.logger
         ) { url in
             print("The monitor is at \(url)")
-            fflush(nil)
             ServiceManager.notifyReady()
             listening.continuation.yield(url)
         }

@@ -43,11 +43,11 @@ struct RemoteOptions: ParsableArguments {
             if command == "stack" {
                 replies = try await StackInspection.ask(celery.control, arguments, options)
                 for reply in replies where !isJSON {
-                    Self.show(ReplyText.chat(reply.node, StackInspection.text(of: reply.value), showsReply: true))
+                    print(ReplyText.chat(reply.node, StackInspection.text(of: reply.value), showsReply: true))
                 }
             } else {
                 replies = try await celery.control.broadcast(command, arguments: arguments, options) { reply in
-                    if !isJSON { Self.show(ReplyText.chat(reply.node, reply.value, showsReply: showsReply)) }
+                    if !isJSON { print(ReplyText.chat(reply.node, reply.value, showsReply: showsReply)) }
                 }
             }
         } catch {
@@ -68,12 +68,6 @@ struct RemoteOptions: ParsableArguments {
         }
         guard !replies.isEmpty else { throw Self.unavailable("No nodes replied within time constraint") }
         return replies
-    }
-
-    /// Prints at once: it may stand in a pipe.
-    private static func show(_ text: String) {
-        print(text)
-        fflush(nil)
     }
 
     private static func unavailable(_ text: String) -> ExitCode {

@@ -139,7 +139,5 @@ struct BeatBackfillCommand: AsyncParsableCommand {
             )
         case .waiting(let blocker): StandardError.write("waiting: \(blocker)")
         }
-        // The command may wait for hours.
-        fflush(nil)
     }
 }

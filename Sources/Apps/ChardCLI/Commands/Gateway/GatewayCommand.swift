@@ -51,7 +51,6 @@ struct GatewayCommand: AsyncParsableCommand {
             let server = try GatewayServer(celery: celery, settings: chosen)
             try await server.run { url in
                 print("The gateway is at \(url)")
-                fflush(nil)
                 ServiceManager.notifyReady()
                 companion?.begin(server.health, answeringAt: url)
                 restarts = await Self.waitForEnd(signals, server.health, celery: celery)

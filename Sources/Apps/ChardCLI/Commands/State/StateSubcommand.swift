@@ -63,7 +63,6 @@ extension StateSubcommand {
                     or: words.joined(separator: "  ")
                 )
             }
-            fflush(nil)
         }
     }
 }
