@@ -140,6 +140,23 @@ def test_documents_are_found_by_what_they_mean(stores, tenants):
     assert [match["id"] for match in found].count("frost") == 1 and found[0]["score"] == pytest.approx(1, abs=1e-3)
 
 
+def test_an_index_task_id_can_be_used_again(wrong_input, tenants):
+    notes, task_id = {"tenant_id": tenants[0], "collection": "reused"}, str(uuid.uuid4())
+
+    def index(text):
+        result = wrong_input.send("index", task_id, documents=[text], **notes)
+        try:
+            return result.get(timeout=WAIT)["rows"]
+        finally:
+            result.forget()
+
+    assert [index(text) for text in ("monday", "tuesday", "tuesday")] == [1, 1, 0]
+    matches = wrong_input.send("search", text="day", **notes).get(timeout=WAIT)["matches"]
+    assert sorted(match["document"] for match in matches) == ["monday", "tuesday"]
+    rows = wrong_input.send("query", tenant_id=tenants[0], contains={"collection": "reused"}).get(timeout=WAIT)["rows"]
+    assert {row["data"]["id"]: row["data"]["text"] for row in rows} == {match["id"]: match["document"] for match in matches}
+
+
 def test_deleting_a_tenant_leaves_nothing_of_it(stores, tenants):
     ask = stores()
     for tenant in tenants:
@@ -211,8 +228,8 @@ def wrong_input(services, sections, tmp_path_factory):
     app.send_task("data.processing.index", kwargs={"tenant_id": 7, "collection": "dimension", "documents": ["x"]}).get(timeout=WAIT)
 
     class Sender:
-        def send(self, task, **kwargs):
-            return app.send_task(f"data.processing.{task}", kwargs=kwargs)
+        def send(self, task, task_id=None, **kwargs):
+            return app.send_task(f"data.processing.{task}", kwargs=kwargs, task_id=task_id)
 
     yield Sender()
     workers.end()

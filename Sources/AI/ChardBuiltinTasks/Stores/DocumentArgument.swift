@@ -14,9 +14,9 @@ struct DocumentArgument {
 
     /// - Parameters:
     ///   - index: Where it stands, for the error.
-    ///   - task: The id of the task, of which a document without an id gets its own.
+    ///   - write: Identifies the task and its arguments. A document without an ID gets one that starts with this.
     /// - Throws: `ExceptionRecord`: a Python `ValueError` that names the place.
-    init(_ value: CeleryValue, at index: Int, task: String) throws {
+    init(_ value: CeleryValue, at index: Int, write: String) throws {
         func wrong(_ reason: String) -> ExceptionRecord { .valueError("documents[\(index)]: \(reason)") }
         let map: CeleryMap
         switch value {
@@ -32,7 +32,7 @@ struct DocumentArgument {
             throw wrong("the text has \(text.utf8.count) bytes, but the limit is \(Self.maxBytes); split it")
         }
         switch map["id"] {
-        case nil, .null: id = "\(task)-\(index)"
+        case nil, .null: id = "\(write)-\(index)"
         case .string(let given) where !given.isEmpty: id = given
         default: throw wrong("id must be a non-empty string")
         }

@@ -1,4 +1,5 @@
 import CeleryWorker
+import ChardIO
 import ChardTenantStore
 
 /// `data.processing.index(tenant_id, collection, documents, model=None, agent_id=None)` embeds documents, keeps their
@@ -44,13 +45,22 @@ struct IndexTask: CeleryTask {
         case agentID = "agent_id"
     }
 
+    /// The same when the task is repeated, but not when its ID is used again with other arguments.
+    private func writeID(task: String) -> String {
+        let content: CeleryValue = [
+            .string(collection), .array(documents), model.map(CeleryValue.string) ?? .null, agentID ?? .null,
+        ]
+        return "\(task)-\(Digest.hex(Digest.sha256(JSONWriter.bytes(content)).prefix(8)))"
+    }
+
     func run(_ stores: Stores, _ context: TaskContext) async throws -> Summary {
         guard (1...Self.maxDocuments).contains(documents.count) else {
             throw ExceptionRecord.valueError("pass 1 to \(Self.maxDocuments) documents, not \(documents.count)")
         }
         let name = try TenantCollection.name(collection, of: tenantID)
         let agent = try AgentArgument.id(agentID) ?? AgentArgument.none
-        let documents = try documents.enumerated().map { try DocumentArgument($1, at: $0, task: context.id) }
+        let write = writeID(task: context.id)
+        let documents = try documents.enumerated().map { try DocumentArgument($1, at: $0, write: write) }
         return try await context.attempt {
             let rows = try stores.rows(for: context.queue)
             let new = documents.map { NewTenantRow(agentID: agent, data: $0.row(in: collection)) }
@@ -62,7 +72,7 @@ struct IndexTask: CeleryTask {
             }
             // Vectors first: writing them again does no harm, and a row says that its document can be found.
             try await stores.vectors().upsert(points, into: name)
-            let count = try await rows.insert(new, tenant: tenantID, task: context.id)
+            let count = try await rows.insert(new, tenant: tenantID, task: write)
             return Summary(
                 tenantID: tenantID,
                 collection: collection,
