@@ -196,7 +196,8 @@ let tests: Layers = [
         "ChardAIClientsTests": "CeleryProtocol ChardAIClients ChardHTTP ChardIO ChardTestRandom ChardTestServers",
         "ChardAITests": "ChardAI ChardAITesting",
         "ChardBuiltinTasksTests": """
-        CeleryProtocol ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardTenantStore OrderedCollections
+        CeleryProtocol ChardAIClients ChardBuiltinTasks ChardInference ChardIO ChardTenantStore ChardTestServers Logging
+        OrderedCollections
         """,
         "ChardInferenceIntegrationTests": "ChardAIClients ChardHTTP ChardInference ChardRedis ChardTestWaiting Logging",
         "ChardInferenceTests": """
@@ -204,8 +205,8 @@ let tests: Layers = [
         """,
         "ChardShardingTests": "ChardSharding",
         "ChardTenantStoreIntegrationTests": """
-        CeleryProtocol ChardAI ChardAIClients ChardAITesting ChardPostgres ChardRedis ChardSharding ChardTenantStore
-        ChardTestPorts ChardTestPrograms ChardTestRandom ChardTestWaiting Logging
+        CeleryProtocol ChardAI ChardAIClients ChardAITesting ChardHTTP ChardPostgres ChardRedis ChardSharding
+        ChardTenantStore ChardTestPorts ChardTestPrograms ChardTestRandom ChardTestServers ChardTestWaiting Logging
         """,
         "ChardTenantStoreTests": """
         CeleryProtocol ChardAIClients ChardAITesting ChardPostgres ChardSharding ChardTenantStore Logging

@@ -22,6 +22,8 @@ extension HealthCheck {
         shards.stores.values.sorted { $0.name < $1.name }.map { store in
             HealthCheck("vectors:\(store.name)") {
                 try await store.check()
+                // The stores report their readiness without asking for the API key.
+                _ = try await store.describe("chard-health-check")
                 return ["address": .string(store.address)]
             }
         }
