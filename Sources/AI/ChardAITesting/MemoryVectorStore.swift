@@ -81,6 +81,10 @@ package final class MemoryVectorStore: VectorStore {
         }
     }
 
+    package func delete(where filter: VectorFilter, from collection: String) async throws {
+        try change(collection) { kept in kept.points = kept.points.filter { !filter.matches($0.value.metadata) } }
+    }
+
     package func count(_ collection: String) async throws -> Int {
         try change(collection) { $0.points.count }
     }

@@ -49,6 +49,11 @@ package struct VectorError: Error, Sendable, Hashable, CustomStringConvertible {
         VectorError(.unknownCollection(name), "there is no collection \"\(name)\"; add points to it first")
     }
 
+    static let emptyFilter = VectorError(
+        .badFilter,
+        "cannot delete by an empty filter, because it matches every document; add a condition, or drop the collection"
+    )
+
     static func wrongDimension(_ collection: String, expected: Int, given: Int) -> VectorError {
         VectorError(
             .wrongDimension(expected: expected, given: given),
@@ -59,7 +64,7 @@ package struct VectorError: Error, Sendable, Hashable, CustomStringConvertible {
 
     init(_ error: ServiceError, store: String) {
         switch error.code {
-        case .unreachable, .timedOut, .refused(500...504), .refused(429):
+        case .unreachable, .timedOut, .refused(500...504), .refused(507), .refused(429):
             self.init(.unreachable(store: store), "vector store \(store): \(error)")
         default: self.init(.refused(store: store), "vector store \(store): \(error)")
         }

@@ -20,6 +20,14 @@ package indirect enum VectorFilter: Sendable, Hashable {
 }
 
 extension VectorFilter {
+    /// Whether it, or any part of it, has no conditions.
+    var hasEmptyPart: Bool {
+        switch self {
+        case .all(let filters), .any(let filters): filters.isEmpty || filters.contains(where: \.hasEmptyPart)
+        default: false
+        }
+    }
+
     /// Throws when no store could carry it out: an empty list, a key that is not allowed, a number that is not finite,
     /// more than 256 conditions or 16 levels.
     func validate() throws(VectorError) {

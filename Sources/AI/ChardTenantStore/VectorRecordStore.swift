@@ -19,7 +19,7 @@ package protocol VectorRecordStore: Sendable {
     /// Creates the collection, or completes an interrupted creation. A different collection of that name is unchanged.
     func create(_ collection: String, like definition: CollectionDefinition) async throws
 
-    /// About `limit` keys. Following the cursors lists every record that exists throughout, at least once.
+    /// Up to about `limit` keys. Following the cursors lists every record that exists throughout, at least once.
     func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage
 
     /// The records that exist, in any order.

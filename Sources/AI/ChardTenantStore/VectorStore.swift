@@ -16,7 +16,7 @@ package protocol VectorStore: Sendable {
     /// Throws when it can't serve now.
     func check() async throws
 
-    /// All collections, in the order of their names.
+    /// All collections, in the order of their names. Those with named vectors are included, without a dimension.
     func collections() async throws -> [VectorCollection]
 
     /// nil when there is no such collection.
@@ -51,6 +51,9 @@ package protocol VectorStore: Sendable {
 
     /// Ids that are not there are no error.
     func delete(ids: [String], from collection: String) async throws
+
+    /// Deletes the points that a search with this filter could find. The filter is not empty.
+    func delete(where filter: VectorFilter, from collection: String) async throws
 
     func count(_ collection: String) async throws -> Int
 }

@@ -40,6 +40,15 @@ extension ChromaClient {
         _ = try await post(collectionPath(id, "delete"), body, "deleting records")
     }
 
+    /// `filter` is Chroma's `where`, as JSON.
+    package func delete(matching filter: JSONOutput, from id: String) async throws {
+        var body = JSONOutput()
+        body.raw(#"{"where":"#)
+        body.raw(filter)
+        body.raw("}")
+        _ = try await post(collectionPath(id, "delete"), body, "deleting records")
+    }
+
     package func count(_ id: String) async throws -> Int {
         let answer = try await get(collectionPath(id, "count"), "counting records")
         return try read(answer, "counting records") { try $0.int() }

@@ -6,6 +6,10 @@ import ChardIO
 /// It knows ids of collections, not names; see `ChromaVectorStore` for what remembers them. Every call throws
 /// `ServiceError`, or `CancellationError`. Source: the server's own `/openapi.json`.
 package struct ChromaClient: Sendable {
+    /// The most records that one request may write, name or list. It is Chroma Cloud's quota, and applies to every
+    /// server, because a server does not report its quotas.
+    package static let maxRecords = 300
+
     private let service: HTTPService
     /// The path of the database's collections.
     private let base: String
@@ -28,7 +32,7 @@ package struct ChromaClient: Sendable {
     }
 
     package func collections() async throws -> [ChromaCollection] {
-        let page = 1000
+        let page = Self.maxRecords
         var all: [ChromaCollection] = []
         while true {
             let answer = try await get("\(base)?limit=\(page)&offset=\(all.count)", "listing collections")

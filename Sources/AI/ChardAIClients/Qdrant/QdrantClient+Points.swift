@@ -18,6 +18,19 @@ extension QdrantClient {
         }
     }
 
+    /// `filter` is Qdrant's, as JSON.
+    package func delete(matching filter: JSONOutput, from collection: String) async throws {
+        var body = JSONOutput()
+        body.raw(#"{"filter":"#)
+        body.raw(filter)
+        body.raw("}")
+        try await indexing(collection) {
+            try await result("POST", path(collection, "/points/delete?wait=true"), body: body, "deleting points") {
+                try $0.skip()
+            }
+        }
+    }
+
     /// Exactly, not the estimate that Qdrant also has.
     package func count(_ collection: String) async throws -> Int {
         var body = JSONOutput()
@@ -42,33 +55,44 @@ extension QdrantClient {
         }
     }
 
-    /// One page of ids, in Qdrant's order, and where the next page begins; nil after the last.
+    /// One page of points without vectors, in Qdrant's order, and where the next page begins; nil after the last.
     ///
-    /// - Parameter offset: as the page before gave it, nil for the first.
-    package func ids(
+    /// - Parameters:
+    ///   - filter: Qdrant's, as JSON. Without one, the points have only their ids.
+    ///   - offset: as the page before gave it, nil for the first.
+    package func page(
         of collection: String,
+        filter: JSONOutput? = nil,
         offset: RawJSON?,
         limit: Int
-    ) async throws -> (ids: [String], next: RawJSON?) {
+    ) async throws -> (points: [QdrantPoint], next: RawJSON?) {
         var body = JSONOutput()
-        body.raw(#"{"with_vector":false,"with_payload":["id"],"limit":"#)
+        body.raw(#"{"with_vector":false,"limit":"#)
         body.value(limit)
+        if let filter {
+            body.raw(#","with_payload":["id","metadata"],"filter":"#)
+            body.raw(filter)
+        } else {
+            body.raw(#","with_payload":["id"]"#)
+        }
         if let offset {
             body.raw(#","offset":"#)
             body.write(offset)
         }
         body.raw("}")
-        return try await result("POST", path(collection, "/points/scroll"), body: body, "listing ids") { input in
-            var points: [QdrantPoint] = []
-            var next: RawJSON?
-            try input.object { key, input in
-                switch key {
-                case "points": points = try Self.points(&input)
-                case "next_page_offset": next = input.null() ? nil : try input.raw()
-                default: try input.skip()
+        return try await indexing(collection) {
+            try await result("POST", path(collection, "/points/scroll"), body: body, "listing ids") { input in
+                var points: [QdrantPoint] = []
+                var next: RawJSON?
+                try input.object { key, input in
+                    switch key {
+                    case "points": points = try Self.points(&input)
+                    case "next_page_offset": next = input.null() ? nil : try input.raw()
+                    default: try input.skip()
+                    }
                 }
+                return (points, next)
             }
-            return (points.map(\.id), next)
         }
     }
 

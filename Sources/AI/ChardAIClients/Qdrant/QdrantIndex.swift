@@ -14,9 +14,15 @@ struct QdrantIndex: Sendable, Hashable {
         let types = rest.range(of: #"" of one of the following types: ["#)
         guard let end = types?.lowerBound ?? rest.lastIndex(of: "\"") else { return nil }
         field = String(rest[..<end])
-        kind = types.map { String(rest[$0.upperBound...].prefix(while: \.isLetter)) } ?? "keyword"
+        let kinds = types.map { rest[$0.upperBound...].prefix { $0 != "]" }.split { !$0.isLetter } } ?? ["keyword"]
+        kind = kinds.first { $0 != "integer" }.map(String.init) ?? "integer"
     }
 }
+
+/// The server accepts the filter only with an integer index, which this client never creates.
+///
+/// A field has one index. An integer index would replace the float index, and ranges would then miss every fraction.
+package struct QdrantNeedsIntegerIndex: Error {}
 
 extension QdrantClient {
     /// Runs a search, and creates the indexes that its filter needs.
@@ -29,6 +35,7 @@ extension QdrantClient {
                 guard case .refused = error.code, let index = QdrantIndex(missingIn: error.reason),
                     made.insert(index).inserted
                 else { throw error }
+                guard index.kind != "integer" else { throw QdrantNeedsIntegerIndex() }
                 try await create(index, in: collection)
             }
         }

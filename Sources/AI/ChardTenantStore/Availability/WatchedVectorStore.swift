@@ -71,6 +71,10 @@ package struct WatchedVectorStore: VectorStore {
         try await call { try await $0.delete(ids: ids, from: collection) }
     }
 
+    package func delete(where filter: VectorFilter, from collection: String) async throws {
+        try await call { try await $0.delete(where: filter, from: collection) }
+    }
+
     package func count(_ collection: String) async throws -> Int { try await call { try await $0.count(collection) } }
 
     private func call<Value: Sendable>(

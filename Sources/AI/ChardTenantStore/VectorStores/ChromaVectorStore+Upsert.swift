@@ -6,7 +6,7 @@ extension ChromaVectorStore {
     /// old records are read while the new ones are written, which takes no longer; only if there are any, a second
     /// request takes them away. Should it fail, the call throws, and repeating it mends the rest.
     package func upsert(_ points: [VectorPoint], into collection: String) async throws {
-        for part in VectorRequests(try ExactDoubles.encode(points)) { try await upsertNow(part, into: collection) }
+        for part in try Self.requests(for: points) { try await upsertNow(part, into: collection) }
     }
 
     private func upsertNow(_ points: [VectorPoint], into collection: String) async throws {

@@ -9,8 +9,7 @@ package struct ChromaVectorStore: VectorStore {
     package let address: String
     let client: ChromaClient
     let handles = CollectionCache<ChromaHandle>()
-    /// Chroma refuses more than 5,461 records in one request.
-    var page = 5_000
+    var page = ChromaClient.maxRecords
     /// The collection's metadata say for which size it was made, because Chroma itself takes the first vector's.
     static let dimensionKey = "chard.dimension"
 
@@ -59,7 +58,7 @@ package struct ChromaVectorStore: VectorStore {
     }
 
     package func add(_ points: [VectorPoint], into collection: String) async throws {
-        for part in VectorRequests(try ExactDoubles.encode(points)) {
+        for part in try Self.requests(for: points) {
             try await with(collection, dimension: part.first?.vector.count) {
                 try await client.add(Self.records(part), into: $0.id)
             }
@@ -67,32 +66,21 @@ package struct ChromaVectorStore: VectorStore {
     }
 
     package func points(_ ids: [String], in collection: String) async throws -> [VectorPoint] {
-        guard !ids.isEmpty else { return [] }
-        let found = try await with(collection) {
-            try await client.records(ids, include: ["embeddings", "documents", "metadatas"], from: $0.id)
-        }
-        return found.ids.indices.map { index in
-            VectorPoint(
-                id: found.ids[index],
-                vector: found.embeddings[index],
-                document: Self.document(found.documents[index]),
-                metadata: ExactDoubles.decode(found.metadatas[index])
-            )
-        }
-    }
-
-    /// Pages overlap by half, because a record that is deleted meanwhile moves all later ones one place forward.
-    package func ids(in collection: String) async throws -> [String] {
-        var all: Set<ExactString> = []
-        var offset = 0
-        while true {
+        var points: [VectorPoint] = []
+        for batch in Self.batches(of: ids) {
             let found = try await with(collection) {
-                try await client.ids(of: $0.id, offset: offset, limit: page)
+                try await client.records(batch, include: ["embeddings", "documents", "metadatas"], from: $0.id)
             }
-            all.formUnion(found.map { ExactString($0) })
-            guard found.count == page else { return all.map(\.text) }
-            offset += page / 2
+            points += found.ids.indices.map { index in
+                VectorPoint(
+                    id: found.ids[index],
+                    vector: found.embeddings[index],
+                    document: Self.document(found.documents[index]),
+                    metadata: ExactDoubles.decode(found.metadatas[index])
+                )
+            }
         }
+        return points
     }
 
     package func search(
@@ -116,8 +104,14 @@ package struct ChromaVectorStore: VectorStore {
     }
 
     package func delete(ids: [String], from collection: String) async throws {
-        guard !ids.isEmpty else { return }
-        try await with(collection) { try await client.delete(ids, from: $0.id) }
+        for batch in Self.batches(of: ids) {
+            try await with(collection) { try await client.delete(batch, from: $0.id) }
+        }
+    }
+
+    package func delete(where filter: VectorFilter, from collection: String) async throws {
+        guard let conditions = try ExactDoubles.encode(filter).chroma else { throw VectorError.emptyFilter }
+        try await with(collection) { try await client.delete(matching: conditions, from: $0.id) }
     }
 
     package func count(_ collection: String) async throws -> Int {

@@ -69,6 +69,10 @@ package struct EnvironmentVectorStore: VectorStore {
         try await store.delete(ids: ids, from: stored(collection))
     }
 
+    package func delete(where filter: VectorFilter, from collection: String) async throws {
+        try await store.delete(where: filter, from: stored(collection))
+    }
+
     package func count(_ collection: String) async throws -> Int { try await store.count(stored(collection)) }
 
     private func stored(_ collection: String) throws(VectorError) -> String {

@@ -4,26 +4,36 @@ extension VectorFilter {
     /// As Qdrant's `filter`; nil when it holds for every point.
     var qdrant: JSONOutput? {
         if case .all(let filters) = self, filters.isEmpty { return nil }
+        return qdrant(isExact: true)
+    }
+
+    /// - Parameter isExact: If false, the filter needs no integer index, but can pass too many points when it has a
+    ///   ``QdrantLargeNumber``.
+    func qdrant(isExact: Bool) -> JSONOutput {
         var output = JSONOutput()
-        Self.clause("must", &output) { $0.array([self]) { $1.writeQdrant(into: &$0) } }
+        Self.clause("must", &output) { $0.array([self]) { $1.writeQdrant(isExact, into: &$0) } }
         return output
     }
 
-    private func writeQdrant(into output: inout JSONOutput) {
+    private func writeQdrant(_ isExact: Bool, into output: inout JSONOutput) {
+        func join(_ name: StaticString, _ filters: [VectorFilter]) {
+            Self.clause(name, &output) { $0.array(filters) { $1.writeQdrant(isExact, into: &$0) } }
+        }
+        func exclude(_ key: String, _ values: [VectorValue]) {
+            join("must_not", values.filter { isExact || QdrantLargeNumber(.equal, $0) == nil }.map { .equal(key, $0) })
+        }
         switch self {
-        case .equal(let key, let value): Self.equal(key, value, &output)
-        case .notEqual(let key, let value):
-            Self.clause("must_not", &output) { $0.array([value]) { Self.equal(key, $1, &$0) } }
-        case .among(let key, let values):
-            Self.clause("should", &output) { $0.array(values) { Self.equal(key, $1, &$0) } }
-        case .notAmong(let key, let values):
-            Self.clause("must_not", &output) { $0.array(values) { Self.equal(key, $1, &$0) } }
-        case .less(let key, let bound): Self.compare(key, .less, ["lt"], bound, &output)
-        case .atMost(let key, let bound): Self.compare(key, .atMost, ["lte"], bound, &output)
-        case .greater(let key, let bound): Self.compare(key, .greater, ["gt"], bound, &output)
-        case .atLeast(let key, let bound): Self.compare(key, .atLeast, ["gte"], bound, &output)
-        case .all(let filters): Self.clause("must", &output) { $0.array(filters) { $1.writeQdrant(into: &$0) } }
-        case .any(let filters): Self.clause("should", &output) { $0.array(filters) { $1.writeQdrant(into: &$0) } }
+        // Qdrant matches texts, whole numbers and flags; only a range compares numbers whatever their kind.
+        case .equal(let key, let value): Self.compare(key, .equal, ["gte", "lte"], value, isExact, &output)
+        case .notEqual(let key, let value): exclude(key, [value])
+        case .among(let key, let values): join("should", values.map { .equal(key, $0) })
+        case .notAmong(let key, let values): exclude(key, values)
+        case .less(let key, let bound): Self.compare(key, .less, ["lt"], bound, isExact, &output)
+        case .atMost(let key, let bound): Self.compare(key, .atMost, ["lte"], bound, isExact, &output)
+        case .greater(let key, let bound): Self.compare(key, .greater, ["gt"], bound, isExact, &output)
+        case .atLeast(let key, let bound): Self.compare(key, .atLeast, ["gte"], bound, isExact, &output)
+        case .all(let filters): join("must", filters)
+        case .any(let filters): join("should", filters)
         }
     }
 
@@ -39,19 +49,17 @@ extension VectorFilter {
         output.raw("}")
     }
 
-    /// Qdrant matches texts, whole numbers and flags; only a range compares numbers whatever their kind.
-    private static func equal(_ key: String, _ value: VectorValue, _ output: inout JSONOutput) {
-        compare(key, .equal, ["gte", "lte"], value, &output)
-    }
-
     private static func compare(
         _ key: String,
         _ comparison: VectorComparison,
         _ signs: [StaticString],
         _ value: VectorValue,
+        _ isExact: Bool,
         _ output: inout JSONOutput
     ) {
-        if let large = QdrantLargeNumber(comparison, value) { return output.write(large.condition(on: path(key))) }
+        if let large = QdrantLargeNumber(comparison, value) {
+            return output.write(isExact ? large.condition(on: path(key)) : large.widerCondition(on: path(key)))
+        }
         switch value {
         // Qdrant reads integers exactly, but not all doubles.
         case .double(let number): range(key, signs, Int(exactly: number).map(VectorValue.int) ?? value, &output)

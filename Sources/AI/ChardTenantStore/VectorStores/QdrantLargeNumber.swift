@@ -35,9 +35,21 @@ struct QdrantLargeNumber {
         return ["should": .array(choices)]
     }
 
+    /// A condition that needs no integer index. It also passes every number that rounds to the bound.
+    func widerCondition(on path: String) -> RawJSON {
+        let range: RawJSON =
+            switch comparison {
+            case .less, .atMost: ["lte": edge]
+            case .greater, .atLeast: ["gte": edge]
+            case .equal, .notEqual: ["gte": edge, "lte": edge]
+            }
+        return ["key": RawJSON(path), "range": range]
+    }
+
+    private var edge: RawJSON { Int(exactly: rounded).map { RawJSON($0) } ?? .number(rounded.description) }
+
     /// The doubles that pass, or nil if none does.
     private var range: RawJSON? {
-        let edge = Int(exactly: rounded).map { RawJSON($0) } ?? .number(rounded.description)
         let includesEdge = comparison.holds(.double(rounded), bound)
         switch comparison {
         case .less, .atMost: return [includesEdge ? "lte" : "lt": edge]

@@ -24,7 +24,11 @@ package struct QdrantVectorStore: VectorStore {
         var collections: [VectorCollection] = []
         for name in try await told({ try await client.collections() }).sorted() {
             // One that went away in between is not there.
-            if let collection = try await describe(name) { collections.append(collection) }
+            if let collection = try await describe(name) {
+                collections.append(collection)
+            } else if let named = try await recordStore?.definition(of: name) {
+                collections.append(VectorCollection(name: name, dimension: named.dimension, metric: named.metric))
+            }
         }
         return collections
     }
@@ -89,23 +93,23 @@ package struct QdrantVectorStore: VectorStore {
         var offset: RawJSON?
         repeat {
             let (found, next) = try await told(collection) {
-                try await client.ids(of: collection, offset: offset, limit: page)
+                try await client.page(of: collection, offset: offset, limit: page)
             }
-            ids.formUnion(found.map { ExactString($0) })
+            ids.formUnion(found.map { ExactString($0.id) })
             offset = next
         } while offset != nil
         return ids.map(\.text)
     }
 
-    package func search(
-        _ vector: [Float],
+    /// `filter` is Qdrant's, as JSON.
+    func nearest(
+        to vector: [Float],
         in collection: String,
         limit: Int,
-        where filter: VectorFilter?
+        filter: JSONOutput?
     ) async throws -> [VectorMatch] {
-        let filter = try filter.map { try ExactDoubles.encode($0) }
         let found = try await told(collection, dimension: vector.count) {
-            try await client.query(vector, limit: limit, filter: filter?.qdrant, in: collection)
+            try await client.query(vector, limit: limit, filter: filter, in: collection)
         }
         guard let first = found.first, let last = found.last else { return [] }
         // The scores of Euclid are distances and grow; if the order contradicts what is remembered, look again.

@@ -5,13 +5,14 @@ struct VectorRequests: Sequence, IteratorProtocol {
     private static let mostBytes = 24 << 20
 
     private var rest: ArraySlice<VectorPoint>
+    private let maxPoints: Int
 
-    init(_ points: [VectorPoint]) { rest = points[...] }
+    init(_ points: [VectorPoint], atMost maxPoints: Int = .max) { (rest, self.maxPoints) = (points[...], maxPoints) }
 
     mutating func next() -> [VectorPoint]? {
         guard !rest.isEmpty else { return nil }
         var bytes = 0
-        let count = rest.prefix { point in
+        let count = rest.prefix(maxPoints).prefix { point in
             bytes += Self.size(of: point)
             return bytes <= Self.mostBytes
         }.count

@@ -28,14 +28,13 @@ struct MoveStore: Sendable {
         _ visit: ([RecordKey]) async throws -> Set<RecordKey>
     ) async throws -> Bool {
         var cursor = RecordCursor()
-        for _ in 0..<(10 + 3 * (try await base.count(collection)) / size) {
+        // Counted in keys, because a store may return smaller pages.
+        var allowance = 10 * size + 3 * (try await base.count(collection))
+        while allowance > 0 {
             let page = try await records.keys(in: collection, from: cursor, limit: size)
-            let deleted = try await visit(page.keys)
-            guard var next = page.next else { return true }
-            let kept = Set(page.keys).subtracting(deleted)
-            next.offset -= deleted.count
-            next.anchors = kept.isEmpty ? cursor.anchors : kept
+            guard let next = page.next(after: cursor, deleted: try await visit(page.keys)) else { return true }
             cursor = next
+            allowance -= max(1, page.keys.count)
         }
         return false
     }

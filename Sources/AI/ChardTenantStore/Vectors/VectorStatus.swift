@@ -51,7 +51,7 @@ package struct VectorStatus: Sendable {
     private static func look(at store: any VectorStore, _ placement: VectorPlacement, page: Int?) async -> Store {
         var status = Store(name: store.name, address: store.address)
         do {
-            for found in try await collections(of: store) {
+            for found in try await store.collections() {
                 do {
                     var collection = Collection(
                         name: found.name,
@@ -76,17 +76,6 @@ package struct VectorStatus: Sendable {
             status.problem = "\(error)"
         }
         return status
-    }
-
-    /// Includes the collections that only other programs can use, such as those with named vectors.
-    private static func collections(of store: any VectorStore) async throws -> [VectorCollection] {
-        var all = try await store.collections()
-        guard let records = store.recordStore else { return all }
-        for name in Set(try await records.names()).subtracting(all.map(\.name)) {
-            guard let found = try await records.definition(of: name) else { continue }
-            all.append(VectorCollection(name: name, dimension: found.dimension, metric: found.metric))
-        }
-        return all.sorted { $0.name < $1.name }
     }
 
     private static func misplaced(

@@ -30,7 +30,9 @@ extension Vectors {
         try VectorRules.check(collection: collection)
         for id in ids { try VectorRules.check(id: id) }
         var found: [ExactString: VectorPoint] = [:]
-        for points in try await ask(collection, { try await $0.points(ids, in: collection) }) {
+        // Chroma rejects a request that repeats an ID.
+        let distinct = Set(ids.map { ExactString($0) }).map(\.text)
+        for points in try await ask(collection, { try await $0.points(distinct, in: collection) }) {
             for point in points { found[ExactString(point.id)] = point }
         }
         return ids.compactMap { found[ExactString($0)] }
@@ -41,7 +43,7 @@ extension Vectors {
         try VectorRules.check(collection: collection)
         let view = try await viewForReading()
         guard view.moves(collection) else {
-            return try await ask(collection) { try await $0.count(collection) }.reduce(0, +)
+            return try await ask(collection, in: view) { try await $0.count(collection) }.reduce(0, +)
         }
         return Set(try await ask(collection) { try await $0.ids(in: collection) }.joined().map { ExactString($0) }).count
     }
@@ -74,8 +76,16 @@ extension Vectors {
         _ collection: String,
         _ body: @escaping @Sendable (any VectorStore) async throws -> Answer
     ) async throws -> [Answer] {
+        try await ask(collection, in: try await viewForReading(), body)
+    }
+
+    func ask<Answer: Sendable>(
+        _ collection: String,
+        in view: VectorView,
+        _ body: @escaping @Sendable (any VectorStore) async throws -> Answer
+    ) async throws -> [Answer] {
         var answers: [Answer] = []
-        for round in try await viewForReading().rounds(of: collection) {
+        for round in view.rounds(of: collection) {
             answers += try await each(round) { store in
                 try await self.known { try await body(store) }
             }.compactMap { $0 }
@@ -113,7 +123,13 @@ extension Vectors {
         let most = 2 * VectorRules.maxLimit
         var asked = limit + 1
         while true {
-            let found = try await store.search(vector, in: collection, limit: asked, where: filter)
+            let found: [VectorMatch]
+            do {
+                found = try await store.search(vector, in: collection, limit: asked, where: filter)
+            } catch let error as VectorError where error.kind == .refused(store: store.name) {
+                // A store's quota may allow the limit, but not the additional points that only break ties.
+                return try await store.search(vector, in: collection, limit: limit, where: filter)
+            }
             guard found.count >= asked, asked < most else { return found }
             let scores = found.map(\.score).sorted(by: >)
             guard scores[asked - 1] == scores[limit - 1] else { return found }

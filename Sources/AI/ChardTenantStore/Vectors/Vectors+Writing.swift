@@ -31,6 +31,16 @@ extension Vectors {
         }
     }
 
+    /// Deletes the points that pass the filter. During a move, that includes their copies.
+    package func delete(where filter: VectorFilter, from collection: String) async throws {
+        try VectorRules.check(collection: collection)
+        try filter.validate()
+        guard !filter.hasEmptyPart else { throw VectorError.emptyFilter }
+        try await write(to: collection, ids: nil) { view in
+            _ = try await self.ask(collection, in: view) { try await $0.delete(where: filter, from: collection) }
+        }
+    }
+
     /// False when there was none.
     @discardableResult
     package func deleteCollection(_ collection: String) async throws -> Bool {

@@ -12,7 +12,7 @@ struct QdrantIndexTests {
 
     @Test func whichIsMissingIsRead() {
         let message = Self.complaint.replacing(#"\""#, with: "\"")
-        #expect(QdrantIndex(missingIn: message).map { "\($0.field) \($0.kind)" } == "metadata.n integer")
+        #expect(QdrantIndex(missingIn: message).map { "\($0.field) \($0.kind)" } == "metadata.n float")
         let older = #"Bad request: Index required but not found for "metadata.a". Create one"#
         #expect(QdrantIndex(missingIn: older).map { "\($0.field) \($0.kind)" } == "metadata.a keyword")
         #expect(QdrantIndex(missingIn: "Wrong input") == nil)
@@ -45,7 +45,7 @@ struct QdrantIndexTests {
             #expect(!helps)
         }
         let made = requests.withLock { $0 }.filter { $0.hasPrefix("PUT") }
-        #expect(made == [#"PUT /collections/docs/index {"field_name":"metadata.n","field_schema":"integer"}"#])
+        #expect(made == [#"PUT /collections/docs/index {"field_name":"metadata.n","field_schema":"float"}"#])
         #expect(requests.withLock { $0.count } == 3)
     }
 }

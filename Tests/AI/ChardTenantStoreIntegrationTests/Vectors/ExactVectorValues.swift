@@ -72,7 +72,7 @@ extension VectorServerTests {
                 let ids = [Self.composed, Self.decomposed]
                 let points = ids.map { VectorPoint(id: $0, vector: [1], metadata: [$0: .int($0.utf8.count)]) }
                 try await vectors.upsert(points, into: name)
-                #expect(try await vectors.points(ids, in: name) == points)
+                #expect(try await vectors.points(ids + ids, in: name) == points + points)
                 #expect(try await vectors.search([1], in: name, limit: 5).count == 2)
                 let moved = VectorPoint(id: Self.composed, vector: [1], metadata: [Self.decomposed: 7])
                 try await vectors.upsert([moved], into: name)

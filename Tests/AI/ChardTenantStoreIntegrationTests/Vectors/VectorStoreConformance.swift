@@ -71,6 +71,7 @@ extension VectorServerTests {
             await #expect(throws: expected) { try await store.ids(in: name) }
             await #expect(throws: expected) { try await store.search([1], in: name, limit: 1, where: nil) }
             await #expect(throws: expected) { try await store.delete(ids: ["a"], from: name) }
+            await #expect(throws: expected) { try await store.delete(where: .equal("n", 1), from: name) }
             await #expect(throws: expected) { try await store.count(name) }
         }
 
@@ -141,6 +142,14 @@ extension VectorServerTests {
             }
         }
 
+        static let filtered = [
+            VectorPoint(id: "a", vector: [1, 0], metadata: ["n": 1, "t": "x", "f": true]),
+            VectorPoint(id: "b", vector: [1, 1], metadata: ["n": 1.0, "t": "y", "f": false]),
+            VectorPoint(id: "c", vector: [0, 1], metadata: ["n": 1.5, "t": "x"]),
+            VectorPoint(id: "d", vector: [1, 2], metadata: ["n": 3]),
+            VectorPoint(id: "e", vector: [2, 1]),
+        ]
+
         static let filters: [(VectorFilter, Set<String>)] = [
             (.equal("n", 1), ["a", "b"]), (.equal("n", 1.0), ["a", "b"]), (.equal("n", 1.5), ["c"]),
             (.notEqual("n", 1), ["c", "d", "e"]), (.equal("t", "x"), ["a", "c"]),
@@ -163,16 +172,7 @@ extension VectorServerTests {
         @Test(arguments: stores)
         func narrowsSearches(server: VectorServers.Server) async throws {
             try await Self.use(server, dimension: 2) { store, name in
-                try await store.upsert(
-                    [
-                        VectorPoint(id: "a", vector: [1, 0], metadata: ["n": 1, "t": "x", "f": true]),
-                        VectorPoint(id: "b", vector: [1, 1], metadata: ["n": 1.0, "t": "y", "f": false]),
-                        VectorPoint(id: "c", vector: [0, 1], metadata: ["n": 1.5, "t": "x"]),
-                        VectorPoint(id: "d", vector: [1, 2], metadata: ["n": 3]),
-                        VectorPoint(id: "e", vector: [2, 1]),
-                    ],
-                    into: name
-                )
+                try await store.upsert(Self.filtered, into: name)
                 for (filter, expected) in Self.filters + Self.flagFilters {
                     let found = try await store.search([1, 0.5], in: name, limit: 10, where: filter)
                     let isFlag = Self.flagFilters.contains { $0.0 == filter }
@@ -183,6 +183,33 @@ extension VectorServerTests {
                         isFlag && server == .qdrant
                     }
                 }
+            }
+        }
+
+        @Test(arguments: stores)
+        func deletesWhatASearchWouldFind(server: VectorServers.Server) async throws {
+            try await Self.use(server, dimension: 2) { store, name in
+                for (filter, expected) in Self.filters where !filter.hasEmptyPart {
+                    // See `narrowsSearches`.
+                    if server == .qdrant, Self.flagFilters.contains(where: { $0.0 == filter }) { continue }
+                    try await store.upsert(Self.filtered, into: name)
+                    for _ in 0..<2 { try await store.delete(where: filter, from: name) }
+                    let left = Set(Self.filtered.map(\.id)).subtracting(expected)
+                    #expect(try await Set(store.ids(in: name)) == left, "\(filter)")
+                    #expect(try await store.count(name) == left.count, "\(filter)")
+                }
+            }
+        }
+
+        /// `delete_tenant` finds a tenant's collections in this list.
+        @Test func listsQdrantCollectionsWithNamedVectors() async throws {
+            try await Self.use(.qdrant) { store, name in
+                let client = try #require(store as? QdrantVectorStore).client
+                let request: RawJSON = ["vectors": ["image": ["size": RawJSON(2), "distance": "Dot"]]]
+                _ = try await client.raw("PUT", name, body: request, attempt: "creating a collection")
+                #expect(try await store.collections().contains(.init(name: name, dimension: nil, metric: .dot)))
+                #expect(try await store.count(name) == 0)
+                #expect(try await store.deleteCollection(name))
             }
         }
 

@@ -22,6 +22,10 @@ struct MeddlingStore: VectorStore {
         try await afterDeleting(ids, collection)
     }
 
+    func delete(where filter: VectorFilter, from collection: String) async throws {
+        try await base.delete(where: filter, from: collection)
+    }
+
     func check() async throws {}
     func collections() async throws -> [VectorCollection] { try await base.collections() }
     func describe(_ collection: String) async throws -> VectorCollection? { try await base.describe(collection) }

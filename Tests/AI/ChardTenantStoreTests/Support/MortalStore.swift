@@ -44,5 +44,8 @@ struct MortalStore: VectorStore {
     func delete(ids: [String], from collection: String) async throws {
         try await life.live { try await base.delete(ids: ids, from: collection) }
     }
+    func delete(where filter: VectorFilter, from collection: String) async throws {
+        try await life.live { try await base.delete(where: filter, from: collection) }
+    }
     func count(_ collection: String) async throws -> Int { try await life.look { try await base.count(collection) } }
 }

@@ -1,3 +1,4 @@
+import ChardAIClients
 import ChardAITesting
 import Testing
 
@@ -86,14 +87,19 @@ struct VectorRebalanceTests {
             #expect(try await worker.count(collection) == 12, "after \(calls) calls")
             #expect(try await worker.search(vector(1), in: collection, limit: 50).count == 12)
             try await worker.delete(ids: ["p1", "p2", "p3"], from: collection)
+            try await worker.delete(where: .atLeast("n", 8), from: collection)
+            #expect(try await worker.count(collection) == 5, "after \(calls) calls")
             try await worker.upsert([point(3, version: 1), point(4, version: 1), point(99)], into: collection)
             let documents = try await worker.points(["p1", "p3", "p4", "p5"], in: collection).map(\.document)
             #expect(documents == ["v1", "v1", "v0"])
-            expected[collection] = Set((0..<12).map { "p\($0)" }).subtracting(["p1", "p2"]).union(["p99"])
+            expected[collection] = Set((0..<8).map { "p\($0)" }).subtracting(["p1", "p2"]).union(["p99"])
         }
+        let dropped = collections[calls % collections.count]
+        try await worker.deleteCollection(dropped)
+        expected[dropped] = []
         _ = try await VectorRebalance(worker).run()
         try await checkPlaces(cluster, new, expected)
-        for collection in collections {
+        for collection in collections where collection != dropped {
             let documents = try await worker.points(["p1", "p3", "p4", "p5"], in: collection).map(\.document)
             #expect(documents == ["v1", "v1", "v0"], "after \(calls) calls")
         }
@@ -145,6 +151,23 @@ struct VectorRebalanceTests {
             versions["p\(id)"] = version % 3 == 0 ? nil : version
         }
         return versions
+    }
+
+    /// Otherwise the mover could copy a point that it read before the deletion.
+    @Test func deletingByFilterWaitsForTheMover() async throws {
+        let cluster = try await Self.filled(Self.old, points: 3)
+        _ = try await cluster.coordination.announce(Self.new, after: Self.old, delay: .zero)
+        _ = try await cluster.coordination.beginMove("big1", token: "mover", lease: .seconds(3600))
+        let patient = cluster.worker(Self.new)
+        var options = patient.options
+        options.moveWait = .zero
+        let (stores, coordination) = (cluster.stores, cluster.coordination)
+        let worker = Vectors(stores, options: options, coordination: coordination, logger: patient.logger)
+        let error = await #expect(throws: VectorError.self) {
+            try await worker.delete(where: .less("n", 2), from: "big1")
+        }
+        #expect(error?.kind == .moving("big1"))
+        #expect(try await worker.count("big1") == 3)
     }
 
     @Test func aSecondRebalanceWithOtherSettingsIsRefused() async throws {

@@ -42,7 +42,8 @@ struct ChromaRecordStore: VectorRecordStore {
     /// Chroma pages by offset, and a deletion moves all later records forward. So each page starts a little early, and
     /// goes further back until it contains a key of the page before.
     func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
-        let overlap = limit / 10 + 1
+        let overlap = min(limit, ChromaClient.maxRecords) / 10 + 1
+        let limit = min(limit, ChromaClient.maxRecords - overlap)
         var start = max(0, cursor.offset - overlap)
         while true {
             let ids = try await store.with(collection) {
@@ -62,7 +63,12 @@ struct ChromaRecordStore: VectorRecordStore {
     }
 
     func records(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
-        guard !keys.isEmpty else { return [] }
+        var records: [StoredRecord] = []
+        for batch in ChromaVectorStore.batches(of: keys) { records += try await read(batch, in: collection) }
+        return records
+    }
+
+    private func read(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
         let include = (Self.columns + ["embeddings"]).map { RawJSON($0) }
         let found = try await call("get", ["ids": .array(keys.map(\.native)), "include": .array(include)], collection)
         func cell(_ column: String, _ row: Int) -> RawJSON { found[column].elements.dropFirst(row).first ?? .null }
@@ -75,7 +81,7 @@ struct ChromaRecordStore: VectorRecordStore {
     }
 
     func add(_ records: [StoredRecord], to collection: String, spelling: DoubleSpelling) async throws {
-        for part in StoredRecord.requests(records) {
+        for part in ChromaVectorStore.batches(of: records).flatMap(StoredRecord.requests) {
             var body: RawJSON = ["ids": .array(part.map(\.key.native)), "embeddings": .array(part.map(\.vector))]
             for column in Self.columns { body[column] = .array(part.map { $0.fields[column].spelled(spelling) }) }
             _ = try await call("add", body, collection)
@@ -83,8 +89,9 @@ struct ChromaRecordStore: VectorRecordStore {
     }
 
     func delete(_ keys: [RecordKey], from collection: String) async throws {
-        guard !keys.isEmpty else { return }
-        _ = try await call("delete", ["ids": .array(keys.map(\.native))], collection)
+        for batch in ChromaVectorStore.batches(of: keys) {
+            _ = try await call("delete", ["ids": .array(batch.map(\.native))], collection)
+        }
     }
 
     func key(for id: String) -> RecordKey { RecordKey(native: RawJSON(id), id: id) }

@@ -14,4 +14,13 @@ package struct RecordPage: Sendable {
     var keys: [RecordKey]
     /// Nil after the last page.
     var next: RecordCursor?
+
+    /// Where the listing continues, after the caller has deleted some of this page's keys.
+    func next(after cursor: RecordCursor, deleted: Set<RecordKey> = []) -> RecordCursor? {
+        guard var next else { return nil }
+        let kept = Set(keys).subtracting(deleted)
+        next.offset -= deleted.count
+        next.anchors = kept.isEmpty ? cursor.anchors : kept
+        return next
+    }
 }
