@@ -90,9 +90,37 @@ extension Tenant {
             }
         }
 
+        /// The documents with these IDs that exist, in the order of the IDs.
+        ///
+        /// They include their vectors, so indexing them again embeds nothing. Set `vector` to nil if you change the
+        /// text. A cosine collection may return vectors scaled to length 1.
+        public func documents(ids: [String]) async throws -> [Document] {
+            let found = try await ifExists { try await $0.points(ids, in: $1) }
+            return (found ?? []).map {
+                let metadata = VectorArguments.map($0.metadata)
+                return Document(id: $0.id, text: $0.document ?? "", metadata: metadata, vector: $0.vector)
+            }
+        }
+
+        /// The number of documents. A collection that does not exist has none.
+        public func count() async throws -> Int { try await ifExists { try await $0.count($1) } ?? 0 }
+
         /// Deletes the documents with these IDs, if they exist.
         public func delete(ids: [String]) async throws {
             _ = try await ifExists { try await $0.delete(ids: ids, from: $1) }
+        }
+
+        /// Deletes the documents whose metadata meets the conditions.
+        ///
+        /// - Parameter conditions: As in a search, but not empty. To delete every document, use ``drop()``.
+        public func delete(where conditions: CeleryMap) async throws {
+            let filter = try VectorArguments.filter(conditions) ?? .all([])
+            _ = try await ifExists { try await $0.delete(where: filter, from: $1) }
+        }
+
+        /// Deletes the collection with all its documents, if it exists. The next document creates it again.
+        public func drop() async throws {
+            _ = try await ifExists { try await $0.deleteCollection($1) }
         }
 
         private func ifExists<Value>(_ body: (Vectors, _ name: String) async throws -> Value) async throws -> Value? {
