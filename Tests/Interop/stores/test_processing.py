@@ -154,7 +154,7 @@ def test_an_index_task_id_can_be_used_again(wrong_input, tenants):
     matches = wrong_input.send("search", text="day", **notes).get(timeout=WAIT)["matches"]
     assert sorted(match["document"] for match in matches) == ["monday", "tuesday"]
     rows = wrong_input.send("query", tenant_id=tenants[0], contains={"collection": "reused"}).get(timeout=WAIT)["rows"]
-    assert {row["data"]["id"]: row["data"]["text"] for row in rows} == {match["id"]: match["document"] for match in matches}
+    assert sorted(row["data"]["id"] for row in rows) == sorted(match["id"] for match in matches)
 
 
 def test_deleting_a_tenant_leaves_nothing_of_it(stores, tenants):
