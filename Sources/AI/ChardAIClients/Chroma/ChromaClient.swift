@@ -6,8 +6,7 @@ import ChardIO
 /// It knows ids of collections, not names; see `ChromaVectorStore` for what remembers them. Every call throws
 /// `ServiceError`, or `CancellationError`. Source: the server's own `/openapi.json`.
 package struct ChromaClient: Sendable {
-    /// The most records that one request may write, name or list. It is Chroma Cloud's quota, and applies to every
-    /// server, because a server does not report its quotas.
+    /// The most records of one request or response that every server accepts. It is Chroma Cloud's quota.
     package static let maxRecords = 300
 
     private let service: HTTPService

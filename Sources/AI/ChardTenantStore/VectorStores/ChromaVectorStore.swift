@@ -9,7 +9,7 @@ package struct ChromaVectorStore: VectorStore {
     package let address: String
     let client: ChromaClient
     let handles = CollectionCache<ChromaHandle>()
-    var page = ChromaClient.maxRecords
+    var page = 4_000
     /// The collection's metadata say for which size it was made, because Chroma itself takes the first vector's.
     static let dimensionKey = "chard.dimension"
 

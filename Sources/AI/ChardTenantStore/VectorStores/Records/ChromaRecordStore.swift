@@ -39,11 +39,20 @@ struct ChromaRecordStore: VectorRecordStore {
         }
     }
 
+    /// Small pages are slow, because Chroma reads all records before the offset. So only a server that rejects the page
+    /// gets one that fits into the quota, with its overlap.
+    func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
+        do {
+            return try await page(of: collection, from: cursor, limit: limit)
+        } catch let error as VectorError where error.kind == .refused(store: store.name) {
+            return try await page(of: collection, from: cursor, limit: ChromaClient.maxRecords * 9 / 10)
+        }
+    }
+
     /// Chroma pages by offset, and a deletion moves all later records forward. So each page starts a little early, and
     /// goes further back until it contains a key of the page before.
-    func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
-        let overlap = min(limit, ChromaClient.maxRecords) / 10 + 1
-        let limit = min(limit, ChromaClient.maxRecords - overlap)
+    private func page(of collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
+        let overlap = limit / 10 + 1
         var start = max(0, cursor.offset - overlap)
         while true {
             let ids = try await store.with(collection) {
