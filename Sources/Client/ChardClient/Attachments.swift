@@ -4,6 +4,8 @@ import Synchronization
 package final class Attachments: Sendable {
     private let values = Mutex<[ObjectIdentifier: any Sendable]>([:])
 
+    package init() {}
+
     /// - Parameter make: Called the first time. It must not use the attachments.
     package func one<Value: Sendable>(_ make: () -> Value) -> Value {
         values.withLock { values in

@@ -15,6 +15,8 @@ struct TaskRepetition: Sendable {
     var shadow: String?
     /// Nil if its worker has reported none.
     var options: MessageOptions?
+    /// A retry continues a task that did not succeed, and so skips the writes that it has made.
+    let hasSucceeded: Bool
     var queue: String?
     var args: [CeleryValue]
     var kwargs: CeleryMap
@@ -32,6 +34,7 @@ struct TaskRepetition: Sendable {
             throw .badRequest("Cannot retry the task: no event contains its name.")
         }
         id = task.id
+        hasSucceeded = task.state == "SUCCESS" || stored?.status == .success
         (self.name, isNameCertain, shadow) = (name, real != nil, task.name == name ? nil : task.name)
         options = moments.last { $0.type == MessageOptions.eventType }?.text.map(MessageOptions.init(json:))
         if let extended = stored?.extended, case .array(let args) = extended.args,
@@ -103,6 +106,8 @@ struct TaskRepetition: Sendable {
         do {
             // Without its tenant and client, the task would not find the steps that it has done.
             options.headers = try await monitor.celery.onceStore?.owner(ofTask: id).headers ?? [:]
+            let writer = self.options?.writer ?? id
+            if !hasSucceeded, TaskID.isUnique(writer) { options.headers[TaskContext.originalHeader] = .string(writer) }
             let new = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
             // A unique task gets the ID of its duplicate.
             if new != claim.newID { try? await monitor.history.amend(claim, of: id, newID: new) }

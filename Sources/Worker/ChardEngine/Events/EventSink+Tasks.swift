@@ -36,6 +36,8 @@ extension EventSink {
             bytes.append(contentsOf: #", "queue_time": "#.utf8)
             JSONWriter.write(.double(waited), into: &bytes)
         }
+        // It may be lost or revoked, and retried again.
+        if message.header(TaskContext.originalHeader) != nil { reportOptions(of: message, run: nil) }
     }
 
     /// Adds the event that ends a run, with what the run has used. Monitors sum that up, so only one event may have it.
@@ -53,7 +55,7 @@ extension EventSink {
 
     func failed(_ run: TaskRun, _ exception: ExceptionRecord, traceback: String) {
         end(run, .failed(exception: exception.pythonRepr, traceback: traceback))
-        reportForRetry(run.message)
+        reportForRetry(run.message, run: run)
     }
 
     /// - Parameter exception: Why it is tried again; nil where the task did not say.
@@ -133,7 +135,7 @@ extension EventSink {
         case .retry: end(run, .retried(exception: record.text, traceback: record.traceback))
         case .failed, .rejected:
             end(run, .failed(exception: record.text, traceback: record.traceback))
-            reportForRetry(run.message)
+            reportForRetry(run.message, run: run)
         default: ended(run, report.outcome)
         }
         if record.deadLetter != nil { rejected(run, requeue: false) }

@@ -33,8 +33,8 @@ package enum MaskedArguments {
 
 extension EventSink {
     /// Only for tasks that did not succeed, because it parses the body.
-    func reportForRetry(_ message: TaskMessage) {
-        reportOptions(of: message)
+    func reportForRetry(_ message: TaskMessage, run: TaskRun? = nil) {
+        reportOptions(of: message, run: run)
         guard isEnabled, !message.isOpaque,
             MaskedArguments.differ(
                 args: Ciphertext.revealed(message.argsRepr),

@@ -1,5 +1,6 @@
 package import CeleryProtocol
 import OrderedCollections
+import Synchronization
 
 /// The options of a task's message that Celery's events omit. The monitor needs them to retry the task.
 package struct MessageOptions: Sendable, Hashable {
@@ -12,10 +13,13 @@ package struct MessageOptions: Sendable, Hashable {
     package var softTimeLimit: Double?
     /// Nil for JSON, and for formats that only Python can write.
     package var serializer: ContentType?
+    /// What the task's writes are recorded under, if that is not its ID.
+    package var writer: String?
 
     init(_ message: TaskMessage) {
         (priority, timeLimit, softTimeLimit) = (message.priority, message.hardTimeLimit, message.softTimeLimit)
         serializer = Self.writable(message.contentType)
+        writer = (message.header(TaskContext.writerHeader) ?? message.header(TaskContext.originalHeader))?.stringValue
     }
 
     /// Ignores invalid fields.
@@ -24,6 +28,7 @@ package struct MessageOptions: Sendable, Hashable {
         priority = fields["priority"]?.intValue.flatMap { UInt8(exactly: $0) } ?? 0
         (timeLimit, softTimeLimit) = (seconds("time_limit"), seconds("soft_time_limit"))
         serializer = Self.writable(fields["serializer"]?.stringValue.flatMap { ContentType(serializer: $0) })
+        writer = fields["writer"]?.stringValue
     }
 
     package init(json: String) { self.init((try? JSONParser.parse(Array(json.utf8)))?.mapValue ?? [:]) }
@@ -36,6 +41,7 @@ package struct MessageOptions: Sendable, Hashable {
         fields["time_limit"] = timeLimit.map(CeleryValue.double)
         fields["soft_time_limit"] = softTimeLimit.map(CeleryValue.double)
         fields["serializer"] = serializer?.serializer.map(CeleryValue.string)
+        fields["writer"] = writer.map(CeleryValue.string)
         return fields
     }
 
@@ -45,10 +51,13 @@ package struct MessageOptions: Sendable, Hashable {
 }
 
 extension EventSink {
-    /// Only for tasks that failed, so that the others need no additional event.
-    func reportOptions(of message: TaskMessage) {
+    /// Only for tasks that failed and for the monitor's retries, so that the others need no additional event.
+    func reportOptions(of message: TaskMessage, run: TaskRun?) {
         guard isEnabled else { return }
-        var fields = MessageOptions(message).fields
+        var options = MessageOptions(message)
+        options.writer =
+            run?.state.withLock { $0.retryHeaders[TaskContext.writerHeader]?.stringValue } ?? options.writer
+        var fields = options.fields
         guard !fields.isEmpty else { return }
         fields["uuid"] = .string(message.id)
         add(MessageOptions.eventType, fields)

@@ -192,7 +192,10 @@ package final class Postponement: EngineComponent {
             kwargs: arguments,
             ignoreResult: run.ignoresResult
         )
-        for name in [FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader] {
+        let kept = [
+            FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader, TaskContext.originalHeader,
+        ]
+        for name in kept {
             if let value = run.message.header(name) { retry.headers[name] = value }
         }
         retry.headers.merge(run.state.withLock { $0.retryHeaders }) { $1 }

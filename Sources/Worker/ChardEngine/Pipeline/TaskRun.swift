@@ -1,4 +1,5 @@
 import CeleryProtocol
+import ChardClient
 import ChardIO
 import OrderedCollections
 import Synchronization
@@ -72,6 +73,8 @@ package final class TaskRun: Sendable {
         var stateWriter: String?
         /// The documents whose write logs have them, by key.
         var writtenDocuments: [String: WrittenDocument] = [:]
+        /// See `TaskContext.runValue`.
+        var attachments: Attachments?
         /// Nil when nothing is traced.
         var span: RunSpan?
     }

@@ -1,17 +1,35 @@
 import CeleryProtocol
+import ChardClient
 import OrderedCollections
 import Synchronization
 
 /// Names a task's writes to a store, which applies each name once.
 extension TaskContext {
     static let writerHeader = "x-chard-writer"
+    /// Set by the monitor's Retry, which sends a new task ID: the `writer` of the task that it retries.
+    package static let originalHeader = "x-chard-retry-of"
+
+    package var originalID: String { message.header(Self.originalHeader)?.stringValue ?? id }
+
+    /// Whether a record under `originalID` can only be this task's own.
+    package var mayHaveRun: Bool { TaskID.isUnique(originalID) || run.isRepeat || message.retries > 0 }
+
+    /// State that a higher module keeps for this run, one value of each type.
+    package func runValue<Value: Sendable>(_ make: () -> Value) -> Value {
+        let attachments = run.state.withLock { state in
+            let attachments = state.attachments ?? Attachments()
+            state.attachments = attachments
+            return attachments
+        }
+        return attachments.one(make)
+    }
 
     /// The same in every attempt of the task.
     ///
     /// A custom ID is often reused, so such a task gets a name of its own, which its retries carry. A redelivery of its first
     /// attempt gets another: repeating a write is better than dropping one.
     package var writer: String {
-        guard !TaskID.isUnique(id) else { return id }
+        guard !TaskID.isUnique(originalID) else { return originalID }
         if message.retries > 0, let name = message.header(Self.writerHeader)?.stringValue { return name }
         return run.state.withLock { state in
             let name = state.retryHeaders[Self.writerHeader]?.stringValue ?? TaskID.make()
