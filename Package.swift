@@ -205,8 +205,8 @@ let tests: Layers = [
         """,
         "ChardShardingTests": "ChardSharding",
         "ChardTenantStoreIntegrationTests": """
-        CeleryProtocol ChardAI ChardAIClients ChardAITesting ChardHTTP ChardPostgres ChardRedis ChardSharding
-        ChardTenantStore ChardTestPorts ChardTestPrograms ChardTestRandom ChardTestServers ChardTestWaiting Logging
+        CeleryProtocol ChardAIClients ChardAITesting ChardHTTP ChardPostgres ChardRedis ChardSharding ChardTenantStore
+        ChardTestPorts ChardTestPrograms ChardTestServers ChardTestWaiting Logging
         """,
         "ChardTenantStoreTests": """
         CeleryProtocol ChardAIClients ChardAITesting ChardPostgres ChardSharding ChardTenantStore Logging
@@ -354,6 +354,7 @@ let programs = [
         dependencies: imports("helpdesk-worker ChardAITesting"),
         path: "Examples/helpdesk/Tests/HelpdeskTests"
     ),
+    program("ledger-worker", in: "Tests/Support/Ledger/worker", uses: "ChardAI"),
     program("conformance-worker", in: "Tests/Conformance/worker", uses: "CeleryWorker ChardRedis"),
     program(
         "store-bench",

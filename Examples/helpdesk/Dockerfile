@@ -19,5 +19,8 @@ RUN --mount=type=cache,target=/source/.build,sharing=locked \
 
 FROM ${CHARD_IMAGE}
 COPY --from=build /worker /usr/lib/chard/worker
+# The stack's job `tables` applies these files to every shard.
+COPY migrations /chard/migrations
+ENV CHARD_SHARDS_MIGRATIONS=/chard/migrations
 ENTRYPOINT ["/usr/lib/chard/worker"]
 CMD ["worker"]

@@ -31,6 +31,8 @@ async function main() {
     { id: "a1", title: "Passwords", text: "To reset your password, open Settings and choose Security." },
     { id: "a2", title: "Invoices", text: "Invoices are sent by email on the first day of each month." },
   ]]);
+  await run("processing", "data.processing.edit_article", [tenant, "a2", "They are due within 14 days."]);
+  await run("processing", "data.processing.rate_article", [tenant, "a2", 5]);
   await run("health", "system.health.tenant", [tenant]);
   await run("training", "ai.training.reindex", [tenant]);
   await run("inference", "ai.inference.answer", [tenant, "How do I reset my password?", model]);

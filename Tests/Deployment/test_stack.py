@@ -118,7 +118,8 @@ def test_your_own_tasks_run_on_the_four_queues(stack, client):
     assert run("system.health.tenant") == {"has_articles": False}
     assert run("data.processing.add_articles", ARTICLES) == 2
     assert run("system.health.tenant") == {"has_articles": True}
-    assert stack.sql("select count(*) from agent_data where tenant_id = 42") == "2"
+    assert stack.sql("select count(*) from chard.keyed_rows where tenant_id = 42") == "2"
+    assert run("data.processing.rate_article", "a1", 4) == {"count": 1, "average": 4}
     assert run("ai.training.reindex") == 2
     answer = run("ai.inference.answer", "How do I reset my password?", "chard-test")
     assert answer["text"] and answer["sources"][0] == "a1"

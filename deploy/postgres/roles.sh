@@ -15,6 +15,8 @@ ALTER ROLE worker LOGIN PASSWORD :'password';
 \set password `cat /run/secrets/postgres_monitor`
 ALTER ROLE monitor LOGIN PASSWORD :'password';
 GRANT chard_tenant TO admin, worker;
+-- A move bypasses the foreign keys and triggers of an app's tables.
+GRANT SET ON PARAMETER session_replication_role TO admin;
 
 SELECT 'CREATE DATABASE chard' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = 'chard') \gexec
 ALTER DATABASE chard OWNER TO admin;

@@ -46,7 +46,8 @@ public struct Tenant: Sendable {
             return NewTenantRow(agentID: agent, data: String(decoding: json, as: UTF8.self))
         }
         let write = access.writeID(key: key) { "\(id) \(agent) \(digest.value)" }
-        _ = try await access.call { try await $0.rows(for: access.queue).insert(rows, tenant: id, task: write) }
+        let count = try await access.callRows { try await $0.insert(rows, tenant: id, task: write) }
+        if count == 0 { access.writes?.note(skippedInsert: write, tenant: id) }
     }
 
     /// A page of rows, oldest first. It is the last page if it has fewer than `limit`.
@@ -71,8 +72,8 @@ public struct Tenant: Sendable {
         guard (1...TenantRow.maxPage).contains(limit) else {
             throw ExceptionRecord.valueError("limit must be from 1 to \(TenantRow.maxPage), not \(limit)")
         }
-        let rows = try await access.call { stores in
-            try await stores.rows(for: access.queue).query(
+        let rows = try await access.callRows { store in
+            try await store.query(
                 tenant: id,
                 agent: agent,
                 containing: containing.isEmpty
@@ -83,6 +84,7 @@ public struct Tenant: Sendable {
                 limit: limit
             )
         }
+        if let prefix = access.ownInserts { access.writes?.note(read: rows, ownInserts: prefix) }
         return try rows.map { row in
             Row(
                 id: Int(row.id),
@@ -94,11 +96,12 @@ public struct Tenant: Sendable {
     }
 
     /// Deletes the rows with these IDs, if they exist.
+    ///
+    /// A task that replaces rows by inserting and deleting keeps the new ones when it is repeated.
     public func delete(rows ids: [Int]) async throws {
+        let ids = (access.writes?.deletable(ids, tenant: id) ?? ids).map { Int64($0) }
         guard !ids.isEmpty else { return }
-        _ = try await access.call {
-            try await $0.rows(for: access.queue).delete(tenant: id, ids: ids.map { Int64($0) })
-        }
+        _ = try await access.callRows { try await $0.delete(tenant: id, ids: ids, ownInserts: access.ownInserts) }
     }
 
     /// One of the tenant's vector collections. Its first document creates it.

@@ -8,6 +8,7 @@ final class MemoryRows: RowStore {
     private struct Table {
         var rows: [Int: [TenantRow]] = [:]
         var writes: [Int: Set<String>] = [:]
+        var keyed: [Int: MemoryKeyedRows] = [:]
         var lastID: Int64 = 0
     }
 
@@ -21,20 +22,26 @@ final class MemoryRows: RowStore {
         }
     }
 
-    func insert(_ rows: [NewTenantRow], tenant: Int, task: String) throws -> Int {
+    func insert(_ rows: [NewTenantRow], tenant: Int, record: InsertRecord) throws -> Int {
         try prepare(rows, tenant: tenant)
         let now = Timestamp(Date())
         return table.withLock { table in
-            guard !rows.isEmpty, table.writes[tenant, default: []].insert(task).inserted else { return 0 }
+            var record = record
+            while table.writes[tenant]?.contains(record.name + InsertRecord.deletedMark) == true {
+                table.rows[tenant]?.removeAll { $0.task == record.task }
+                record = record.next
+            }
+            guard !rows.isEmpty, table.writes[tenant, default: []].insert(record.name).inserted else { return 0 }
             for row in rows {
                 table.lastID += 1
-                let stored = TenantRow(
+                var stored = TenantRow(
                     id: table.lastID,
                     agentID: row.agentID,
                     tenantID: tenant,
                     data: row.data,
                     createdAt: row.createdAt ?? now
                 )
+                stored.task = record.task
                 table.rows[tenant, default: []].append(stored)
             }
             return rows.count
@@ -63,14 +70,66 @@ final class MemoryRows: RowStore {
         return page
     }
 
-    func delete(tenant: Int, ids: [Int64]?) -> Int {
-        let ids = ids.map(Set.init)
+    func delete(tenant: Int, ids: [Int64], ownInserts: String?) -> Int {
+        let ids = Set(ids)
         return table.withLock { table in
-            let all = table.rows[tenant] ?? []
-            let kept = all.filter { ids?.contains($0.id) == false }
-            table.rows[tenant] = kept
-            return all.count - kept.count
+            let deleted = (table.rows[tenant] ?? []).filter { ids.contains($0.id) }
+            table.rows[tenant]?.removeAll { ids.contains($0.id) }
+            for task in deleted.compactMap(\.task) where ownInserts.map(task.hasPrefix) == true {
+                table.writes[tenant]?.insert(task + InsertRecord.deletedMark)
+            }
+            return deleted.count
         }
+    }
+
+    func deleteAll(of tenant: Int) -> Int {
+        table.withLock { table in
+            let keyed = table.keyed.removeValue(forKey: tenant)?.rows.count ?? 0
+            return keyed + (table.rows.removeValue(forKey: tenant)?.count ?? 0)
+        }
+    }
+
+    func run(_ operation: KeyedOperation, tenant: Int) throws -> [KeyedRow] {
+        try prepare([], tenant: tenant)
+        try Self.check(operation)
+        return table.withLock { $0.keyed[tenant, default: MemoryKeyedRows()].run(operation) }
+    }
+
+    func read<Value: Sendable>(
+        tenant: Int,
+        _ body: @escaping @Sendable (any RowTransaction) async throws -> Value
+    ) async throws -> Value {
+        try await body(MemoryTransaction(keyedRows(of: tenant), writes: false))
+    }
+
+    func write(
+        tenant: Int,
+        record: String,
+        _ body: @escaping @Sendable (any RowTransaction) async throws -> String?
+    ) async throws -> String? {
+        while true {
+            let rows = try keyedRows(of: tenant)
+            if let stored = rows.results[record] { return stored }
+            let transaction = MemoryTransaction(rows, writes: true)
+            let result = try await body(transaction)
+            table.withLock { table in
+                let current = table.keyed[tenant] ?? MemoryKeyedRows()
+                guard current.results[record] == nil, var changed = transaction.applied(to: current) else { return }
+                changed.results.updateValue(result, forKey: record)
+                table.keyed[tenant] = changed
+            }
+        }
+    }
+
+    static func check(_ operation: KeyedOperation) throws {
+        try operation.check()
+        guard case .put(let row) = operation, try !isFinite(parse(row.data)) else { return }
+        throw TenantError.malformedJSON(row: nil, reason: "a number is not finite")
+    }
+
+    private func keyedRows(of tenant: Int) throws -> MemoryKeyedRows {
+        try prepare([], tenant: tenant)
+        return table.withLock { $0.keyed[tenant] } ?? MemoryKeyedRows()
     }
 
     private static func parse(_ json: String) throws -> CeleryValue { try JSONParser.parse(Array(json.utf8)) }

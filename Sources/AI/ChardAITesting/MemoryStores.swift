@@ -8,7 +8,7 @@ struct MemoryStores: TaskStores {
     private static let dimension = 384
 
     private let model: @Sendable (String) async throws -> String
-    private let rows = MemoryRows()
+    private let rows: any RowStore
     private let collections = Vectors(
         [MemoryVectorStore("memory")],
         options: VectorsOptions(layout: VectorLayout(routing: .md5Modulo, stores: ["memory"], spread: [])),
@@ -16,7 +16,10 @@ struct MemoryStores: TaskStores {
         logger: .errorsOnly
     )
 
-    init(model: @escaping @Sendable (String) async throws -> String) { self.model = model }
+    init(rows: any RowStore = MemoryRows(), model: @escaping @Sendable (String) async throws -> String) {
+        self.rows = rows
+        self.model = model
+    }
 
     func rows(for queue: String) -> any RowStore { rows }
 

@@ -1,5 +1,6 @@
 public import ChardAI
 import ChardBuiltinTasks
+import ChardTenantStore
 public import ChardTesting
 
 /// Rows, vector collections and models in memory, for unit tests.
@@ -15,6 +16,26 @@ public struct TestStores: Sendable {
     ///   default repeats the prompt.
     public init(model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 }) {
         memory = MemoryStores(model: model)
+    }
+
+    private init(_ memory: MemoryStores) { self.memory = memory }
+
+    /// Runs `body` with stores that keep their rows in PostgreSQL, for tasks that use SQL.
+    ///
+    /// Each call creates a new database, and drops it afterwards. Collections and models are in memory.
+    ///
+    /// - Parameters:
+    ///   - url: A server whose user may create databases and roles, such as `postgres://postgres@localhost/postgres`.
+    ///   - migrations: The folder of your SQL files.
+    public nonisolated(nonsending) static func withPostgres<Result>(
+        _ url: String,
+        migrations: String? = nil,
+        model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 },
+        _ body: (TestStores) async throws -> Result
+    ) async throws -> Result {
+        try await TemporaryShard.with(server: url, migrations: migrations, logger: .errorsOnly) { rows in
+            try await body(TestStores(MemoryStores(rows: rows, model: model)))
+        }
     }
 
     /// A tenant's data, to prepare or check it outside a task.

@@ -5,7 +5,7 @@ import Foundation
 package protocol RowStore: Sendable {
     func prepare(_ rows: [NewTenantRow], tenant: Int) async throws
 
-    func insert(_ rows: [NewTenantRow], tenant: Int, task: String) async throws -> Int
+    func insert(_ rows: [NewTenantRow], tenant: Int, record: InsertRecord) async throws -> Int
 
     func query(
         tenant: Int,
@@ -17,5 +17,27 @@ package protocol RowStore: Sendable {
         limit: Int
     ) async throws -> [TenantRow]
 
-    func delete(tenant: Int, ids: [Int64]?) async throws -> Int
+    func delete(tenant: Int, ids: [Int64], ownInserts: String?) async throws -> Int
+
+    func deleteAll(of tenant: Int) async throws -> Int
+
+    func run(_ operation: KeyedOperation, tenant: Int) async throws -> [KeyedRow]
+
+    func read<Value: Sendable>(
+        tenant: Int,
+        _ body: @escaping @Sendable (any RowTransaction) async throws -> Value
+    ) async throws -> Value
+
+    func write(
+        tenant: Int,
+        record: String,
+        _ body: @escaping @Sendable (any RowTransaction) async throws -> String?
+    ) async throws -> String?
+}
+
+extension RowStore {
+    /// - Parameter task: The name of the insert's record.
+    package func insert(_ rows: [NewTenantRow], tenant: Int, task: String) async throws -> Int {
+        try await insert(rows, tenant: tenant, record: InsertRecord(task))
+    }
 }

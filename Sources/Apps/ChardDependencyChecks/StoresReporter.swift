@@ -44,6 +44,9 @@ package final class StoresReporter: ShardsReporter {
                 [$0.name, status.server, "\($0.first)–\($0.last)", $0.rows.formatted(), Self.bytes($0.bytes)]
             }
         }
+        let tables = found.flatMap { status in
+            status.tables.map { [$0.name, status.server, $0.rows.formatted(), Self.bytes($0.bytes)] }
+        }
         let moves = found.flatMap { status in status.moves.map { ["\($0.range)", status.server, $0.target, $0.phase] } }
         return ShardsReport(
             servers: found.map(Self.server),
@@ -53,14 +56,19 @@ package final class StoresReporter: ShardsReporter {
                     columns: ["Partition", "Server", "Tenants", "Rows (estimated)", "Size"],
                     rows: partitions
                 ),
+                .init(
+                    title: "Other tenant tables",
+                    columns: ["Table", "Server", "Rows (estimated)", "Size"],
+                    rows: tables
+                ),
                 .init(title: "Unfinished moves", columns: ["Tenants", "From", "To", "Phase"], rows: moves),
             ]
         )
     }
 
     private static func server(_ status: ShardStatus) -> ShardsReport.Server {
-        let bytes = status.partitions.reduce(0) { $0 + $1.bytes }
-        let rows = status.partitions.reduce(0) { $0 + $1.rows }
+        let bytes = status.partitions.reduce(0) { $0 + $1.bytes } + status.tables.reduce(0) { $0 + $1.bytes }
+        let rows = status.partitions.reduce(0) { $0 + $1.rows } + status.tables.reduce(0) { $0 + $1.rows }
         let ranges = status.ranges.map {
             ("Tenants \($0.range)", $0.state == "moved" ? "moved to \($0.owner)" : $0.state)
         }

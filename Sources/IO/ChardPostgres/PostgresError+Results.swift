@@ -12,6 +12,13 @@ extension PostgresError {
         )
         table = result.errorField("t")
         constraint = result.errorField("n")
+        innerQuery = result.errorField("q")
+        innerOffset = result.errorField("p").flatMap { Int($0) }.map { max(0, $0 - 1) }
+        // The SQLSTATE for a wrong number of parameters is that of a broken connection.
+        if state == "08P01", result.errorField("R") == "exec_bind_message" {
+            kind = .invalid
+            message += "; do not put a parameter inside quotes or a comment"
+        }
         // 26000: no such prepared statement. The other one ("cached plan must not change result type", 0A000) has
         // nothing of its own but the server's function that throws it (plancache.c).
         isStalePlan = state == "26000" || result.errorField("R") == "RevalidateCachedQuery"

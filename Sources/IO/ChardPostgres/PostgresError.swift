@@ -25,6 +25,9 @@ package struct PostgresError: Error, Sendable, Hashable {
     /// The table and the constraint that a server error names.
     package var table: String?
     package var constraint: String?
+    /// A statement that the server ran itself, as by EXECUTE, and the number of its characters before the error.
+    package var innerQuery: String?
+    package var innerOffset: Int?
     /// Host and port; `nil` where no server had a part in it.
     package var endpoint: String?
     /// Whether a prepared statement no longer fits the tables below it. It is prepared anew by the next call.

@@ -7,6 +7,8 @@ package struct PostgresRows: Sendable, RandomAccessCollection {
 
     /// The names of the columns, in order. Empty for a statement that returns no rows.
     package var columns: [String] { (0..<result.columns).map(result.name(ofColumn:)) }
+    /// The object IDs of the columns' types.
+    package var types: [UInt32] { (0..<result.columns).map(result.type(ofColumn:)) }
     /// How many rows were inserted, updated, deleted, copied or selected; 0 for other commands.
     package var affected: Int { result.affected }
     /// What was done, as the server says it: `INSERT 0 1`, `CREATE TABLE`.

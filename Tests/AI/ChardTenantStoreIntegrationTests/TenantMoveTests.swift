@@ -100,7 +100,7 @@ struct TenantMoveTests {
                         try await Task.sleep(for: .milliseconds(1))
                         continue
                     }
-                    deleted = try await rows.delete(tenant: 101)
+                    deleted = try await rows.deleteAll(of: 101)
                 }
                 _ = try await rows.insert(.numbered(5..<8), tenant: 101, task: "second")
                 _ = try await report

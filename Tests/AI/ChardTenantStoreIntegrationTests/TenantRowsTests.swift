@@ -74,7 +74,7 @@ struct TenantRowsTests {
                 #expect(try await shards.count(8, on: "a") == count)
                 // The same id for another tenant is another write.
                 #expect(try await rows.insert(new, tenant: 9, task: "same") == count)
-                #expect(try await rows.delete(tenant: 8) == count)
+                #expect(try await rows.deleteAll(of: 8) == count)
                 #expect(try await rows.insert(new, tenant: 8, task: "same") == 0)
                 #expect(try await rows.query(tenant: 8, limit: 10).isEmpty)
                 #expect(try await shards.count(9, on: "a") == count)

@@ -9,6 +9,7 @@ import psycopg
 import pytest
 from celery import Celery
 from conftest import CHARD, Command, Workers
+from support.outbox import transaction_pooler
 from support.processes import OPEN, Processes, processes, task  # noqa: F401
 from support.services import ROOT
 from support.waiting import eventually
@@ -42,6 +43,23 @@ def test_steps_are_ordinary_tasks(processes: Processes, worker: Workers, new_que
     refused = make_app().send_task("chard.process.start", ["sums", {"m": 20}], queue="chard.process")
     with pytest.raises(ValueError, match="requires the input n"):
         refused.get(timeout=30)
+
+
+def test_processes_run_behind_a_pooler(processes: Processes, worker: Workers, queue: str) -> None:
+    with transaction_pooler(processes.url) as url:
+        processes.environment["CHARD_PROCESSES_URL"] = url
+        processes.publish("sums", {
+            "add": task("add", "{{input.n}}", 1, queue=queue),
+            "twice": task("add", "{{add.result}}", "{{add.result}}", queue=queue),
+        }, input={"n": "int"}, output={"sum": "{{twice.result}}"})
+        worker(queue)
+        drivers = [processes.driver(), processes.driver()]
+        started = [processes.start("sums", n=number) for number in range(8)]
+        assert {processes.ended(process) for process in started} == {"done"}
+        assert len(processes.json("list", "sums")) == 8
+        for driver in drivers:
+            driver.stop()
+            assert "prepared statement" not in driver.log
 
 
 def test_what_failed_is_undone_in_reverse(processes: Processes, worker: Workers, queue: str, tmp_path: Path) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from conftest import EXAMPLE_WORKER
 from support import catalogue
+from support.services import ROOT
 from support.store_sections import sections  # noqa: F401
 from support.waiting import eventually
 
@@ -25,7 +26,8 @@ def helpdesk(worker, queue, make_app, sections, chard, tmp_path):  # noqa: F811
     """helpdesk(**top) starts the worker as the stack does, and returns send(task, *args, **options)."""
     def start(**top):
         queues = {queue: catalogue.queue(["*"], concurrency=2, retry={"max_retries": 1})}
-        chard("shards", "migrate", "--config", catalogue.write(tmp_path / "migrate.yaml", queues, **sections))
+        chard("shards", "migrate", "--config", catalogue.write(tmp_path / "migrate.yaml", queues, **sections),
+              env={"CHARD_SHARDS_MIGRATIONS": str(ROOT / "Examples/helpdesk/migrations")})
         worker(queues, program=[HELPDESK, "worker"], top={**sections, **top})
         app = make_app(queue)
 
@@ -44,8 +46,10 @@ def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, bare, queue)
         added = send("data.processing.add_articles", tenant, ARTICLES, task_id=task_id)
         assert added.get(timeout=WAIT) == 2
         added.forget()
-    rows = send("data.processing.query", tenant, None, {"kind": "article"}).get(timeout=WAIT)["rows"]
-    assert [row["data"]["article"] for row in rows] == ARTICLES
+    for _ in range(2):
+        rated = send("data.processing.rate_article", tenant, "invoice", 4, task_id=task_id)
+        assert rated.get(timeout=WAIT) == {"count": 1, "average": 4}
+        rated.forget()
     assert send("ai.training.reindex", tenant).get(timeout=WAIT) == 2
     found = send("data.processing.search", tenant, "articles", "When do I pay?").get(timeout=WAIT)["matches"]
     assert (found[0]["id"], found[0]["metadata"]) == ("invoice", {"title": "Invoices"})
@@ -59,6 +63,22 @@ def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, bare, queue)
     bare.publish(queue, json.dumps([[tenant], [], []]), {"task": "system.health.tenant", "id": task_id},
                  content_type="application/json; charset=utf-8")
     assert send.app.AsyncResult(task_id).get(timeout=WAIT) == {"has_articles": True}
+    assert send("data.processing.delete_tenant", tenant).get(timeout=WAIT)["rows"] == 3
+
+
+@pytest.mark.faults
+def test_an_edit_is_applied_once_during_an_outage_of_the_vector_stores(helpdesk, services):
+    send, tenant = helpdesk(), random.randrange(100_000)
+    send("data.processing.add_articles", tenant, ARTICLES).get(timeout=WAIT)
+    services("kill", "chroma1", "chroma2")
+    try:
+        edit = send("data.processing.edit_article", tenant, "invoice", "Pay by card.")
+        eventually(lambda: edit.state == "RETRY", WAIT)
+    finally:
+        services("start", "chroma1", "chroma2")
+    text = ARTICLES[0]["text"] + "\nPay by card."
+    assert edit.get(timeout=WAIT) == text
+    assert send("data.processing.edit_article", tenant, "invoice", "Thanks.").get(timeout=WAIT) == text + "\nThanks."
 
 
 @pytest.mark.faults

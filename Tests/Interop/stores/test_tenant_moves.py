@@ -1,33 +1,16 @@
+# ruff: noqa: F811
 """`chard shards move` and `migrate` with tables and rows that other programs have changed."""
 from __future__ import annotations
 
-import contextlib
-import uuid
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import psycopg
 import pytest
-from conftest import CHARD
-from support.postgres import execute, new_database
-from support.services import Services
-from support.shard_pair import WAIT, ShardPair, finish
+from support.postgres import execute
+from support.shard_pair import WAIT, ShardPair, empty, finish  # noqa: F401
 
 pytestmark = pytest.mark.chard
 INSERT = "INSERT INTO agent_data (tenant_id, id, agent_id, data) VALUES ({}, {}, gen_random_uuid(), '0')"
-
-
-@pytest.fixture
-def empty(services: Services, tmp_path: Path) -> Iterator[ShardPair]:
-    admin, owner = services.store("postgres1"), f"app_{uuid.uuid4().hex[:10]}"
-    with contextlib.suppress(psycopg.errors.DuplicateObject, psycopg.errors.UniqueViolation):
-        execute(admin, "CREATE ROLE chard_tenant NOLOGIN NOINHERIT")
-    with contextlib.ExitStack() as stack:
-        execute(admin, f"CREATE ROLE {owner} LOGIN IN ROLE chard_tenant")
-        stack.callback(execute, admin, f"DROP ROLE {owner}")
-        urls = {name: stack.enter_context(new_database(admin, f"OWNER {owner}")) for name in "ab"}
-        yield stack.enter_context(contextlib.closing(ShardPair(str(CHARD), urls, owner, tmp_path)))
 
 
 @pytest.fixture

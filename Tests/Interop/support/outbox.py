@@ -78,7 +78,7 @@ def transaction_pooler(url):
         settings.write_text(
             f"[databases]\n* = host={server.hostname} port={server.port} user={server.username}\n"
             f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\nauth_type = any\n"
-            "pool_mode = transaction\nserver_round_robin = 1\n"
+            "pool_mode = transaction\nserver_round_robin = 1\nserver_login_retry = 1\n"
         )
         # PgBouncer does not run as root.
         user = ["--user", "nobody"] if os.getuid() == 0 else []

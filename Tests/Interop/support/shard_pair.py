@@ -3,12 +3,17 @@ from __future__ import annotations
 
 import contextlib
 import subprocess
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import psycopg
+import pytest
+from conftest import CHARD
 
+from support.postgres import execute, new_database
+from support.services import Services
 from support.waiting import eventually
 
 WAIT = 60
@@ -96,3 +101,15 @@ def finish(process: subprocess.Popen[str], status: int = 0) -> str:
         process.kill()
     assert process.returncode == status, output
     return output
+
+
+@pytest.fixture
+def empty(services: Services, tmp_path: Path) -> Iterator[ShardPair]:
+    admin, owner = services.store("postgres1"), f"app_{uuid.uuid4().hex[:10]}"
+    with contextlib.suppress(psycopg.errors.DuplicateObject, psycopg.errors.UniqueViolation):
+        execute(admin, "CREATE ROLE chard_tenant NOLOGIN NOINHERIT")
+    with contextlib.ExitStack() as stack:
+        execute(admin, f"CREATE ROLE {owner} LOGIN IN ROLE chard_tenant")
+        stack.callback(execute, admin, f"DROP OWNED BY {owner}", f"DROP ROLE {owner}")
+        urls = {name: stack.enter_context(new_database(admin, f"OWNER {owner}")) for name in "ab"}
+        yield stack.enter_context(contextlib.closing(ShardPair(str(CHARD), urls, owner, tmp_path)))

@@ -1,6 +1,6 @@
 import ChardAI
 
-/// Stores a new version of articles, and makes them searchable. The rows keep earlier versions.
+/// Stores or replaces articles, and makes them searchable.
 struct AddArticles: RunnableTask {
     static let name = "data.processing.add_articles"
 
@@ -14,7 +14,7 @@ struct AddArticles: RunnableTask {
 
     func run(_ context: TaskContext) async throws -> Int {
         let tenant = context.tenant(tenantID)
-        try await tenant.insert(articles.map { ArticleRow(article: $0) })
+        for article in articles { try await tenant.put(article, key: article.key) }
         try await tenant.articles.index(articles.map(\.document))
         return articles.count
     }

@@ -1,21 +1,26 @@
 import ChardAI
 
 struct Article: Codable, Equatable {
+    /// All keyed rows of a tenant share one table, so a prefix tells the kinds apart.
+    static let prefix = "article/"
+
     var id: String
     var title: String
     var text: String
 
+    var key: String { Self.prefix + id }
     var document: Tenant.Document { Tenant.Document(id: id, text: text, metadata: ["title": .string(title)]) }
-}
-
-/// An article as a row. All rows of a tenant share one table, so `kind` tells them apart.
-struct ArticleRow: Codable {
-    static let filter: CeleryMap = ["kind": "article"]
-
-    var kind = "article"
-    var article: Article
 }
 
 extension Tenant {
     var articles: Collection { collection("articles") }
+}
+
+extension Tenant.Transaction {
+    func article(_ id: String) async throws -> Article {
+        guard let article = try await get(Article.self, key: Article.prefix + id) else {
+            throw ExceptionRecord.valueError("there is no article \(id)")
+        }
+        return article
+    }
 }

@@ -11,7 +11,7 @@ struct CheckTenant: RunnableTask {
     }
 
     func run(_ context: TaskContext) async throws -> [String: Bool] {
-        let rows = try await context.tenant(tenantID).rows(of: ArticleRow.self, containing: ArticleRow.filter, limit: 1)
+        let rows = try await context.tenant(tenantID).list(Article.self, prefix: Article.prefix, limit: 1)
         return ["has_articles": !rows.isEmpty]
     }
 }

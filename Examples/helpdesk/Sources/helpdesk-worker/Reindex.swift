@@ -1,6 +1,6 @@
 import ChardAI
 
-/// Embeds all of a tenant's articles again, and returns the number of rows that it read.
+/// Embeds all of a tenant's articles again, and returns their number.
 ///
 /// After a crash, it resumes behind its last page.
 struct Reindex: RunnableTask {
@@ -13,7 +13,7 @@ struct Reindex: RunnableTask {
     }
 
     struct Position: Codable {
-        var lastRow: Int?
+        var lastKey: String?
         var count = 0
     }
 
@@ -21,16 +21,10 @@ struct Reindex: RunnableTask {
         let tenant = context.tenant(tenantID)
         var position = try await context.lastCheckpoint(as: Position.self) ?? Position()
         while true {
-            let page = try await tenant.rows(
-                of: ArticleRow.self,
-                containing: ArticleRow.filter,
-                after: position.lastRow
-            )
+            let page = try await tenant.list(Article.self, prefix: Article.prefix, after: position.lastKey)
             guard let last = page.last else { return position.count }
-            // Of two versions of an article, the later one counts.
-            let latest = Dictionary(page.map { ($0.value.article.id, $0.value.article) }) { $1 }
-            try await tenant.articles.index(latest.values.map(\.document))
-            position = Position(lastRow: last.id, count: position.count + page.count)
+            try await tenant.articles.index(page.map(\.value.document))
+            position = Position(lastKey: last.key, count: position.count + page.count)
             try await context.checkpoint(position)
         }
     }

@@ -1,4 +1,5 @@
 import ChardAITesting
+import Foundation
 import Testing
 
 @testable import helpdesk_worker
@@ -22,9 +23,33 @@ struct HelpdeskTests {
     }
 
     @Test func reindexesStoredArticles() async throws {
-        try await stores.tenant(7).insert(articles.map { ArticleRow(article: $0) })
+        for article in articles { try await stores.tenant(7).put(article, key: article.key) }
         #expect(try await worker.run(Reindex(tenantID: 7)) == 2)
         #expect(try await stores.tenant(7).articles.search("monthly invoices", limit: 1).map(\.id) == ["invoice"])
+    }
+
+    @Test func editsAnArticle() async throws {
+        _ = try await worker.run(AddArticles(tenantID: 7, articles: articles))
+        _ = try await worker.run(EditArticle(tenantID: 7, articleID: "invoice", paragraph: "Pay by card."))
+        let stored = try await stores.tenant(7).get(Article.self, key: "article/invoice")
+        #expect(stored?.text == "Invoices are sent each month.\nPay by card.")
+        #expect(try await stores.tenant(7).articles.search("pay by card", limit: 1).map(\.id) == ["invoice"])
+    }
+
+    /// For example postgres://postgres@localhost/postgres.
+    static let postgres = ProcessInfo.processInfo.environment["CHARD_TEST_POSTGRES_1"]
+
+    @Test(.enabled(if: postgres != nil)) func averagesTheTenantsOwnRatings() async throws {
+        let migrations = URL(filePath: "../../migrations", relativeTo: URL(filePath: #filePath)).path
+        try await TestStores.withPostgres(#require(Self.postgres), migrations: migrations) { stores in
+            let worker = try TestWorker(stores: stores, register: HelpdeskWorker.register)
+            for tenant in [7, 8] {
+                _ = try await worker.run(AddArticles(tenantID: tenant, articles: articles))
+                _ = try await worker.run(RateArticle(tenantID: tenant, articleID: "invoice", stars: 5))
+            }
+            let ratings = try await worker.run(RateArticle(tenantID: 7, articleID: "invoice", stars: 2))
+            #expect(ratings == RateArticle.Ratings(count: 2, average: 3.5))
+        }
     }
 
     @Test func reportsATenantWithoutArticles() async throws {

@@ -17,8 +17,13 @@ extension ConfigKeys {
             "How long a task may keep its slot for an unavailable server or a tenant that is being moved, before it "
                 + "waits in the broker, 0 to 1h. Default: 30s."
         )
+        static let migrations = ConfigKey(
+            "migrations",
+            "The folder of your SQL files, which `chard shards migrate` applies to every server. In a file, "
+                + "it is relative to that file. Default: none."
+        )
         static let servers = ConfigKey("servers", "The PostgreSQL servers by name.", isScalar: false)
-        static let all = [width, ahead, pool, patience, TLS.block, servers]
+        static let all = [width, ahead, pool, patience, migrations, TLS.block, servers]
     }
 
     enum ShardServer {

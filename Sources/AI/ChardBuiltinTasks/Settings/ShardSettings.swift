@@ -24,6 +24,7 @@ package struct ShardSettings: SettingsSection {
         let ahead = reader.integer(keys.ahead, in: 0...100)
         let pool = reader.integer(keys.pool, in: 1...1_000)
         let patience = reader.duration(keys.patience, in: .zero ... .seconds(3_600))
+        let migrations = reader.folder(keys.migrations)
         guard !servers.isEmpty else { return }
         do {
             var layout = try TenantLayout(servers: servers)
@@ -31,6 +32,7 @@ package struct ShardSettings: SettingsSection {
             layout.partitionsAhead = ahead ?? layout.partitionsAhead
             layout.poolSize = pool ?? layout.poolSize
             layout.patience = patience ?? layout.patience
+            layout.migrations = migrations
             self.layout = layout
         } catch {
             reader.problem(error.description, keys.servers)

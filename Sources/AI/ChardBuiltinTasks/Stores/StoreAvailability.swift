@@ -8,8 +8,11 @@ final class StoreAvailability: AwaitedServers {
     /// A missing server is looked for again after this time, by letting a task start.
     private static let missingTime = Duration.seconds(30)
 
+    private static let tenantPrefix = "tenant "
+
     let patience: Duration
     let shards: [PostgresURL: ShardHealth]
+    private let layout: TenantLayout?
     private let report: @Sendable (ServerOutage) -> Void
     private let state = Mutex(State())
 
@@ -18,6 +21,8 @@ final class StoreAvailability: AwaitedServers {
         /// Servers that cannot be probed: those that this worker's settings lack, and the primary of a read-only shard.
         var missing: [String: (outage: ServerOutage, until: ContinuousClock.Instant)] = [:]
         var delays = OutageDelays()
+        /// Finds the tenants that tasks wait for. It is opened for the first of them.
+        var rows: TenantRows?
     }
 
     init(_ layout: TenantLayout?, troubles: FailureTracker) {
@@ -33,6 +38,7 @@ final class StoreAvailability: AwaitedServers {
             }
             shards[server.url] = ShardHealth(server.name, url: server.url, report: report)
         }
+        self.layout = layout
         (self.shards, self.report, patience) = (shards, report, layout?.patience ?? .seconds(30))
         state.withLock { [shards] state in
             for shard in shards.values { state.servers[shard.server.name] = shard.server }
@@ -63,7 +69,17 @@ final class StoreAvailability: AwaitedServers {
         state.withLock { $0.delays.next(outage: outage.duration, now: .now, random: .random(in: 0..<1)) }
     }
 
+    /// What a waiting message names: its tenant, which may move while it waits, or else the server.
+    func awaitedName(of outage: ServerOutage) -> String {
+        outage.tenant.map { "\(Self.tenantPrefix)\($0)" } ?? outage.server
+    }
+
     func delay(for server: String) async -> Duration? {
+        if server.hasPrefix(Self.tenantPrefix), let tenant = Int(server.dropFirst(Self.tenantPrefix.count)) {
+            return await rows?.outage(of: tenant).map(delay(after:))
+        }
+        // Such a message does not name its tenant, so only running the task shows whether that has moved.
+        if shards.values.contains(where: { $0.server.name == server }) { return nil }
         let (health, missing) = state.withLock { ($0.servers[server], $0.missing[server]) }
         if let health { return await health.currentOutage().map(delay(after:)) }
         guard let missing, .now < missing.until else { return nil }
@@ -72,8 +88,18 @@ final class StoreAvailability: AwaitedServers {
     }
 
     func close() async {
+        await state.withLock { $0.rows }?.close()
         for server in state.withLock({ Array($0.servers.values) }) { server.close() }
         for shard in shards.values { await shard.close() }
+    }
+
+    private var rows: TenantRows? {
+        state.withLock { state in
+            if state.rows == nil, let layout {
+                state.rows = TenantRows(layout, pool: "waiting tasks", health: shards, logger: .errorsOnly)
+            }
+            return state.rows
+        }
     }
 
     private func missing(_ server: String, _ error: any Error) -> ServerOutage {

@@ -41,14 +41,27 @@ extension TaskContext {
                     throw retry(after: error.retryAfter, cause: error)
                 }
                 // Slow is not dead, and a task that cannot leave its slot would fail.
-                let left = ContinuousClock.now.duration(to: now + (outage.mayBeSlow && !mayLeave ? times.most : times.usual))
+                var left = ContinuousClock.now.duration(to: now + (outage.mayBeSlow && !mayLeave ? times.most : times.usual))
+                // Patience counts from the start of an outage, so that ordered tasks do not each block their partition.
+                if mayLeave, let known = error as? ServerOutage {
+                    left = min(left, availability.patience - known.duration)
+                }
                 guard left > .zero else {
                     guard mayLeave else { throw outage.cause }
-                    throw retry(whenAvailable: outage.server, after: availability.delay(after: outage), cause: outage.cause)
+                    throw retry(
+                        whenAvailable: availability.awaitedName(of: outage),
+                        after: availability.delay(after: outage),
+                        cause: outage.cause
+                    )
                 }
                 try await Task.sleep(for: min(left, .milliseconds(200)))
             }
         }
+    }
+
+    /// For a built-in task, which inserts once.
+    func insertRecord(of rows: [NewTenantRow]) -> InsertRecord {
+        InsertRecord(of: rows, task: id, original: originalID, mayHaveRun: mayHaveRun)
     }
 
     /// Separates the cached responses of tenants and clients.

@@ -25,7 +25,7 @@ struct DeleteTenantTask: CeleryTask {
                     deleted[String(collection.name.dropFirst(prefix.count))] = .int(count)
                 }
             }
-            let rows = try await stores.rows(for: context.queue).delete(tenant: tenantID, ids: nil)
+            let rows = try await stores.rows(for: context.queue).deleteAll(of: tenantID)
             return ["tenant_id": .int(tenantID), "rows": .int(rows), "collections": .map(deleted)]
         }
     }

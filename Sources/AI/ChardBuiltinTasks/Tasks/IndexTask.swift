@@ -59,7 +59,7 @@ struct IndexTask: CeleryTask {
         }
         let name = try TenantCollection.name(collection, of: tenantID)
         let agent = try AgentArgument.id(agentID) ?? AgentArgument.none
-        let write = writeID(task: context.id)
+        let write = writeID(task: context.originalID)
         let documents = try documents.enumerated().map { try DocumentArgument($1, at: $0, write: write) }
         return try await context.attempt {
             let rows = try stores.rows(for: context.queue)
@@ -72,7 +72,7 @@ struct IndexTask: CeleryTask {
             }
             // Vectors first: writing them again does no harm, and a row says that its document can be found.
             try await stores.vectors().upsert(points, into: name)
-            let count = try await rows.insert(new, tenant: tenantID, task: write)
+            let count = try await rows.insert(new, tenant: tenantID, record: context.insertRecord(of: new))
             return Summary(
                 tenantID: tenantID,
                 collection: collection,

@@ -36,8 +36,9 @@ struct IngestTask: CeleryTask {
             )
         }
         let rows = try rows.enumerated().map { try RowArgument($1, at: $0).row }
+        let record = context.insertRecord(of: rows)
         let inserted = try await context.attempt {
-            try await stores.rows(for: context.queue).insert(rows, tenant: tenantID, task: context.id)
+            try await stores.rows(for: context.queue).insert(rows, tenant: tenantID, record: record)
         }
         return Summary(tenantID: tenantID, inserted: inserted)
     }

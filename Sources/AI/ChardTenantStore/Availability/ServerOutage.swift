@@ -8,6 +8,8 @@ package struct ServerOutage: Error, Sendable, CustomStringConvertible {
     package let duration: Duration
     /// Whether the server has only been silent so far.
     package let mayBeSlow: Bool
+    /// The tenant that the call was for. Its task waits for the tenant, which may turn up on another server.
+    package var tenant: Int?
 
     package init(server: String, cause: any Error, duration: Duration = .zero, mayBeSlow: Bool = false) {
         (self.server, self.cause, self.duration, self.mayBeSlow) = (server, cause, duration, mayBeSlow)

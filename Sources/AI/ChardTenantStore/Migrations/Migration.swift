@@ -7,5 +7,5 @@ struct Migration: Sendable {
     let sql: String
 
     /// Every step, in order.
-    static let all = [tables, ownership, partitions, moves, role]
+    static let all = [tables, ownership, partitions, moves, role, tenantTables]
 }

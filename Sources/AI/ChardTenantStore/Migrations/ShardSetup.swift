@@ -39,16 +39,25 @@ package struct ShardSetup: Sendable {
     }
 
     private func setUp(_ servers: [MoveServer]) async throws -> [Step] {
+        let files = try layout.migrations.map(AppMigration.all) ?? []
         var steps: [Step] = []
         for server in servers {
             for name in try await Migrator(server.pool).run() {
                 steps.append(Step(server: server.name, text: "applied migration \"\(name)\""))
             }
         }
-        return try await locking(servers[...]) {
+        steps += try await locking(servers[...]) {
             for server in servers { try await setName(of: server) }
-            return steps + (try await claim(servers))
+            return try await claim(servers)
         }
+        let migrators = servers.map { AppMigrator(server: $0, files: files) }
+        for migrator in migrators { try await migrator.check() }
+        for migrator in migrators {
+            while let name = try await migrator.applyNext() {
+                steps.append(Step(server: migrator.server.name, text: "applied \(name)"))
+            }
+        }
+        return steps
     }
 
     /// Runs `body` while no other set-up changes any of the servers.

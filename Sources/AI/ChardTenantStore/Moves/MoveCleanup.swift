@@ -24,13 +24,23 @@ struct MoveCleanup: Sendable {
         for table in ["chard.task_writes", "chard.deletions", "chard.changes"] {
             while try await delete(table, range) > 0 {}
         }
+        let tables = try await TenantTable.names(on: server.pool)
+        let bypass = try await server.triggerBypass()
+        for table in tables.isEmpty ? [] : tables + ["chard.row_changes"] {
+            while try await delete(table, range, after: bypass) > 0 {}
+        }
     }
 
     /// Deletes some rows, if all tenants of the range have left the server; a move back waits meanwhile.
-    private func delete(_ table: String, _ tenants: TenantRange) async throws -> Int {
+    private func delete(
+        _ table: String,
+        _ tenants: TenantRange,
+        after setup: [PostgresStatement] = []
+    ) async throws -> Int {
         try await server.transaction { connection in
+            _ = try await connection.pipeline(setup)
             // A ctid is not unique in a partition that has partitions, so the tenant is checked twice.
-            try await connection.pipeline([
+            return try await connection.pipeline([
                 PostgresStatement("LOCK TABLE chard.tenant_ranges IN SHARE MODE"),
                 PostgresStatement(
                     """

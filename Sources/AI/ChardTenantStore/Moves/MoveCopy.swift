@@ -4,7 +4,7 @@ import ChardSharding
 /// Makes rows on the target equal to those on the source. Every step can be repeated.
 struct MoveCopy: Sendable {
     /// A batch has at most this size, or one row.
-    private static var batchBytes: Int { 2_000_000 }
+    static var batchBytes: Int { 2_000_000 }
     /// The target's sequence will never reach an explicit ID above this, and must not jump there.
     private static var idLimit: Int { 1 << 48 }
 

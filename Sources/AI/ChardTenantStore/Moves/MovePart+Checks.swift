@@ -5,6 +5,7 @@ extension MovePart {
     /// Rejects a move that cannot be exact, before anything is changed.
     func check() async throws {
         _ = try await MoveColumns(from: source, to: target, range)
+        _ = try await MoveTables(from: source, to: target, range)
         try await source.checkDependents(range)
         try await target.checkDependents(range)
         try await checkTargetIsEmpty()

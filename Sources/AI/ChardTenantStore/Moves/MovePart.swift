@@ -74,10 +74,12 @@ struct MovePart: Sendable {
 
     private func copyAndSwitch(_ token: Int) async throws -> Duration {
         let columns = try await MoveColumns(from: source, to: target, range)
-        let progress = try await MoveProgress(self, columns)
+        let tables = try await MoveTables(from: source, to: target, range)
+        let progress = try await MoveProgress(self, columns, tables)
         try await receive(token)
         try await MoveWatch(server: source).update(for: range, within: patience)
-        var change = MoveSwitch(MoveCopy(part: self, token: token, columns: columns), progress)
+        let copy = MoveCopy(part: self, token: token, columns: columns)
+        var change = MoveSwitch(copy, try await TablesMove(tables, copy), progress)
         return try await change.run()
     }
 

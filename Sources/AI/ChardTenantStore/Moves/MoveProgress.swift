@@ -22,11 +22,12 @@ struct MoveProgress: Sendable, Codable {
     var spans: [String: Position] = [:]
     /// The target's partitions that have received rows.
     var filled: Set<String> = []
+    var tables: TablesMove.Progress?
 
     func isVerified(_ span: TenantSpan) -> Bool { spans[span.key]?.pass == .verified }
 
     /// What earlier movers have done, if it still holds. Call it before `MoveWatch` enables the triggers again.
-    init(_ part: MovePart, _ columns: MoveColumns) async throws {
+    init(_ part: MovePart, _ columns: MoveColumns, _ definitions: MoveTables) async throws {
         var basis = columns.text + columns.copyStatement(into: "agent_data")
         var isWatched = true
         var stamps: Set<String> = []
@@ -48,6 +49,11 @@ struct MoveProgress: Sendable, Codable {
             return
         }
         self = stored
+        if try await tables?.stamp != definitions.stamp(on: part.source, part.target) {
+            // Stored at once, because the stamp is the same again when the triggers are enabled.
+            tables = nil
+            try await Self.forgetTables(part)
+        }
     }
 
     /// Does nothing if another mover has taken over.
@@ -67,6 +73,13 @@ struct MoveProgress: Sendable, Codable {
     static func forget(_ part: MovePart) async throws {
         _ = try await part.source.pool.query(
             "DELETE FROM chard.move_progress WHERE move_id = $1",
+            [.text(part.record.id)]
+        )
+    }
+
+    private static func forgetTables(_ part: MovePart) async throws {
+        _ = try await part.source.pool.query(
+            "UPDATE chard.move_progress SET progress = (progress::jsonb - 'tables')::text WHERE move_id = $1",
             [.text(part.record.id)]
         )
     }

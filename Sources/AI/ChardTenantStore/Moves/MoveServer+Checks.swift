@@ -36,8 +36,9 @@ extension MoveServer {
         }
     }
 
-    /// Checks that deleting rows of `agent_data` affects no other table.
+    /// Checks that deleting the moved rows affects no other table.
     func checkDependents(_ range: TenantRange) async throws {
+        try await checkTables(range)
         let rows = try await pool.query(
             """
             WITH tree AS (SELECT relid FROM pg_partition_tree('public.agent_data'))
@@ -60,7 +61,7 @@ extension MoveServer {
         }
         throw TenantError.conflict(
             "cannot move tenants \(range): table \(table) on server \(name) has a foreign key to agent_data, and a "
-                + "move copies only agent_data; drop the key (ALTER TABLE \(table) DROP CONSTRAINT \(object)), move "
+                + "move does not copy it; drop the key (ALTER TABLE \(table) DROP CONSTRAINT \(object)), move "
                 + "the tenants, copy their rows of \(table) yourself, and add the key again"
         )
     }
@@ -81,6 +82,11 @@ extension MoveServer {
                     + "\(try RowKey(row)); \(strayAdvice(table, span.range))"
             )
         }
+        guard let table = try await tableWithRows(of: range) else { return }
+        throw TenantError.conflict(
+            "\(outcome) server \(name) has rows of these tenants in \(table) although it does not own them; "
+                + strayAdvice(table, range)
+        )
     }
 
     func strayAdvice(_ table: String, _ range: TenantRange) -> String {
@@ -94,14 +100,18 @@ extension MoveServer {
             """
             SELECT a.pid FROM pg_locks l JOIN pg_stat_activity a USING (pid)
             WHERE a.datname = current_database() AND l.granted AND l.mode <> 'AccessShareLock'
-                AND l.relation IN (SELECT relid FROM pg_partition_tree('public.agent_data'))
+                AND l.relation IN (
+                    SELECT relid::oid FROM pg_partition_tree('public.agent_data')
+                    UNION ALL SELECT relation FROM (\(TenantTable.catalog)) t
+                )
             ORDER BY a.xact_start LIMIT 1
             """
         )
         let process = try rows.first.map { " (PostgreSQL process \(try $0.int("pid")))" } ?? ""
         return .moveFailed(
             range,
-            reason: "a long transaction on server \(name)\(process) holds a lock on agent_data; wait for it, or end it"
+            reason: "a long transaction on server \(name)\(process) holds a lock on agent_data or another table "
+                + "with tenants' rows; wait for it, or end it"
         )
     }
 }

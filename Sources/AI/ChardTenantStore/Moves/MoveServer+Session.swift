@@ -7,6 +7,7 @@ extension MoveServer {
         SELECT set_config(name, value, true) FROM (VALUES
             ('datestyle', 'ISO, YMD'), ('timezone', 'UTC'), ('intervalstyle', 'postgres'), ('extra_float_digits', '3'),
             ('bytea_output', 'hex'), ('lc_monetary', 'C'), ('row_security', 'off'), ('chard.mover', 'on'),
+            ('search_path', 'public'),
             ('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'))
         ) AS s (name, value)
         """
@@ -20,6 +21,11 @@ extension MoveServer {
     /// Runs a statement that finds rows by their primary key.
     func lookUp(_ sql: String, _ parameters: [PostgresValue]) async throws -> PostgresRows {
         try await pool.pipeline([Self.settings, Self.byKey, PostgresStatement(sql, parameters)])[2]
+    }
+
+    /// Reads the catalog. The names that it returns are valid in the mover's other statements.
+    func describe(_ sql: String, _ parameters: [PostgresValue] = []) async throws -> PostgresRows {
+        try await pool.pipeline([Self.settings, PostgresStatement(sql, parameters)])[1]
     }
 
     func transaction<Result: Sendable>(_ body: (PostgresConnection) async throws -> Result) async throws -> Result {

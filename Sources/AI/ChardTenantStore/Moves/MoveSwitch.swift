@@ -8,6 +8,7 @@ struct MoveSwitch {
     private static var maxRounds: Int { 8 }
 
     private let copy: MoveCopy
+    private let tables: TablesMove
     private var progress: MoveProgress
 
     private var part: MovePart { copy.part }
@@ -16,7 +17,11 @@ struct MoveSwitch {
     private var range: TenantRange { copy.range }
     private var move: [PostgresValue] { [.text(part.record.id), .int(copy.token)] }
 
-    init(_ copy: MoveCopy, _ progress: MoveProgress) { (self.copy, self.progress) = (copy, progress) }
+    init(_ copy: MoveCopy, _ tables: TablesMove, _ progress: MoveProgress) {
+        self.copy = copy
+        self.tables = tables
+        self.progress = progress
+    }
 
     /// - Returns: How long writes were paused for the switch.
     mutating func run() async throws -> Duration {
@@ -41,8 +46,9 @@ struct MoveSwitch {
     /// Everything that can be done while writes continue.
     private mutating func catchUp() async throws {
         try await copyAndVerify()
+        try await tables.copyAndVerify(&progress)
         for _ in 0..<Self.maxRounds {
-            if try await copy.copyChanges() ?? 0 < Self.shortRound { break }
+            if try await (copy.copyChanges() ?? 0) + tables.copyChanges() < Self.shortRound { break }
         }
         // Workers may have created partitions meanwhile.
         try await copyAndVerify()
@@ -112,6 +118,7 @@ struct MoveSwitch {
                     """
                     SET LOCAL idle_in_transaction_session_timeout = '\(TenantMove.fenceSeconds)s';
                     SET LOCAL lock_timeout = '1s';
+                    \(tables.lock)
                     LOCK TABLE public.agent_data IN ROW EXCLUSIVE MODE;
                     SELECT pg_advisory_xact_lock(\(AdvisoryLock.changes), \(range.first))
                     """
@@ -132,6 +139,7 @@ struct MoveSwitch {
             reason: "the last changes could not be copied within the write pause; reduce these tenants' writes"
         )
         guard try await copy.copyChanges(until: deadline) != nil else { return tooSlow }
+        guard try await tables.copyLastChanges(until: deadline) else { return tooSlow }
         let spans = try await watchedSpans(on: source)
         guard spans.allSatisfy(progress.isVerified) else {
             return .moveFailed(range, reason: "the partitions on server \(source.name) kept changing")
@@ -141,8 +149,11 @@ struct MoveSwitch {
         else {
             throw TenantError.moveFailed(range, reason: "agent_data was altered or truncated during the copy")
         }
+        try await tables.checkIsUnchanged(since: progress)
         try await source.checkDependents(range)
-        guard try await advanceIDs() else { return try await target.blocked(range) }
+        guard try await advanceIDs(), try await tables.advanceSequences() else {
+            return try await target.blocked(range)
+        }
         guard try await connection.query("SELECT chard.move_switch($1, $2)", move)[0].bool(0) else { return tooSlow }
         _ = try await connection.query(
             "INSERT INTO chard.verified_partitions SELECT $1, unnest(string_to_array($2, ','))",

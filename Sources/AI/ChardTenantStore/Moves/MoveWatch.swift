@@ -3,8 +3,8 @@ import ChardSharding
 
 /// Row triggers for the tenants that are leaving a server, arriving on it or gone from it. They apply to every role.
 ///
-/// On the source, they log the key of each changed row in `chard.changes`. On a server that does not own the tenant,
-/// they reject the write. Writes for other tenants do not call the function.
+/// On the source, they log the key of each changed row in `chard.changes` or `chard.row_changes`. On a server that does
+/// not own the tenant, they reject the write. Writes for other tenants do not call the function.
 ///
 /// The first move creates these objects. They are not a migration, because older versions reject a newer schema.
 struct MoveWatch: Sendable {
@@ -34,7 +34,8 @@ struct MoveWatch: Sendable {
         while true {
             do {
                 return try await server.transaction { connection in
-                    try await connection.script(Self.lock(milliseconds))
+                    let tables = try await connection.query(TenantTable.catalog).map { try $0.text("name") }
+                    try await connection.script(Self.lock(tables, milliseconds))
                     try await change(connection)
                     try await connection.script(Self.objects + Self.triggers)
                 }
@@ -47,14 +48,15 @@ struct MoveWatch: Sendable {
     }
 
     /// The first lock blocks no writes, and waits long enough for PostgreSQL to cancel an autovacuum.
-    private static func lock(_ milliseconds: Int) -> String {
-        """
-        SET LOCAL idle_in_transaction_session_timeout = '\(TenantMove.fenceSeconds)s';
-        SET LOCAL lock_timeout = '3s';
-        LOCK TABLE chard.task_writes, public.agent_data IN SHARE UPDATE EXCLUSIVE MODE;
-        SET LOCAL lock_timeout = '\(milliseconds)ms';
-        LOCK TABLE chard.task_writes, public.agent_data IN SHARE ROW EXCLUSIVE MODE
-        """
+    private static func lock(_ tenantTables: [String], _ milliseconds: Int) -> String {
+        let tables = (tenantTables + ["chard.task_writes", "public.agent_data"]).joined(separator: ", ")
+        return """
+            SET LOCAL idle_in_transaction_session_timeout = '\(TenantMove.fenceSeconds)s';
+            SET LOCAL lock_timeout = '3s';
+            LOCK TABLE \(tables) IN SHARE UPDATE EXCLUSIVE MODE;
+            SET LOCAL lock_timeout = '\(milliseconds)ms';
+            LOCK TABLE \(tables) IN SHARE ROW EXCLUSIVE MODE
+            """
     }
 
     private static let objects = """
@@ -127,14 +129,24 @@ struct MoveWatch: Sendable {
             in_new text := format('NEW.tenant_id::bigint <@ %L::int8multirange', tenants);
             t record;
         BEGIN
-            FOR t IN SELECT * FROM (VALUES
-                ('chard.task_writes', 'insert', in_new), ('public.agent_data', 'insert', in_new),
-                ('public.agent_data', 'update', in_old || ' OR ' || in_new), ('public.agent_data', 'delete', in_old)
-            ) AS v (name, event, condition) LOOP
+            FOR t IN
+                SELECT name, event, condition, function FROM (
+                    VALUES ('chard.task_writes', 'chard.note_change()'), ('public.agent_data', 'chard.note_change()')
+                    UNION ALL
+                    SELECT name, format('chard.note_row_change(%L, %s)', name, string_agg(quote_literal(attname), ', '))
+                    FROM (\(TenantTable.catalog)) tenant_tables
+                        JOIN pg_constraint ON conrelid = relation AND contype = 'p'
+                        JOIN pg_attribute ON attrelid = relation AND attnum = ANY (conkey)
+                    GROUP BY name
+                ) AS tables (name, function), (
+                    VALUES ('insert', in_new), ('update', in_old || ' OR ' || in_new), ('delete', in_old)
+                ) AS events (event, condition)
+                WHERE name <> 'chard.task_writes' OR event = 'insert'
+            LOOP
                 EXECUTE format($$CREATE OR REPLACE TRIGGER chard_move_%2$s AFTER %2$s ON %1$s FOR EACH ROW
                     WHEN ((%3$s) AND current_setting('chard.mover', true) IS DISTINCT FROM 'on')
-                    EXECUTE FUNCTION chard.note_change();
-                    ALTER TABLE %1$s ENABLE ALWAYS TRIGGER chard_move_%2$s$$, t.name, t.event, t.condition);
+                    EXECUTE FUNCTION %4$s;
+                    ALTER TABLE %1$s ENABLE ALWAYS TRIGGER chard_move_%2$s$$, t.name, t.event, t.condition, t.function);
             END LOOP;
         END $do$
         """

@@ -20,12 +20,12 @@ package struct NewTenantRow: Sendable, Hashable {
 
     /// Throws if a row has the character U+0000, which `jsonb` cannot store.
     package static func check(_ rows: [NewTenantRow]) throws(TenantError) {
-        guard let row = rows.firstIndex(where: \.hasNUL) else { return }
+        guard let row = rows.firstIndex(where: { hasNUL($0.data) }) else { return }
         throw .malformedJSON(row: row, reason: "U+0000 can't be stored")
     }
 
-    private var hasNUL: Bool {
-        var rest = data.utf8[...]
+    static func hasNUL(_ json: String) -> Bool {
+        var rest = json.utf8[...]
         while let backslash = rest.firstIndex(of: UInt8(ascii: "\\")) {
             rest = rest[backslash...].dropFirst()
             if rest.starts(with: "u0000".utf8) { return true }

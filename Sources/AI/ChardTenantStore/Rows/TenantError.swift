@@ -18,6 +18,12 @@ package enum TenantError: Error, Sendable, Hashable {
     case malformedJSON(row: Int?, reason: String)
     /// The server refused the values for another reason, such as their size.
     case rejected(reason: String)
+    /// The call cannot be made as it is.
+    case invalid(String)
+    /// The server rejected a task's statement.
+    case sql(state: String, message: String, constraint: String?)
+    /// A task's statement names something that a running migration may still create.
+    case missingObject(server: String, reason: String)
     /// Two servers' own records contradict each other or the settings.
     case conflict(String)
     /// A move was stopped, and can be begun again.
@@ -26,7 +32,7 @@ package enum TenantError: Error, Sendable, Hashable {
     /// Whether the same call can succeed later without anybody changing it.
     package var isRetriable: Bool {
         switch self {
-        case .beingMoved, .unavailable: true
+        case .beingMoved, .unavailable, .missingObject: true
         default: false
         }
     }
@@ -55,7 +61,10 @@ extension TenantError: CustomStringConvertible {
         case .malformedJSON(let row, let reason):
             row.map { "data of row \($0) is not valid JSON: \(reason)" } ?? "not valid JSON: \(reason)"
         case .rejected(let reason): "PostgreSQL rejected the values: \(reason)"
-        case .conflict(let reason): reason
+        case .conflict(let reason), .invalid(let reason): reason
+        case .sql(let state, let message, _): "\(message) (SQLSTATE \(state))"
+        case .missingObject(let server, let reason):
+            "on server \(server), \(reason); correct the statement, or run: chard shards migrate"
         case .moveFailed(let range, let reason):
             "tenants \(range) were not moved: \(reason); run the same command again to resume"
         }

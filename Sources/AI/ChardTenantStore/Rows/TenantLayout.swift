@@ -31,6 +31,8 @@ package struct TenantLayout: Sendable {
     package var poolSize = 4
     /// How long a call waits for a server that is away or a range that is being moved. Default 30 s.
     package var patience: Duration = .seconds(30)
+    /// The folder of the app's SQL files.
+    package var migrations: String?
 
     /// Throws when ranges overlap.
     package init(servers: [Server]) throws(TenantMapError) {

@@ -12,6 +12,8 @@ package struct TenantRow: Sendable, Hashable {
     /// JSON text as `jsonb` shows it: keys once, without insignificant space.
     package let data: String
     package let createdAt: Timestamp
+    /// `InsertRecord.task` of its insert.
+    package var task: String?
 
     package init(id: Int64, agentID: UUID, tenantID: Int, data: String, createdAt: Timestamp) {
         (self.id, self.agentID, self.tenantID, self.data, self.createdAt) = (id, agentID, tenantID, data, createdAt)

@@ -7,10 +7,9 @@ extension TenantRows {
 
     /// Writes rows for a tenant, all or none, once for each task.
     ///
-    /// - Parameter task: The id of the write: of the task, or of a part of it if it writes several times.
-    /// - Returns: How many rows were written; 0 when a write of this id was carried out before.
+    /// - Returns: How many rows were written; 0 when the write of this record was carried out before.
     /// - Throws: `TenantError`, or `CancellationError`.
-    package func insert(_ rows: [NewTenantRow], tenant: Int, task: String) async throws -> Int {
+    package func insert(_ rows: [NewTenantRow], tenant: Int, record: InsertRecord) async throws -> Int {
         guard !rows.isEmpty else { return 0 }
         if let row = rows.firstIndex(where: { $0.data.utf8.contains(0) }) {
             throw TenantError.malformedJSON(row: row, reason: "U+0000 can't be stored")
@@ -18,19 +17,35 @@ extension TenantRows {
         do {
             return try await onPrimary(of: tenant) { [layout] shard, mayHaveHappened in
                 let partition = try await shard.partition(of: tenant, layout)
-                let write = TenantWrite(rows: rows, tenant: tenant, task: task)
-                let count =
-                    rows.count < Self.copyThreshold
-                    ? try await write.insert(into: shard.primary)
-                    : try await write.copy(into: partition.name, on: shard.primary)
-                if count == 0 { _ = try await shard.primary.pipeline([.waitForReplicas]) }
+                let write = TenantWrite(rows: rows, tenant: tenant, record: record, takesTurn: shard.hasReplicas)
+                let count = try await Self.store(write, in: partition.name, on: shard.primary, mayHaveHappened)
                 await shard.tidyIfDue()
-                // An attempt of this call whose answer was lost may be the write that was carried out before.
-                return count == 0 && mayHaveHappened ? try await write.written(on: shard.primary) : count
+                return count
             }
         } catch TenantError.malformedJSON(nil, let reason) {
             throw TenantError.malformedJSON(row: await malformedRow(rows, tenant), reason: reason)
         }
+    }
+
+    private static func store(
+        _ write: TenantWrite,
+        in partition: String,
+        on pool: PostgresPool,
+        _ mayHaveHappened: Bool
+    ) async throws -> Int {
+        let count =
+            write.rows.count < copyThreshold
+            ? try await write.insert(into: pool)
+            : try await write.copy(into: partition, on: pool)
+        guard count == 0 else { return count }
+        let earlier = try await write.earlier(on: pool)
+        // An attempt of this call whose answer was lost may be the write that was carried out before.
+        guard let earlier, earlier.isDeleted else { return mayHaveHappened ? earlier?.count ?? 0 : 0 }
+        var again = write
+        again.record = write.record.next
+        let stored = try await store(again, in: partition, on: pool, mayHaveHappened)
+        try await write.deleteRest(of: earlier, on: pool)
+        return stored
     }
 
     /// Throws what `insert` would, as far as that is known without writing. Call it before a write elsewhere that

@@ -37,31 +37,39 @@ extension TenantRows {
         if let after { select.add("id > ?::bigint", .int(after)) }
         let statement = select.statement
         return try await onOwner(of: tenant) { shard, _ in
-            let statements = [TenantWrite.setTenant(tenant), statement, TenantSelect.check(tenant)]
+            let statements =
+                [TenantWrite.setTenant(tenant)] + InsertOrder.settle(tenant) + [statement, TenantSelect.check(tenant)]
             let ask = { (pool: PostgresPool) in try await shard.call(on: pool) { try await pool.pipeline(statements) } }
             if let replica = shard.replica, let answers = try? await ask(replica) {
-                return try TenantSelect.rows(answers[1], tenant)
+                return try TenantSelect.rows(answers[3], tenant)
             }
-            return try TenantSelect.rows(await ask(shard.primary)[1], tenant)
+            return try TenantSelect.rows(await ask(shard.primary)[3], tenant)
         }
     }
 
-    /// Deletes every row of a tenant, or those with these ids.
+    /// Deletes the tenant's rows with these IDs.
     ///
-    /// That a task wrote stays known, so that a task delivered again does not bring rows back. What others write
-    /// meanwhile may stay.
+    /// That a task wrote stays known, so that a task delivered again does not bring rows back.
     ///
+    /// - Parameter ownInserts: The prefix of the caller's own inserts. One that loses a row no longer counts as done.
     /// - Returns: How many rows were deleted.
     /// - Throws: `TenantError`, or `CancellationError`.
-    package func delete(tenant: Int, ids: [Int64]? = nil) async throws -> Int {
-        let all = "DELETE FROM public.agent_data WHERE tenant_id = $1"
-        let list = ids.map { ArrayText.of($0.map { Int($0) }) }
-        let delete =
-            list.map { PostgresStatement(all + " AND id = ANY ($2::bigint[])", [.int(tenant), $0]) }
-            ?? PostgresStatement(all, [.int(tenant)])
+    package func delete(tenant: Int, ids: [Int64], ownInserts: String? = nil) async throws -> Int {
+        let delete = PostgresStatement(
+            """
+            WITH deleted AS (
+                DELETE FROM public.agent_data WHERE tenant_id = $1 AND id = ANY ($2::bigint[]) RETURNING task_id
+            ), marked AS (
+                INSERT INTO chard.task_writes (task_id, row_count)
+                SELECT DISTINCT task_id || '\(InsertRecord.deletedMark)', 0 FROM deleted WHERE starts_with(task_id, $3)
+                ON CONFLICT DO NOTHING
+            ) SELECT count(*) FROM deleted
+            """,
+            [.int(tenant), ArrayText.of(ids.map { Int($0) }), ownInserts.map(PostgresValue.text) ?? .null]
+        )
         return try await onPrimary(of: tenant) { shard, _ in
             let statements = [TenantWrite.setTenant(tenant), delete]
-            let count = try await shard.primary.pipeline(statements, timeout: .seconds(600))[1].affected
+            let count = try await shard.primary.pipeline(statements, timeout: .seconds(600))[1][0].int(0)
             if count == 0 { _ = try await shard.primary.pipeline([.waitForReplicas]) }
             return count
         }

@@ -28,6 +28,10 @@ extension TenantRows {
             guard let shard = shards[name] else { throw TenantError.unknownServer(name, tenant: tenant) }
             do {
                 return try await body(shard, journey.mayHaveHappened)
+            } catch var outage as ServerOutage {
+                outage.tenant = tenant
+                guard await findNewOwner(of: tenant, except: name) else { throw outage }
+                try await noteRedirect(&journey)
             } catch {
                 try Task.checkCancellation()
                 try await goOn(after: TenantRefusal(error, server: name), by: shard, &journey)
@@ -57,7 +61,10 @@ extension TenantRows {
             }
         case .moved(let range, let owner, let version):
             // Not remembered, because the tenants may move on to a server that these settings have.
-            guard shards[owner] != nil else { throw TenantError.unknownServer(owner, tenant: journey.tenant) }
+            guard shards[owner] != nil else {
+                if await findNewOwner(of: journey.tenant, except: shard.name) { return try await noteRedirect(&journey) }
+                throw TenantError.unknownServer(owner, tenant: journey.tenant)
+            }
             logger.info("tenants have moved", metadata: ["tenants": "\(range)", "server": "\(owner)"])
             routes.learn(range, isOn: owner)
             journey.version = version

@@ -4,7 +4,7 @@ import Foundation
 /// A query for a tenant's rows, of conditions that are known here and values that are not part of the SQL.
 struct TenantSelect {
     private let limit: Int
-    private var conditions = ["tenant_id = $1"]
+    private var conditions = ["tenant_id = $1", InsertOrder.isSettled]
     private var values: [PostgresValue]
 
     init(tenant: Int, limit: Int) {
@@ -28,7 +28,7 @@ struct TenantSelect {
     var statement: PostgresStatement {
         PostgresStatement(
             """
-            SELECT id, agent_id, data, \(PostgresTime.microseconds(of: "created_at")) AS created
+            SELECT id, agent_id, data, task_id, \(PostgresTime.microseconds(of: "created_at")) AS created
             FROM public.agent_data
             WHERE chard.may_read($1) AND \(conditions.joined(separator: " AND "))
             ORDER BY id LIMIT $\(values.count + 1)
@@ -42,13 +42,15 @@ struct TenantSelect {
             guard let agent = UUID(uuidString: try row.text("agent_id")) else {
                 throw PostgresError(.invalid, "agent_id is not a UUID")
             }
-            return TenantRow(
+            var found = TenantRow(
                 id: Int64(try row.int("id")),
                 agentID: agent,
                 tenantID: tenant,
                 data: try row.text("data"),
                 createdAt: PostgresTime.moment(microseconds: try row.int("created"))
             )
+            found.task = try row.nullableText("task_id")
+            return found
         }
     }
 }

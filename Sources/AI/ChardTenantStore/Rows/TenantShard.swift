@@ -31,6 +31,10 @@ package final class TenantShard: Sendable {
         for pool in [primary] + replicas { health[pool.url]?.add(pool) }
     }
 
+    var hasReplicas: Bool { !replicas.isEmpty }
+
+    func currentOutage() async -> ServerOutage? { await health[primary.url]?.server.currentOutage() }
+
     /// The next replica in turn; nil without any.
     var replica: PostgresPool? {
         guard !replicas.isEmpty else { return nil }

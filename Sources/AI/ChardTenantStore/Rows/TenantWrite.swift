@@ -8,7 +8,32 @@ import Foundation
 struct TenantWrite: Sendable {
     let rows: [NewTenantRow]
     let tenant: Int
-    let task: String
+    var record: InsertRecord
+    /// See `InsertOrder.takeTurn`.
+    let takesTurn: Bool
+
+    /// The write that has the same record.
+    struct Earlier {
+        /// Below the IDs of its rows.
+        let id: Int
+        let count: Int
+        /// Whether its task has deleted any of its rows.
+        let isDeleted: Bool
+    }
+
+    private static let claim = """
+        INSERT INTO chard.task_writes (task_id, row_count)
+        SELECT $1::text, $2::int WHERE NOT EXISTS (SELECT FROM chard.task_writes WHERE task_id = $3)
+        ON CONFLICT DO NOTHING RETURNING \(InsertOrder.announce)
+        """
+
+    private var claimValues: [PostgresValue] {
+        [.text(record.name), .int(rows.count), record.formerName.map(PostgresValue.text) ?? .null]
+    }
+
+    private var start: [PostgresStatement] {
+        [Self.setTenant(tenant)] + (takesTurn ? [InsertOrder.takeTurn(tenant)] : [])
+    }
 
     /// For the transaction that it begins. It sets the role too, so that isolation rests on nothing in the session.
     static func setTenant(_ tenant: Int) -> PostgresStatement {
@@ -22,16 +47,14 @@ struct TenantWrite: Sendable {
     func insert(into pool: PostgresPool) async throws -> Int {
         let statement = PostgresStatement(
             """
-            WITH claim AS (
-                INSERT INTO chard.task_writes (task_id, row_count) VALUES ($1, $2) ON CONFLICT DO NOTHING RETURNING 1
-            )
+            WITH claim AS (\(Self.claim))
             INSERT INTO public.agent_data (agent_id, data, created_at, task_id)
-            SELECT r.agent_id, r.data, coalesce(\(PostgresTime.timestamp("r.created")), now()), $1
-            FROM unnest($3::uuid[], $4::jsonb[], $5::bigint[]) WITH ORDINALITY AS r (agent_id, data, created, place)
+            SELECT r.agent_id, r.data, coalesce(\(PostgresTime.timestamp("r.created")), now()), $4
+            FROM unnest($5::uuid[], $6::jsonb[], $7::bigint[]) WITH ORDINALITY AS r (agent_id, data, created, place)
             WHERE EXISTS (SELECT FROM claim) ORDER BY r.place
             """,
-            [
-                .text(task), .int(rows.count),
+            claimValues + [
+                .text(record.task),
                 .text("{" + rows.map(\.agentID.uuidString).joined(separator: ",") + "}"),
                 .text(Self.arrayLiteral(rows.lazy.map(\.data))),
                 .text(
@@ -42,30 +65,42 @@ struct TenantWrite: Sendable {
                 ),
             ]
         )
-        return try await pool.pipeline([Self.setTenant(tenant), statement])[1].affected
+        return try await pool.pipeline(start + [statement]).last?.affected ?? 0
     }
 
     /// By COPY straight into the partition, which takes no other tenant than the transaction's.
     func copy(into partition: String, on pool: PostgresPool) async throws -> Int {
         try await pool.transaction { connection in
-            let claim = PostgresStatement(
-                "INSERT INTO chard.task_writes (task_id, row_count) VALUES ($1, $2) ON CONFLICT DO NOTHING RETURNING 1",
-                [.text(task), .int(rows.count)]
-            )
-            guard try await !connection.pipeline([Self.setTenant(tenant), claim])[1].isEmpty else { return 0 }
-            let copy = NewRowsCopy(rows, task: task)
+            let answers = try await connection.pipeline(start + [PostgresStatement(Self.claim, claimValues)])
+            guard answers.last?.affected == 1 else { return 0 }
+            let copy = NewRowsCopy(rows, task: record.task)
             let sql = "COPY \(partition) (\(copy.columns)) FROM STDIN (FORMAT binary)"
             return try await connection.copyIn(sql, from: copy)
         }
     }
 
-    /// How many rows the write of this id had.
-    func written(on pool: PostgresPool) async throws -> Int {
+    /// Also waits until the replicas have it.
+    func earlier(on pool: PostgresPool) async throws -> Earlier? {
+        let find = PostgresStatement(
+            """
+            SELECT id, row_count, EXISTS (SELECT FROM chard.task_writes WHERE task_id = $2)
+            FROM chard.task_writes WHERE task_id = $1
+            """,
+            [.text(record.name), .text(record.name + InsertRecord.deletedMark)]
+        )
         let answers = try await pool.pipeline([
-            Self.setTenant(tenant),
-            PostgresStatement("SELECT row_count FROM chard.task_writes WHERE task_id = $1", [.text(task)]),
+            Self.setTenant(tenant), find, TenantSelect.check(tenant), .waitForReplicas,
         ])
-        return try answers[1].first?.int("row_count") ?? 0
+        return try answers[1].first.map { Earlier(id: try $0.int(0), count: try $0.int(1), isDeleted: try $0.bool(2)) }
+    }
+
+    /// Deletes the remaining rows of a write that was made again.
+    func deleteRest(of earlier: Earlier, on pool: PostgresPool) async throws {
+        let delete = PostgresStatement(
+            "DELETE FROM public.agent_data WHERE tenant_id = $1 AND id > $2 AND task_id = $3",
+            [.int(tenant), .int(earlier.id), .text(record.task)]
+        )
+        _ = try await pool.pipeline([Self.setTenant(tenant), delete])
     }
 
     /// An array in PostgreSQL's syntax, each element quoted.

@@ -15,6 +15,13 @@ package struct ShardStatus: Sendable {
         package let bytes: Int
     }
 
+    /// A table with tenants' rows, other than `agent_data`.
+    package struct Table: Sendable {
+        package let name: String
+        package let rows: Int
+        package let bytes: Int
+    }
+
     /// A move from this server that is not finished.
     package struct Move: Sendable {
         package let range: TenantRange
@@ -31,6 +38,9 @@ package struct ShardStatus: Sendable {
     package var ranges: [KnownRange] = []
     package var partitions: [Partition] = []
     package var moves: [Move] = []
+    package var tables: [Table] = []
+    /// The app's SQL files that were applied; nil if the user may not read them.
+    package var migrations: [String]?
 
     /// Asks every server, all at once; a server that does not answer has a `problem`. In the layout's order.
     package static func all(of layout: TenantLayout, exact: Bool, logger: Logger) async -> [ShardStatus] {
@@ -85,6 +95,7 @@ package struct ShardStatus: Sendable {
                 )
             )
         }
+        try await readTables(from: pool, exact: exact)
         moves = try await pool.query(
             """
             SELECT m.first, m.last, m.target, m.phase FROM chard.moves m, chard.server s
@@ -96,6 +107,31 @@ package struct ShardStatus: Sendable {
                 target: try $0.text("target"),
                 phase: try $0.text("phase")
             )
+        }
+    }
+
+    private mutating func readTables(from pool: PostgresPool, exact: Bool) async throws {
+        // Row-level security would hide the rows from a count by anyone but the owner.
+        let rows = try await pool.query(
+            """
+            SELECT name, sum(pg_total_relation_size(relid)), sum(pg_stat_get_live_tuples(relid)),
+                row_security_active(relation)
+            FROM (\(TenantTable.catalog)) t, LATERAL \(TenantTable.tree(of: "t.relation")) tree
+            GROUP BY name, relation ORDER BY name
+            """
+        )
+        for row in rows {
+            let name = try row.text(0)
+            var count = try row.int(2)
+            if exact, try !row.bool(3) {
+                count = try await pool.query("SELECT count(*) FROM \(name)", timeout: .seconds(600))[0].int(0)
+            }
+            tables.append(Table(name: name, rows: count, bytes: try row.int(1)))
+        }
+        do {
+            migrations = try await pool.withConnection(AppMigration.applied).map(\.name)
+        } catch let error as PostgresError where error.sqlState == "42501" {
+            migrations = nil
         }
     }
 }

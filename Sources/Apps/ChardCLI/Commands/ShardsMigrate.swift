@@ -9,6 +9,7 @@ struct ShardsMigrate: AsyncParsableCommand {
         commandName: "migrate",
         abstract: "Update the tables and roles on every server, and assign tenants that have no owner yet.",
         discussion: """
+            It also applies the new SQL files in the folder shards.migrations, in the order of their names. \
             The user in each URL must own the database. It must also be allowed to create the role chard_tenant, \
             unless that role exists. Tenants that already have a server stay there. To move them, use `chard shards \
             move`.

@@ -9,7 +9,7 @@ import Foundation
 struct ShardsStatus: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Show each server's tenants, partitions, rows and size. Exits with 1 if a server is unavailable."
+        abstract: "Show each server's tenants, tables, rows and size. Exits with 1 if a server is unavailable."
     )
 
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
@@ -42,6 +42,10 @@ struct ShardsStatus: AsyncParsableCommand {
             print("  schema version \(status.schemaVersion)")
             for range in status.ranges { print("  tenants \(range.range): \(Self.text(range))") }
             for move in status.moves { print("  unfinished move of \(move.range) to \(move.target): \(move.phase)") }
+            if let migrations = status.migrations, let last = migrations.last {
+                print("  \(migrations.count) of your migrations, up to \(last)")
+            }
+            show(status.tables)
             guard !status.partitions.isEmpty else { continue }
             var table = TextTable("partition", "tenants", "rows", "size")
             for partition in status.partitions {
@@ -54,6 +58,15 @@ struct ShardsStatus: AsyncParsableCommand {
             }
             table.show(indent: "  ")
         }
+    }
+
+    private func show(_ tables: [ShardStatus.Table]) {
+        guard !tables.isEmpty else { return }
+        var text = TextTable("table", "rows", "size")
+        for table in tables {
+            text.add(table.name, "\(table.rows)", Int64(table.bytes).formatted(.byteCount(style: .memory)))
+        }
+        text.show(indent: "  ")
     }
 
     private static func text(_ range: KnownRange) -> String {
@@ -69,12 +82,17 @@ struct ShardsStatus: AsyncParsableCommand {
         let ranges: [CeleryValue] = status.ranges.map(value)
         let moves: [CeleryValue] = status.moves.map(value)
         let partitions: [CeleryValue] = status.partitions.map(value)
+        let migrations: CeleryValue = status.migrations.map { .array($0.map(CeleryValue.string)) } ?? .null
         let problem: CeleryValue = status.problem.map(CeleryValue.string) ?? .null
         return [
             "server": .string(status.server), "url": .string(status.url), "problem": problem,
             "schema": .int(status.schemaVersion), "ranges": .array(ranges), "moves": .array(moves),
-            "partitions": .array(partitions),
+            "partitions": .array(partitions), "tables": .array(status.tables.map(value)), "migrations": migrations,
         ]
+    }
+
+    private static func value(_ table: ShardStatus.Table) -> CeleryValue {
+        ["name": .string(table.name), "rows": .int(table.rows), "bytes": .int(table.bytes)]
     }
 
     private static func value(_ range: KnownRange) -> CeleryValue {

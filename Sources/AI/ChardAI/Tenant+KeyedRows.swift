@@ -1,0 +1,38 @@
+import ChardTenantStore
+
+extension Tenant {
+    /// Stores a value as JSON, and replaces the row that has this key. It is safe to repeat.
+    ///
+    /// To change a value that others may change too, read and write it in a ``transaction(_:key:_:)``.
+    ///
+    /// - Parameter key: Unique for the tenant. Up to 1,024 bytes.
+    public func put(_ value: some Encodable, key: String) async throws { try await keyed.put(value, key: key) }
+
+    /// Nil if no row has this key.
+    public func get<Value: Decodable>(_ type: Value.Type, key: String) async throws -> Value? {
+        try await keyed.get(type, key: key)
+    }
+
+    /// Deletes the row with this key, if it exists.
+    public func delete(key: String) async throws { _ = try await keyed.run(.delete(key)) }
+
+    /// A page of keyed rows, ordered by the bytes of their keys. It is the last page if it has fewer than `limit`.
+    ///
+    /// - Parameters:
+    ///   - type: Every row of the page must decode as this type.
+    ///   - prefix: Only keys that start with it.
+    ///   - after: The previous page's last key.
+    ///   - limit: From 1 to 10,000.
+    public func list<Value: Decodable>(
+        _ type: Value.Type,
+        prefix: String = "",
+        after: String? = nil,
+        limit: Int = 100
+    ) async throws -> [(key: String, value: Value)] {
+        try await keyed.list(type, prefix: prefix, after: after, limit: limit)
+    }
+
+    private var keyed: KeyedRows {
+        KeyedRows(tenant: id) { operation in try await access.callRows { try await $0.run(operation, tenant: id) } }
+    }
+}

@@ -1,0 +1,113 @@
+import CeleryWorker
+import ChardTenantStore
+
+extension Tenant {
+    /// The most bytes of JSON that a named transaction may return.
+    private static var maxResultBytes: Int { 1 << 20 }
+
+    /// Carries an error of the task's code past the stores' error handling.
+    private struct BodyError: Error {
+        let error: any Error
+    }
+
+    /// Runs a transaction that only reads. All of its statements see the same snapshot.
+    ///
+    /// - Parameter body: It may run again after a move or an outage.
+    public func transaction<Value: Sendable>(
+        _ body: @escaping @Sendable (Transaction) async throws -> Value
+    ) async throws -> Value {
+        try await unwrapped { rows in try await rows.read(tenant: id) { try await run(body, in: $0) } }
+    }
+
+    /// Runs a transaction that commits once for each task. After that, the task's retries and redeliveries get the
+    /// stored result, and do not run `body`.
+    ///
+    /// - Parameters:
+    ///   - name: Without a key, a task can use each name once for a tenant.
+    ///   - key: Makes the transaction commit once for this name and key, whichever task asks. It is kept for 30 days.
+    ///   - body: It runs again after a deadlock, a move or an outage, so it should only use the transaction. If it
+    ///     throws, nothing is stored. Its result may have up to 1 MiB of JSON.
+    @discardableResult
+    public func transaction<Value: Codable & Sendable>(
+        _ name: String,
+        key: String? = nil,
+        _ body: @escaping @Sendable (Transaction) async throws -> Value
+    ) async throws -> Value {
+        let json = try await write(name, key: key) { transaction in
+            let json = try CeleryEncoder().json(await body(transaction))
+            guard json.count <= Self.maxResultBytes else {
+                throw ExceptionRecord.valueError(
+                    "transaction \"\(name)\" was rolled back, because its result of \(json.count) bytes is above the "
+                        + "limit of \(Self.maxResultBytes); return less, and read the rest afterwards"
+                )
+            }
+            return String(decoding: json, as: UTF8.self)
+        }
+        do {
+            return try CeleryDecoder(limits: DecodingLimits().exact).decode(
+                Value.self,
+                json: Array((json ?? "null").utf8)
+            )
+        } catch {
+            throw ExceptionRecord.valueError(
+                "transaction \"\(name)\" has committed, but its stored result is not a valid \(Value.self): \(error)"
+            )
+        }
+    }
+
+    /// The same for a body without a result.
+    public func transaction(
+        _ name: String,
+        key: String? = nil,
+        _ body: @escaping @Sendable (Transaction) async throws -> Void
+    ) async throws {
+        _ = try await write(name, key: key) { transaction in
+            try await body(transaction)
+            return nil
+        }
+    }
+
+    private func write(
+        _ name: String,
+        key: String?,
+        _ body: @escaping @Sendable (Transaction) async throws -> String?
+    ) async throws -> String? {
+        let record = access.transactionRecord(name, key: key)
+        let writes = key == nil ? access.writes : nil
+        guard writes?.begin(transaction: record, tenant: id) != false else {
+            throw ExceptionRecord.valueError(
+                "this task has already run a transaction named \"\(name)\" for tenant \(id); give each one its own name "
+                    + "or key"
+            )
+        }
+        do {
+            return try await unwrapped { rows in
+                try await rows.write(tenant: id, record: record) { try await run(body, in: $0) }
+            }
+        } catch {
+            writes?.forget(transaction: record, tenant: id)
+            throw error
+        }
+    }
+
+    private func run<Value>(
+        _ body: (Transaction) async throws -> Value,
+        in transaction: any RowTransaction
+    ) async throws -> Value {
+        do {
+            return try await StoreAccess.$isInTransaction.withValue(true) {
+                try await body(Transaction(tenant: id, rows: transaction))
+            }
+        } catch {
+            throw BodyError(error: error)
+        }
+    }
+
+    private func unwrapped<Value>(_ call: (any RowStore) async throws -> Value) async throws -> Value {
+        do {
+            return try await access.callRows(call)
+        } catch let failure as BodyError {
+            throw failure.error
+        }
+    }
+}

@@ -1,0 +1,96 @@
+import ChardPostgres
+import ChardSharding
+
+/// One of the tables of `TenantTable`, and the SQL that finds its rows `r` by their primary keys.
+///
+/// A key is a JSON object, so that it can have any columns and types.
+struct MoveTable: Sendable, Equatable {
+    private struct KeyColumn: Sendable, Equatable {
+        /// As an identifier and as a string literal.
+        let name: String
+        let literal: String
+        let type: String
+    }
+
+    let name: String
+    let columns: MoveColumns
+    /// Foreign keys to tables without tenants: the other table, and a condition that holds if `r` lacks its row.
+    let references: [String: String]
+    private let key: [KeyColumn]
+
+    /// - Throws: `TenantError.conflict` if the target cannot store the source's rows exactly.
+    init(_ name: String, from source: MoveServer, to target: MoveServer, _ range: TenantRange) async throws {
+        self.name = name
+        columns = try await MoveColumns(of: name, from: source, to: target, range)
+        key = try await Self.key(of: name, on: source)
+        guard !key.isEmpty, try await key == Self.key(of: name, on: target) else {
+            throw TenantError.conflict(
+                "cannot move tenants \(range): \(name) needs the same primary key on \(source.name) and \(target.name)"
+            )
+        }
+        references = try await Self.references(of: name, on: target)
+    }
+
+    /// SQL for the key of a row.
+    func keyText(of row: String) -> String {
+        "jsonb_build_object(\(key.map { "\($0.literal), \(row).\($0.name)" }.joined(separator: ", ")))::text"
+    }
+
+    /// SQL for the rows whose keys are in the JSON array `$1`.
+    var rows: String { "\(keys) JOIN \(name) r USING (\(list()))" }
+
+    var deletion: String { "DELETE FROM \(name) r USING \(keys) WHERE (\(list("r."))) = (\(list("k.")))" }
+
+    /// The next keys of a range of tenants, in the order of the primary key.
+    func page(of range: TenantRange, after last: String?, limit: Int) -> PostgresStatement {
+        let bounds: [PostgresValue] = [.int(range.first), .int(range.last)]
+        let select = "SELECT \(keyText(of: "r")) FROM \(name) r WHERE r.tenant_id <= $2 AND"
+        let order = "ORDER BY \(list("r.")) LIMIT \(limit)"
+        guard let last else { return PostgresStatement("\(select) r.tenant_id >= $1 \(order)", bounds) }
+        let start = key.map { "(SELECT k.\($0.name) FROM jsonb_to_record($3) AS k (\(definitions)))" }.joined(
+            separator: ", "
+        )
+        // The addition makes the scan start at the last key, not at the first tenant.
+        let sql = "\(select) r.tenant_id + 0 >= $1 AND (\(list("r."))) > (\(start)) \(order)"
+        return PostgresStatement(sql, bounds + [.text(last)])
+    }
+
+    static func parameter(_ keys: [String]) -> PostgresValue { .text("[\(keys.joined(separator: ","))]") }
+
+    private var definitions: String { key.map { "\($0.name) \($0.type)" }.joined(separator: ", ") }
+
+    private var keys: String { "(SELECT DISTINCT * FROM jsonb_to_recordset($1) AS k (\(definitions))) k" }
+
+    private func list(_ prefix: String = "") -> String { key.map { prefix + $0.name }.joined(separator: ", ") }
+
+    private static func key(of table: String, on server: MoveServer) async throws -> [KeyColumn] {
+        try await server.describe(
+            """
+            SELECT quote_ident(attname), quote_literal(attname), format_type(atttypid, atttypmod)
+            FROM pg_constraint, unnest(conkey) WITH ORDINALITY AS k (number, place), pg_attribute
+            WHERE conrelid = $1::text::regclass AND contype = 'p' AND attrelid = conrelid AND attnum = number
+            ORDER BY place
+            """,
+            [.text(table)]
+        ).map { KeyColumn(name: try $0.text(0), literal: try $0.text(1), type: try $0.text(2)) }
+    }
+
+    private static func references(of table: String, on server: MoveServer) async throws -> [String: String] {
+        let rows = try await server.describe(
+            """
+            SELECT confrelid::regclass::text, format('ROW(%1$s) IS NOT NULL AND NOT EXISTS (
+                SELECT FROM %2$s p WHERE (%3$s) = (%1$s))', string_agg(format('r.%I', own.attname), ', ' ORDER BY place),
+                confrelid::regclass, string_agg(format('p.%I', other.attname), ', ' ORDER BY place))
+            FROM pg_constraint c, unnest(conkey, confkey) WITH ORDINALITY AS k (own_number, other_number, place),
+                pg_attribute own, pg_attribute other
+            WHERE conrelid = $1::text::regclass AND contype = 'f' AND conparentid = 0 AND convalidated
+                AND confrelid NOT IN (SELECT relation FROM (\(TenantTable.catalog)) t)
+                AND (own.attrelid, own.attnum) = (conrelid, own_number)
+                AND (other.attrelid, other.attnum) = (confrelid, other_number)
+            GROUP BY c.oid, conname, confrelid ORDER BY conname
+            """,
+            [.text(table)]
+        )
+        return Dictionary(try rows.map { (try $0.text(0), try $0.text(1)) }) { "\($0) OR \($1)" }
+    }
+}

@@ -1,0 +1,90 @@
+import ChardPostgres
+
+/// Applies the app's SQL files to one server, in order and once. Each file is one transaction.
+struct AppMigrator: Sendable {
+    private static let timeout = Duration.seconds(86_400)
+
+    let server: MoveServer
+    let files: [AppMigration]
+
+    /// Throws if the files contradict those that the server has applied.
+    func check() async throws {
+        _ = try await server.pool.withConnection { try await next(on: $0)?.number }
+    }
+
+    /// - Returns: The name of the file; nil if none was left.
+    func applyNext() async throws -> String? {
+        try await server.pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED") { connection in
+            _ = try await connection.query(
+                "SELECT pg_advisory_xact_lock(\(AdvisoryLock.migrations), 0)",
+                timeout: Self.timeout
+            )
+            guard let (number, file) = try await next(on: connection) else { return nil }
+            do {
+                try await apply(file, number: number, on: connection)
+            } catch let error as PostgresError where error.sqlState != nil {
+                throw failure(of: file, Self.explain(error, in: file))
+            }
+            return file.record.name
+        }
+    }
+
+    /// A server may have more files than the folder, as after a rollback of the app.
+    private func next(on connection: PostgresConnection) async throws -> (number: Int, file: AppMigration)? {
+        let applied = try await AppMigration.applied(on: connection)
+        for (done, file) in zip(applied, files.map(\.record)) where done != file {
+            throw TenantError.conflict(
+                done.name == file.name
+                    ? "the migration \(file.name) was edited after server \(server.name) applied it; restore the "
+                        + "file, and put the change into a new one"
+                    : "server \(server.name) applied the migration \(done.name) where the folder has \(file.name); "
+                        + "keep the applied files, and name new ones so that they sort last"
+            )
+        }
+        return applied.count < files.count ? (applied.count + 1, files[applied.count]) : nil
+    }
+
+    private func apply(_ file: AppMigration, number: Int, on connection: PostgresConnection) async throws {
+        let before = try await AppRelations.existing(on: connection)
+        _ = try await connection.pipeline(
+            [
+                // First, because a move locks this table to wait for a running migration.
+                PostgresStatement(
+                    "INSERT INTO chard.app_migrations (number, name, checksum) VALUES ($1, $2, $3)",
+                    [.int(number), .text(file.record.name), .text(file.record.checksum)]
+                ),
+                // An unfinished move compares all rows again after a migration, so its triggers are bypassed.
+                "SELECT set_config('chard.migrating', 'on', true), set_config('chard.mover', 'on', true)",
+                PostgresStatement("SELECT set_config('chard.file', $1, true) IS NULL", [.text(file.sql)]),
+                // EXECUTE rejects statements that would end the transaction.
+                "DO $$ BEGIN EXECUTE current_setting('chard.file'); END $$",
+                "RESET ROLE",
+                "RESET ALL",
+                // Tables with pending checks cannot be altered.
+                "SET CONSTRAINTS ALL IMMEDIATE",
+            ],
+            timeout: Self.timeout
+        )
+        try await AppRelations.register(except: before, on: connection)
+        if let problem = try await AppTableRules.firstProblem(on: connection) { throw failure(of: file, problem) }
+        try await connection.script(AppRelations.isolate, timeout: Self.timeout)
+    }
+
+    private func failure(of file: AppMigration, _ reason: String) -> TenantError {
+        .conflict("the migration \(file.record.name) was not applied to server \(server.name): \(reason)")
+    }
+
+    private static func explain(_ error: PostgresError, in file: AppMigration) -> String {
+        if error.message.contains("EXECUTE of transaction commands") {
+            return "each file runs in one transaction; remove its BEGIN and COMMIT"
+        }
+        var parts = [error.message, error.detail, error.hint].compactMap(\.self)
+        if error.innerQuery == file.sql, let offset = error.innerOffset {
+            let line = 1 + file.sql.unicodeScalars.prefix(offset).count { $0 == "\n" }
+            parts[0] = "line \(line): \(error.message)"
+        }
+        // 42830: invalid foreign key.
+        if error.sqlState == "42830" { parts.append("include tenant_id on both sides of the foreign key") }
+        return parts.joined(separator: "; ")
+    }
+}

@@ -1,0 +1,41 @@
+import ChardPostgres
+
+/// What a table needs so that its tenants are isolated and can move. Key checks bypass row-level security, and values
+/// that are unique only on one server collide in a move, so every key includes `tenant_id`.
+enum AppTableRules {
+    /// With its fix.
+    static func firstProblem(on connection: PostgresConnection) async throws -> String? {
+        try await connection.query(problems).first?.text("problem")
+    }
+
+    private static let problems = #"""
+        WITH app AS (\#(AppRelations.catalog)), tenant_tables AS (SELECT * FROM app WHERE tenant IS NOT NULL)
+        SELECT 1 AS rank, format('%s.tenant_id has the type %s; make it int', name, atttypid::regtype) AS problem
+        FROM tenant_tables t JOIN pg_attribute ON attrelid = t.oid AND attnum = tenant
+        WHERE atttypid NOT IN ('int'::regtype, 'bigint'::regtype)
+
+        UNION ALL
+        SELECT 2, format('table %s has no primary key; add one, such as PRIMARY KEY (tenant_id, id)', name)
+        FROM tenant_tables t WHERE NOT EXISTS (SELECT FROM pg_index WHERE indrelid = t.oid AND indisprimary)
+
+        UNION ALL
+        SELECT 3, format('a key of table %s does not include tenant_id; write it as: %s', name, regexp_replace(
+            coalesce(pg_get_constraintdef(c.oid), pg_get_indexdef(indexrelid)), '\(',
+            CASE WHEN indisexclusion THEN '(tenant_id WITH =, ' ELSE '(tenant_id, ' END))
+        FROM tenant_tables t JOIN pg_index ON indrelid = t.oid AND (indisunique OR indisexclusion)
+            LEFT JOIN pg_constraint c ON conindid = indexrelid AND contype <> 'f'
+        WHERE tenant <> ALL ((indkey::int2[])[0:indnkeyatts - 1])
+
+        UNION ALL
+        SELECT 4, format('the foreign key %I of table %s does not link tenant_id to %s.tenant_id; write it as: '
+            'FOREIGN KEY (tenant_id, ...) REFERENCES %3$s (tenant_id, ...)', conname, child.name, parent.name)
+        FROM pg_constraint JOIN app child ON child.oid = conrelid JOIN tenant_tables parent ON parent.oid = confrelid
+        WHERE conkey[array_position(confkey, parent.tenant)] IS DISTINCT FROM child.tenant
+
+        UNION ALL
+        SELECT 5, format('the foreign key %I of table %s refers to agent_data, which prevents moves; remove it',
+            conname, name)
+        FROM pg_constraint JOIN app ON app.oid = conrelid WHERE confrelid = 'public.agent_data'::regclass
+        ORDER BY 1, 2 LIMIT 1
+        """#
+}

@@ -1,0 +1,42 @@
+import ChardPostgres
+import ChardSharding
+import Foundation
+import Logging
+
+/// A new database for one test, as the only server of all tenants.
+package enum TemporaryShard {
+    /// The database is dropped afterwards.
+    ///
+    /// - Parameter migrations: The folder of the app's SQL files.
+    package nonisolated(nonsending) static func with<Result>(
+        server: String,
+        migrations: String?,
+        logger: Logger,
+        _ body: (TenantRows) async throws -> Result
+    ) async throws -> Result {
+        var url = try PostgresURL(server)
+        let admin = PostgresPool(url, options: PostgresPoolOptions(size: 1), logger: logger)
+        let name = "chard_test_" + UUID().uuidString.lowercased().filter { $0 != "-" }
+        url.database = name
+        var layout = try TenantLayout(servers: [
+            .init(name: "test", url: url, tenants: [TenantRange(clamping: 0, Int(Int32.max))])
+        ])
+        layout.migrations = migrations
+        _ = try await admin.query("CREATE DATABASE \(name)")
+        let rows = TenantRows(layout, pool: "test", logger: logger)
+        let outcome: Swift.Result<Result, any Error>
+        do {
+            _ = try await ShardSetup(layout, logger: logger).run()
+            outcome = .success(try await body(rows))
+        } catch {
+            outcome = .failure(error)
+        }
+        // In a task of its own, so that a cancelled test cleans up too.
+        try await Task {
+            await rows.close()
+            _ = try await admin.query("DROP DATABASE \(name) WITH (FORCE)")
+            await admin.close()
+        }.value
+        return try outcome.get()
+    }
+}

@@ -1,0 +1,50 @@
+import ChardPostgres
+
+extension TenantRows {
+    /// The app's delete triggers may insert rows, as into an audit table, so the tables are emptied repeatedly.
+    private static var maxPasses: Int { 5 }
+
+    /// Deletes the tenant's rows in every table, all or none. What others write meanwhile may stay.
+    ///
+    /// The records of inserts remain, so that a redelivered task does not bring their rows back.
+    ///
+    /// - Returns: The number of rows, without transaction records.
+    package func deleteAll(of tenant: Int) async throws -> Int {
+        try await onPrimary(of: tenant) { shard, _ in
+            let tables = try await ["public.agent_data"] + TenantTable.names(on: shard.primary)
+            let statements = [TenantWrite.setTenant(tenant), Self.deletion(from: tables, tenant)]
+            return try await shard.primary.transaction(begin: PostgresTransaction.beginWrite) { connection in
+                var total = 0
+                for _ in 0..<Self.maxPasses {
+                    let count = try await Self.count(statements, on: connection)
+                    total += count
+                    if count == 0 { break }
+                }
+                if total == 0 { _ = try await connection.pipeline([.waitForReplicas]) }
+                return total
+            }
+        }
+    }
+
+    /// One statement, because foreign keys are checked at its end. The guard of `agent_data` covers all of it.
+    private static func deletion(from tables: [String], _ tenant: Int) -> PostgresStatement {
+        let deletes = tables.indices.map {
+            "t\($0) AS (DELETE FROM \(tables[$0]) WHERE tenant_id = $1::int RETURNING 1)"
+        }
+        let counts = tables.indices.filter { tables[$0] != TenantTable.records }.map { "(SELECT count(*) FROM t\($0))" }
+        return PostgresStatement(
+            "WITH \(deletes.joined(separator: ", ")) SELECT \(counts.joined(separator: " + "))",
+            [.int(tenant)]
+        )
+    }
+
+    private static func count(_ statements: [PostgresStatement], on connection: PostgresConnection) async throws -> Int
+    {
+        do {
+            return try await connection.pipeline(statements, timeout: .seconds(600))[1][0].int(0)
+        } catch {
+            guard error.sqlState == "P0001" else { throw error }
+            throw TenantError.rejected(reason: "a trigger prevents the deletion: \(error.message)")
+        }
+    }
+}
