@@ -1,4 +1,5 @@
-# Runs your own image in the worker services. All other services keep CHARD_IMAGE. See docs/swift/deploying.md.
+# Runs your own image in the worker services, and in the job that applies your migrations. All other
+# services keep CHARD_IMAGE. See docs/swift/deploying.md.
 #
 #   WORKER_IMAGE=helpdesk:1 docker stack deploy -c swarm-stack.yml -c deploy/own-workers.yml chard
 #
@@ -11,3 +12,4 @@ services:
   worker-processing: *own
   worker-training: *own
   worker-default: *own
+  tables: {<<: *own, entrypoint: [chard]}

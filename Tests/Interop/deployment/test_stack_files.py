@@ -274,10 +274,11 @@ def test_services_run_on_any_architecture_with_enough_open_files():
     assert without == {"redis-cluster", "consul-tokens"}
 
 
-def test_only_the_workers_run_your_own_image():
+def test_only_the_workers_and_the_migrations_run_your_own_image():
     services = stack_file(ROOT)["services"]
     own = yaml.safe_load((ROOT / "deploy" / "own-workers.yml").read_text())["services"]
-    assert set(own) == {name for name, service in services.items() if service.get("command", [""])[0] == "worker"}
+    workers = {name for name, service in services.items() if service.get("command", [""])[0] == "worker"}
+    assert set(own) == {*workers, "tables"}
     assert {services[name]["image"] for name in own} == {"${CHARD_IMAGE:-chard:latest}"}
 
 
