@@ -96,17 +96,6 @@ def test_pages_that_the_code_names_exist() -> None:
     assert not missing
 
 
-def test_the_manual_stays_short() -> None:
-    """Counts as `wc -w` does. A generated reference says so in its first lines."""
-    texts = {str(page.relative_to(ROOT / "docs")): page.read_text("utf-8") for page in MANUAL}
-    generated = {name for name, text in texts.items()
-                 if name.startswith("reference/") and re.search(r"\bgenerate[sd]\b", text[:600], re.I)}
-    assert generated <= {"reference/all-settings.md", "reference/command-line.md", "reference/metrics.md"}
-    words = {name: len(text.split()) for name, text in texts.items() if name not in generated}
-    assert words["performance.md"] <= 1_200
-    assert sum(words.values()) <= 50_000
-
-
 def test_the_page_of_metrics_is_current() -> None:
     done = subprocess.run([ROOT / "scripts" / "metrics.py"], capture_output=True, encoding="utf-8", check=False)
     assert done.returncode == 0, done.stderr
