@@ -2,10 +2,11 @@
 """An app's own tables: migrations, moves and status, as an owner who is not a superuser."""
 import json
 import re
+import select
 
 import psycopg
 import pytest
-from support.shard_pair import empty, finish  # noqa: F401
+from support.shard_pair import WAIT, empty, finish  # noqa: F401
 
 pytestmark = pytest.mark.chard
 
@@ -191,6 +192,13 @@ def test_a_move_that_cannot_be_exact_leaves_the_source_alone(shards):
         shards.sql(server, undo)
     shards.move()
     assert_moved(shards, before)
+
+
+def test_a_move_reports_its_progress_to_a_pipe(shards):
+    with shards.move_stopped("before the pause") as mover:
+        assert select.select([mover.stdout], [], [], WAIT)[0]
+        assert mover.stdout.readline() == "tenants 0..4999: copying from a to b\n"
+    finish(mover)
 
 
 def test_new_partitions_have_the_columns_and_checks_that_users_added(empty):

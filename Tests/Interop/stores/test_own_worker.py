@@ -70,12 +70,14 @@ def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, bare, queue)
 def test_an_edit_is_applied_once_during_an_outage_of_the_vector_stores(helpdesk, services):
     send, tenant = helpdesk(), random.randrange(100_000)
     send("data.processing.add_articles", tenant, ARTICLES).get(timeout=WAIT)
-    services("kill", "chroma1", "chroma2")
+    for store in ("chroma1", "chroma2"):
+        services("kill", store)
     try:
         edit = send("data.processing.edit_article", tenant, "invoice", "Pay by card.")
         eventually(lambda: edit.state == "RETRY", WAIT)
     finally:
-        services("start", "chroma1", "chroma2")
+        for store in ("chroma1", "chroma2"):
+            services("start", store)
     text = ARTICLES[0]["text"] + "\nPay by card."
     assert edit.get(timeout=WAIT) == text
     assert send("data.processing.edit_article", tenant, "invoice", "Thanks.").get(timeout=WAIT) == text + "\nThanks."

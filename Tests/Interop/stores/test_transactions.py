@@ -9,6 +9,7 @@ from pathlib import Path
 import psycopg
 import pytest
 from conftest import CHARD, EXAMPLE_WORKER
+from kombu import Queue
 from support import catalogue
 from support.outbox import transaction_pooler
 from support.postgres import new_database
@@ -33,8 +34,8 @@ class Bank:
         self.config = str(catalogue.write(folder / "shards.yaml", self.queues, shards=self.shards))
         chard("shards", "migrate", "--config", self.config)
 
-    def start_worker(self, *options):
-        return self.worker(self.queues, program=[LEDGER, "worker"], top={"shards": self.shards}, options=options)
+    def start_worker(self, *options, **top):
+        return self.worker(self.queues, program=[LEDGER, "worker"], top={"shards": self.shards, **top}, options=options)
 
     def open(self, *tenants):
         for tenant in tenants:
@@ -163,5 +164,22 @@ def test_a_waiting_task_follows_its_tenant_from_a_server_that_is_switched_off(ba
     try:
         bank.start_worker()
         assert waiting.get(timeout=WAIT)["tenants"] == [1500]
+    finally:
+        services("start", "postgres1")
+
+
+@pytest.mark.faults
+def test_ordered_tasks_for_a_dead_shard_block_their_partition_only_once(bank, services):
+    exchange = f"ledger-{uuid.uuid4().hex[:8]}"
+    bank.shards["patience"] = 3
+    bank.start_worker(partitions={"count": 1, "exchange": exchange, "agent": "tenant", "key_prefix": exchange})
+    bank.open(10_001)
+    partition = Queue(f"{exchange}.0", routing_key=f"{exchange}.0", no_declare=True)
+    services("kill", "postgres1")
+    try:
+        # With its own patience for each, they would take 150 s.
+        for _ in range(50):
+            bank.send("audit", 1, queue=partition)
+        assert bank.send("audit", 10_001, queue=partition).get(timeout=WAIT)["tenants"] == [10_001]
     finally:
         services("start", "postgres1")

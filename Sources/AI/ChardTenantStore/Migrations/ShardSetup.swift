@@ -15,8 +15,11 @@ package struct ShardSetup: Sendable {
 
     private let layout: TenantLayout
     private let logger: Logger
+    private let report: @Sendable (Step) -> Void
 
-    package init(_ layout: TenantLayout, logger: Logger) {
+    /// - Parameter report: Called after each step, because a later one may fail or take long.
+    package init(_ layout: TenantLayout, logger: Logger, report: @escaping @Sendable (Step) -> Void = { _ in }) {
+        self.report = report
         self.layout = layout
         self.logger = logger
     }
@@ -43,7 +46,7 @@ package struct ShardSetup: Sendable {
         var steps: [Step] = []
         for server in servers {
             for name in try await Migrator(server.pool).run() {
-                steps.append(Step(server: server.name, text: "applied migration \"\(name)\""))
+                steps.append(done("applied migration \"\(name)\"", on: server))
             }
         }
         steps += try await locking(servers[...]) {
@@ -54,10 +57,16 @@ package struct ShardSetup: Sendable {
         for migrator in migrators { try await migrator.check() }
         for migrator in migrators {
             while let name = try await migrator.applyNext() {
-                steps.append(Step(server: migrator.server.name, text: "applied \(name)"))
+                steps.append(done("applied \(name)", on: migrator.server))
             }
         }
         return steps
+    }
+
+    private func done(_ text: String, on server: MoveServer) -> Step {
+        let step = Step(server: server.name, text: text)
+        report(step)
+        return step
     }
 
     /// Runs `body` while no other set-up changes any of the servers.
@@ -105,7 +114,7 @@ package struct ShardSetup: Sendable {
                 [.int(claim.range.first), .int(claim.range.last), .text(claim.server.name)]
             )
         }
-        return claims.map { Step(server: $0.server.name, text: "now owns tenants \($0.range)") }
+        return claims.map { done("now owns tenants \($0.range)", on: $0.server) }
     }
 
     private static func check(

@@ -11,6 +11,7 @@ struct MovePart: Sendable {
     /// How long to wait for the locks of other programs.
     let patience: Duration
     let logger: Logger
+    let report: @Sendable (String) -> Void
 
     var range: TenantRange { record.range }
 
@@ -20,6 +21,7 @@ struct MovePart: Sendable {
         let (token, phase) = try await begin()
         var fenced = Duration.zero
         if phase == .copying {
+            report("copying from \(source.name) to \(target.name)")
             do {
                 fenced = try await copyAndSwitch(token)
             } catch {
@@ -30,6 +32,7 @@ struct MovePart: Sendable {
         }
         try await open()
         try await checkSourceIsCopied()
+        report("now on \(target.name); deleting the rows on \(source.name)")
         try await MoveCleanup(server: source, range: range).run()
         // Until this succeeds, the target's triggers only cost time.
         try? await MoveWatch(server: target).update(for: range, within: min(patience, .seconds(5)))

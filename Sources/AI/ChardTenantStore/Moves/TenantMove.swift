@@ -23,6 +23,8 @@ package final class TenantMove: Sendable {
     let logger: Logger
     /// How long the servers may be away before the move gives up.
     let patience: Duration
+    /// Gets a line when a phase begins.
+    let progress: @Sendable (String) -> Void
 
     /// Throws `TenantError.conflict` when `target` is not a server of the layout.
     package init(
@@ -30,7 +32,8 @@ package final class TenantMove: Sendable {
         to target: String,
         layout: TenantLayout,
         patience: Duration = .seconds(60),
-        logger: Logger
+        logger: Logger,
+        report: @escaping @Sendable (String) -> Void = { _ in }
     ) throws {
         let options = PostgresPoolOptions(
             statementTimeout: .seconds(600),
@@ -50,6 +53,7 @@ package final class TenantMove: Sendable {
         self.layout = layout
         self.patience = patience
         self.logger = logger
+        progress = report
     }
 
     /// Moves what is not on the target yet, and finishes what an earlier mover left.
@@ -75,7 +79,8 @@ package final class TenantMove: Sendable {
                 target: target,
                 width: layout.partitionWidth,
                 patience: patience,
-                logger: logger
+                logger: logger,
+                report: { [progress] in progress("tenants \(record.range): \($0)") }
             )
             report.parts.append(try await persist(part))
         }
@@ -100,6 +105,7 @@ package final class TenantMove: Sendable {
                 guard now - (since ?? now) < patience else {
                     throw TenantError.moveFailed(part.record.range, reason: error.description)
                 }
+                if since == nil { part.report("waiting for a server (\(error))") }
                 since = since ?? now
                 logger.warning("the move is waiting for an unavailable server", metadata: ["reason": "\(error)"])
                 try await Task.sleep(for: .milliseconds(500))

@@ -20,8 +20,7 @@ struct ShardsMigrate: AsyncParsableCommand {
 
     func run() async throws {
         let layout = try settings.load().shardLayout()
-        let steps = try await ShardSetup(layout, logger: .errorsOnly).run()
-        for step in steps { print("\(step.server): \(step.text)") }
+        let steps = try await ShardSetup(layout, logger: .errorsOnly) { print("\($0.server): \($0.text)") }.run()
         if steps.isEmpty { print("nothing to do: \(layout.servers.count) servers are up to date") }
     }
 }

@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardBuiltinTasks
 import ChardSharding
 import ChardTenantStore
+import Foundation
 
 /// `chard shards move`: takes tenants to another server while tasks go on.
 struct ShardsMove: AsyncParsableCommand {
@@ -34,7 +35,8 @@ struct ShardsMove: AsyncParsableCommand {
             to: server,
             layout: layout,
             patience: timeout?.duration ?? .seconds(60),
-            logger: .errorsOnly
+            logger: .errorsOnly,
+            report: { try? FileHandle.standardError.write(contentsOf: Data("\($0)\n".utf8)) }
         )
         let report = try await move.run()
         await move.close()
