@@ -458,7 +458,7 @@ configs:
   consul: {file: deploy/consul/server.hcl, name: "${STACK:-chard}-consul-c597f748", template_driver: golang}
   consul_tokens: {file: deploy/consul/tokens.sh, name: "${STACK:-chard}-consul-tokens-b54bfeb8"}
   patroni: {file: deploy/postgres/patroni.yml, name: "${STACK:-chard}-patroni-7f26fb33", template_driver: golang}
-  postgres_roles: {file: deploy/postgres/roles.sh, name: "${STACK:-chard}-postgres-roles-6fa47020"}
+  postgres_roles: {file: deploy/postgres/roles.sh, name: "${STACK:-chard}-postgres-roles-b70c77e6"}
   prometheus: {file: deploy/prometheus.yml, name: "${STACK:-chard}-prometheus-cda0aecf", template_driver: golang}
   prometheus_web: {file: deploy/prometheus-web.yml, name: "${STACK:-chard}-prometheus-web-e965999b"}
   grafana_sources: {file: deploy/grafana/sources.yaml, name: "${STACK:-chard}-grafana-sources-3529e814"}

@@ -3,9 +3,11 @@ import ChardTenantStore
 extension Tenant {
     /// Stores a value as JSON, and replaces the row that has this key. It is safe to repeat.
     ///
-    /// To change a value that others may change too, read and write it in a ``transaction(_:key:_:)``.
+    /// To change a value that others may change too, read and write it in a named transaction.
     ///
-    /// - Parameter key: Unique for the tenant. Up to 1,024 bytes.
+    /// - Parameters:
+    ///   - value: The row.
+    ///   - key: Unique for the tenant. Up to 1,024 bytes.
     public func put(_ value: some Encodable, key: String) async throws { try await keyed.put(value, key: key) }
 
     /// Nil if no row has this key.

@@ -97,7 +97,7 @@ final class MemoryRows: RowStore {
 
     func read<Value: Sendable>(
         tenant: Int,
-        _ body: @escaping @Sendable (any RowTransaction) async throws -> Value
+        _ body: @escaping @concurrent @Sendable (any RowTransaction) async throws -> Value
     ) async throws -> Value {
         try await body(MemoryTransaction(keyedRows(of: tenant), writes: false))
     }
@@ -105,7 +105,7 @@ final class MemoryRows: RowStore {
     func write(
         tenant: Int,
         record: String,
-        _ body: @escaping @Sendable (any RowTransaction) async throws -> String?
+        _ body: @escaping @concurrent @Sendable (any RowTransaction) async throws -> String?
     ) async throws -> String? {
         while true {
             let rows = try keyedRows(of: tenant)

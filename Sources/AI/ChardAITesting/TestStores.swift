@@ -27,6 +27,8 @@ public struct TestStores: Sendable {
     /// - Parameters:
     ///   - url: A server whose user may create databases and roles, such as `postgres://postgres@localhost/postgres`.
     ///   - migrations: The folder of your SQL files.
+    ///   - model: As in ``init(model:)``.
+    ///   - body: The test.
     public nonisolated(nonsending) static func withPostgres<Result>(
         _ url: String,
         migrations: String? = nil,

@@ -13,8 +13,16 @@ struct Note: Codable { var text: String }
 struct Remember: RunnableTask {
     static let name = "data.processing.remember"
     var tenantID: Int
+    var noteID: String
     var text: String
     func run(_ context: TaskContext) async throws {}
+}
+struct Pay: RunnableTask {
+    static let name = "data.processing.pay"
+    var tenantID: Int
+    var account: Int
+    var amount: Int
+    func run(_ context: TaskContext) async throws -> Int? { nil }
 }
 struct StorageTimeout: Error {}
 
