@@ -114,14 +114,15 @@ def ledger(programs: Path) -> None:
             tasks = [shards.send("ledger.time_transfers", 1, ACCOUNTS, SECONDS) for _ in range(CLIENTS)]
             return float(sum(task.get(60) for task in tasks))
 
-        def pgbench() -> float:
-            command = ["pgbench", "-n", "-Mprepared", f"-c{CLIENTS}", f"-T{SECONDS}", f"-f{script}", shards.urls["a"]]
+        def pgbench(mode: str) -> float:
+            command = ["pgbench", "-n", f"-M{mode}", f"-c{CLIENTS}", f"-T{SECONDS}", f"-f{script}", shards.urls["a"]]
             return float(re.findall(r"tps = ([\d.]+)", subprocess.check_output(command, text=True))[0])
 
         compare("Reads by key, among 120,000 rows against 100",
                 lambda: shards.send("ledger.time_gets", 2, 120_000, SECONDS).get(60),
                 lambda: shards.send("ledger.time_gets", 3, 100, SECONDS).get(60))
-        compare("Named transactions against pgbench", transfers, pgbench)
+        for mode in ("simple", "prepared"):
+            compare(f"Named transactions against pgbench -M {mode}", transfers, partial(pgbench, mode))
 
 
 def inserts(chard: str, size: int, count: int) -> float:

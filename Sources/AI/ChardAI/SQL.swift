@@ -33,6 +33,11 @@ extension Tenant {
                 )
             }
 
+            /// The same, with NULL for nil.
+            public mutating func appendInterpolation(json value: (some Encodable)?) {
+                if let value { appendInterpolation(json: value) } else { parts.append(.value(.success(.null))) }
+            }
+
             /// Inserts other SQL with its parameters, such as an optional condition.
             public mutating func appendInterpolation(_ fragment: SQL) { parts += fragment.parts }
         }

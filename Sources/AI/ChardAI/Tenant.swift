@@ -99,7 +99,16 @@ public struct Tenant: Sendable {
     ///
     /// A task that replaces rows by inserting and deleting keeps the new ones when it is repeated.
     public func delete(rows ids: [Int]) async throws {
-        let ids = (access.writes?.deletable(ids, tenant: id) ?? ids).map { Int64($0) }
+        let deletable = access.writes?.deletable(ids, tenant: id) ?? ids
+        if deletable.count < ids.count, case .task(let context) = access {
+            context.logger.warning(
+                """
+                kept \(ids.count - deletable.count) rows of tenant \(id), because an earlier attempt of this task \
+                inserted them and this one read them before that insert; use keyed rows for data that changes
+                """
+            )
+        }
+        let ids = deletable.map { Int64($0) }
         guard !ids.isEmpty else { return }
         _ = try await access.callRows { try await $0.delete(tenant: id, ids: ids, ownInserts: access.ownInserts) }
     }

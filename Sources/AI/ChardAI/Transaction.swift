@@ -18,8 +18,8 @@ extension Tenant {
 
         /// Runs one statement, and decodes its rows.
         ///
-        /// A single column decodes as the value itself. Otherwise each property takes the column of its name, ignoring
-        /// case and underscores: `accountID` takes `account_id`.
+        /// Each property takes the column of its name, ignoring case and underscores: `accountID` takes `account_id`.
+        /// A single column that no property takes decodes as the value itself.
         public func query<Row: Decodable>(_ sql: SQL, as type: Row.Type) async throws -> [Row] {
             try await translating { try await rows.run(sql.statement()).decoded(as: type) }
         }

@@ -28,7 +28,9 @@ struct PostgresCaller: Sendable {
         var encoded: [PostgresEncodedStatement] = []
         encoded.reserveCapacity(statements.count)
         for statement in statements {
-            encoded.append(try PostgresEncodedStatement(statement.sql, statement.parameters))
+            encoded.append(
+                try PostgresEncodedStatement(statement.sql, statement.parameters, mayBePrepared: statement.mayBePrepared)
+            )
         }
         return try await call(.statements(encoded), timeout: timeout, turn: turn)
     }

@@ -8,12 +8,14 @@ struct PostgresEncodedStatement: Sendable {
 
     let key: Key
     let parameters: PostgresParameters
+    let mayBePrepared: Bool
 
     var sql: String { key.sql }
     /// About how many bytes it is on the wire.
     var size: Int { sql.utf8.count + parameters.data.count + parameters.count * 8 }
 
-    init(_ sql: String, _ values: [PostgresValue]) throws(PostgresError) {
+    init(_ sql: String, _ values: [PostgresValue], mayBePrepared: Bool = true) throws(PostgresError) {
+        self.mayBePrepared = mayBePrepared
         try Self.check(sql)
         parameters = try PostgresParameters(values)
         key = Key(sql: sql, types: parameters.hasBytes ? parameters.types : [])

@@ -2,6 +2,8 @@
 package struct PostgresStatement: Sendable, Hashable {
     package var sql: String
     package var parameters: [PostgresValue]
+    /// A prepared statement keeps the types of its parameters, even after a migration has changed its columns.
+    package var mayBePrepared = true
 
     package init(_ sql: String, _ parameters: [PostgresValue] = []) {
         self.sql = sql

@@ -23,6 +23,23 @@ import Testing
         }
     }
 
+    struct Import: RunnableTask {
+        static let name = "import"
+
+        var page: Int
+
+        func run(_ context: TaskContext) async throws -> Int {
+            let count = try await context.tenant(7).transaction("page", TransactionTests.increment)
+            if page < 3 { throw context.replace(with: try Import(page: page + 1).s) }
+            return count
+        }
+    }
+
+    @Test func aReplacementIsAnotherTask() async throws {
+        let worker = try TestWorker(stores: TestStores()) { $0.register(Import.self) }
+        #expect(try await worker.run(Import(page: 1)) == 3)
+    }
+
     @Test(arguments: RowBackend.all) func aKeyCommitsOnceForAllTasks(backend: RowBackend) async throws {
         try await backend.with { stores async throws in
             for _ in 0..<2 {

@@ -86,6 +86,22 @@ struct TenantSQLTests {
         }
     }
 
+    @Test func anOptionalPropertyTakesItsJSONColumn() async throws {
+        struct Order: Codable, Equatable { var shipTo: [String: String]? }
+        try await with { stores in
+            let (address, none) = (["city": "Oslo"], [String: String]?.none)
+            let sql: Tenant.SQL = "SELECT * FROM (VALUES (\(json: address)::jsonb), (\(json: none))) v (ship_to)"
+            let tenant = stores.tenant(7)
+            #expect(
+                try await tenant.transaction { try await $0.query(sql, as: Order.self) }.map(\.shipTo) == [
+                    address, nil,
+                ]
+            )
+            let values = try await tenant.transaction { try await $0.query(sql, as: [String: String]?.self) }
+            #expect(values == [address, nil])
+        }
+    }
+
     @Test func aTenantSeesAndChangesOnlyItsOwnRows() async throws {
         try await with { stores in
             for id in [7, 8] {

@@ -7,6 +7,7 @@ import select
 import psycopg
 import pytest
 from support.shard_pair import WAIT, empty, finish  # noqa: F401
+from support.waiting import eventually
 
 pytestmark = pytest.mark.chard
 
@@ -17,7 +18,9 @@ SCHEMA = """
     CREATE TABLE "Users" (
         tenant_id int, id int GENERATED ALWAYS AS IDENTITY, email text, plan text REFERENCES plans, boss int,
         domain text GENERATED ALWAYS AS (split_part(email, '@', 2)) STORED,
-        PRIMARY KEY (tenant_id, id), UNIQUE (tenant_id, email), FOREIGN KEY (tenant_id, boss) REFERENCES "Users");
+        PRIMARY KEY (tenant_id, id), UNIQUE (tenant_id, email), FOREIGN KEY (tenant_id, boss) REFERENCES "Users"
+        ON DELETE SET NULL (boss));
+    CREATE POLICY visible ON "Users" AS RESTRICTIVE USING (true);
     CREATE TABLE shop.events (
         "at ""when"" " timestamptz, tenant_id bigint, who int, ratio float8, raw bytea,
         PRIMARY KEY ("at ""when"" ", tenant_id), FOREIGN KEY (tenant_id, who) REFERENCES "Users" ON DELETE CASCADE
@@ -98,6 +101,9 @@ def test_a_file_that_fails_changes_nothing(empty, folder):
         child.format("FOREIGN KEY (x) REFERENCES p (id)"): "include tenant_id on both sides",
         child.format("FOREIGN KEY (x, tenant_id) REFERENCES p"): "does not link tenant_id to p.tenant_id",
         child.format("FOREIGN KEY (tenant_id, x) REFERENCES agent_data"): "refers to agent_data",
+        child.format("FOREIGN KEY (tenant_id, x) REFERENCES p ON DELETE SET NULL"): "ON DELETE SET NULL (x)",
+        parent + "CREATE POLICY positive ON p USING (id > 0)": "create it AS RESTRICTIVE",
+        "-- +goose Up\n" + parent + "-- +goose Down\nDROP TABLE p": "would undo itself",
         parent + "COMMIT": "remove its BEGIN and COMMIT",
         parent + "\nSELEC 1": "line 3: syntax error",
     }.items():
@@ -123,6 +129,25 @@ def test_a_migration_sees_all_tenants_and_leaves_other_tables_alone(empty, folde
     status = json.loads(empty.run("status", "--json", "--exact"))[0]
     assert status["migrations"] == ["1.sql", "2.sql"]
     assert {table["name"]: table["rows"] for table in status["tables"]}["public.counts"] == 2
+
+
+def test_a_migration_adopts_a_table_that_it_lists(empty, folder):
+    empty.ddl("ab", "CREATE TABLE mine (tenant_id int, id serial, PRIMARY KEY (tenant_id, id))")
+    (folder / "1.sql").write_text("INSERT INTO chard.app_relations VALUES ('mine')")
+    empty.run("migrate")
+    empty.sql("a", "SET LOCAL ROLE chard_tenant; SET LOCAL chard.tenant_id = 5; INSERT INTO mine DEFAULT VALUES")
+    empty.move()
+    assert empty.sql("b", "SELECT *, nextval('mine_id_seq') FROM mine") == [(5, 1, 2)]
+
+
+def test_a_migration_that_waits_for_a_lock_lets_others_pass(shards, folder):
+    (folder / "2.sql").write_text("ALTER TABLE audit ADD note text")
+    with psycopg.connect(shards.urls["a"]) as reader:
+        reader.execute("SELECT FROM audit")
+        migration = shards.start("migrate")
+        eventually(lambda: shards.sql("a", "SELECT 1 FROM pg_locks WHERE relation = 'audit'::regclass AND NOT granted"))
+        shards.sql("a", f"SET LOCAL lock_timeout = '{WAIT}s'; SELECT FROM audit")
+    assert "a: applied 2.sql" in finish(migration)
 
 
 def test_a_move_copies_them_without_firing_triggers(shards):

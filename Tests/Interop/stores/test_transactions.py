@@ -12,7 +12,7 @@ from conftest import CHARD, EXAMPLE_WORKER
 from kombu import Queue
 from support import catalogue
 from support.outbox import transaction_pooler
-from support.postgres import new_database
+from support.postgres import execute, new_database
 from support.services import ROOT
 from support.waiting import eventually
 
@@ -135,6 +135,24 @@ def test_the_monitors_retry_continues_the_task(bank, new_monitor, task_id):
         with pytest.raises(ValueError, match="failed after transfer 1"):
             bank.app.AsyncResult(task_id).get(timeout=WAIT)
     assert bank.sql("SELECT count(*) FROM transfers", [0]) == [(1,)]
+
+
+def test_a_running_worker_follows_a_change_of_a_columns_type(bank):
+    bank.start_worker()
+    bank.open(1)
+    for _ in range(3):
+        bank.send("transfer", 1, "7", 1, 2, 10).get(timeout=WAIT)
+    execute(bank.direct[0], "ALTER TABLE transfers ALTER reference TYPE int USING reference::int")
+    assert bank.send("transfer", 1, "8", 1, 2, 10).get(timeout=WAIT) == 4
+
+
+def test_delete_tenant_fails_if_a_trigger_keeps_rows(bank):
+    bank.start_worker()
+    bank.open(1)
+    execute(bank.direct[0], "CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'",
+            "CREATE TRIGGER keep BEFORE DELETE ON accounts FOR EACH ROW EXECUTE FUNCTION keep()")
+    with pytest.raises(RuntimeError, match="public.accounts kept rows"):
+        bank.app.send_task("data.processing.delete_tenant", [1]).get(timeout=WAIT)
 
 
 def test_delete_tenant_empties_every_table(bank):

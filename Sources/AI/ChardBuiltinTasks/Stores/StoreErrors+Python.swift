@@ -10,7 +10,7 @@ extension TenantError: PythonException {
         case .malformedJSON, .rejected, .invalid: .valueError(description)
         // Invalid data, a violated constraint, or RAISE in a trigger.
         case .sql(let state, _, _) where ["22", "23", "P0"].contains(state.prefix(2)): .valueError(description)
-        case .beingMoved: .builtin("TimeoutError", description)
+        case .beingMoved, .slowStatement: .builtin("TimeoutError", description)
         case .unavailable: .builtin("ConnectionError", description)
         case .notMigrated, .newerSchema, .conflict, .moveFailed, .sql, .missingObject: .runtimeError(description)
         }

@@ -24,6 +24,8 @@ package enum TenantError: Error, Sendable, Hashable {
     case sql(state: String, message: String, constraint: String?)
     /// A task's statement names something that a running migration may still create.
     case missingObject(server: String, reason: String)
+    /// A task's statement timed out, and its transaction was rolled back.
+    case slowStatement(server: String, reason: String)
     /// Two servers' own records contradict each other or the settings.
     case conflict(String)
     /// A move was stopped, and can be begun again.
@@ -32,7 +34,7 @@ package enum TenantError: Error, Sendable, Hashable {
     /// Whether the same call can succeed later without anybody changing it.
     package var isRetriable: Bool {
         switch self {
-        case .beingMoved, .unavailable, .missingObject: true
+        case .beingMoved, .unavailable, .missingObject, .slowStatement: true
         default: false
         }
     }
@@ -63,6 +65,8 @@ extension TenantError: CustomStringConvertible {
         case .rejected(let reason): "PostgreSQL rejected the values: \(reason)"
         case .conflict(let reason), .invalid(let reason): reason
         case .sql(let state, let message, _): "\(message) (SQLSTATE \(state))"
+        case .slowStatement(let server, let reason):
+            "a statement on server \(server) was too slow or waited for a lock (\(reason)); add an index, or split the work"
         case .missingObject(let server, let reason):
             "on server \(server), \(reason); correct the statement, or run: chard shards migrate"
         case .moveFailed(let range, let reason):

@@ -46,6 +46,12 @@ package struct AppMigration: Sendable {
         guard let text = String(validating: bytes, as: UTF8.self), !bytes.contains(0) else {
             throw TenantError.conflict("the migration \(path) is not UTF-8 text; save it as UTF-8")
         }
+        if let marker = text.firstMatch(of: /(?im)^--\s*(?:\+goose +down|\+migrate +down|migrate:down)/) {
+            throw TenantError.conflict(
+                "the migration \(path) would undo itself, because the whole file runs; delete everything from the line "
+                    + "\"\(marker.output)\" on"
+            )
+        }
         // Git may change line endings in a checkout, which is not an edit.
         sql = text.replacingOccurrences(of: "\r\n", with: "\n")
         record = Record(name: name, checksum: Digest.hex(Digest.sha256(Array(sql.utf8))))

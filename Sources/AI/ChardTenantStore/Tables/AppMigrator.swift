@@ -3,6 +3,10 @@ import ChardPostgres
 /// Applies the app's SQL files to one server, in order and once. Each file is one transaction.
 struct AppMigrator: Sendable {
     private static let timeout = Duration.seconds(86_400)
+    /// Tasks queue behind a lock request. It must still wait long enough for PostgreSQL to cancel an autovacuum.
+    private static let lockSeconds = 2
+    private static let limitLocks = "SET LOCAL lock_timeout = '\(lockSeconds)s'"
+    private static let attempts = 15
 
     let server: MoveServer
     let files: [AppMigration]
@@ -14,6 +18,19 @@ struct AppMigrator: Sendable {
 
     /// - Returns: The name of the file; nil if none was left.
     func applyNext() async throws -> String? {
+        for attempt in 1..<Self.attempts {
+            do {
+                return try await applyNext(pausesWriters: attempt > 1, isLastAttempt: false)
+            } catch let error as PostgresError where error.isLockFailure {
+                try await Task.sleep(for: .seconds(Self.lockSeconds))
+            }
+        }
+        return try await applyNext(pausesWriters: true, isLastAttempt: true)
+    }
+
+    /// - Parameter pausesWriters: Holds off named transactions, which lock the tables in any order and so can deadlock
+    ///   with the file.
+    private func applyNext(pausesWriters: Bool, isLastAttempt: Bool) async throws -> String? {
         try await server.pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED") { connection in
             _ = try await connection.query(
                 "SELECT pg_advisory_xact_lock(\(AdvisoryLock.migrations), 0)",
@@ -21,7 +38,15 @@ struct AppMigrator: Sendable {
             )
             guard let (number, file) = try await next(on: connection) else { return nil }
             do {
+                try await connection.script(Self.limitLocks)
+                if pausesWriters { try await connection.script("LOCK TABLE \(TenantTable.records) IN SHARE MODE") }
                 try await apply(file, number: number, on: connection)
+            } catch let error as PostgresError where error.isLockFailure {
+                guard isLastAttempt else { throw error }
+                throw failure(
+                    of: file,
+                    "other transactions kept its tables locked; end them, and run the command again"
+                )
             } catch let error as PostgresError where error.sqlState != nil {
                 throw failure(of: file, Self.explain(error, in: file))
             }
@@ -60,6 +85,7 @@ struct AppMigrator: Sendable {
                 "DO $$ BEGIN EXECUTE current_setting('chard.file'); END $$",
                 "RESET ROLE",
                 "RESET ALL",
+                PostgresStatement(Self.limitLocks),
                 // Tables with pending checks cannot be altered.
                 "SET CONSTRAINTS ALL IMMEDIATE",
             ],

@@ -26,9 +26,17 @@ enum AppRelations {
                     AND NOT EXISTS (
                         SELECT FROM pg_depend WHERE classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e'
                     )
+                ON CONFLICT DO NOTHING
                 """,
                 [existing]
             ),
+            // A migration can adopt an existing table by listing it, which covers its sequences.
+            """
+            INSERT INTO chard.app_relations SELECT seqrelid FROM pg_sequence JOIN pg_depend ON objid = seqrelid
+            WHERE classid = 'pg_class'::regclass AND refclassid = classid
+                AND refobjid IN (SELECT relation FROM chard.app_relations)
+            ON CONFLICT DO NOTHING
+            """,
         ])
     }
 

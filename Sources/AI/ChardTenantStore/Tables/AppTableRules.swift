@@ -36,6 +36,22 @@ enum AppTableRules {
         SELECT 5, format('the foreign key %I of table %s refers to agent_data, which prevents moves; remove it',
             conname, name)
         FROM pg_constraint JOIN app ON app.oid = conrelid WHERE confrelid = 'public.agent_data'::regclass
+
+        UNION ALL
+        SELECT 6, format('the foreign key %I of table %s would set tenant_id to NULL; name the other columns, as in: '
+            'ON DELETE SET NULL (%s)', conname, name, (
+                SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute
+                WHERE attrelid = t.oid AND attnum = ANY (conkey) AND attnum <> tenant))
+        FROM pg_constraint c JOIN tenant_tables t ON t.oid = conrelid
+        -- PostgreSQL 14 does not have that column.
+        WHERE confdeltype = 'n' AND to_jsonb(tenant::int) <@ coalesce(nullif(to_jsonb(c) -> 'confdelsetcols', 'null'),
+            to_jsonb(conkey))
+
+        UNION ALL
+        SELECT 7, format('the policy %I of table %s would show rows of other tenants, because PostgreSQL combines '
+            'permissive policies with OR; create it AS RESTRICTIVE, or for other roles only', polname, name)
+        FROM pg_policy JOIN tenant_tables t ON t.oid = polrelid
+        WHERE polpermissive AND polname <> 'chard_tenant' AND polroles && ARRAY[0::oid, 'chard_tenant'::regrole::oid]
         ORDER BY 1, 2 LIMIT 1
         """#
 }

@@ -4,7 +4,7 @@ extension TenantRows {
     /// The app's delete triggers may insert rows, as into an audit table, so the tables are emptied repeatedly.
     private static var maxPasses: Int { 5 }
 
-    /// Deletes the tenant's rows in every table, all or none. What others write meanwhile may stay.
+    /// Deletes the tenant's rows in every table, all or none.
     ///
     /// The records of inserts remain, so that a redelivered task does not bring their rows back.
     ///
@@ -16,9 +16,16 @@ extension TenantRows {
             return try await shard.primary.transaction(begin: PostgresTransaction.beginWrite) { connection in
                 var total = 0
                 for _ in 0..<Self.maxPasses {
-                    let count = try await Self.count(statements, on: connection)
+                    let count = try await Self.count(statements, tenant, on: connection)
                     total += count
                     if count == 0 { break }
+                }
+                for table in tables.dropFirst() where !table.hasPrefix("chard.") {
+                    guard try await !connection.query("SELECT FROM \(table) LIMIT 1").isEmpty else { continue }
+                    throw Self.refusal(
+                        tenant,
+                        "\(table) kept rows; check for a trigger that skips deletes, or a task that still writes"
+                    )
                 }
                 if total == 0 { _ = try await connection.pipeline([.waitForReplicas]) }
                 return total
@@ -38,13 +45,22 @@ extension TenantRows {
         )
     }
 
-    private static func count(_ statements: [PostgresStatement], on connection: PostgresConnection) async throws -> Int
-    {
+    private static func count(
+        _ statements: [PostgresStatement],
+        _ tenant: Int,
+        on connection: PostgresConnection
+    ) async throws -> Int {
         do {
             return try await connection.pipeline(statements, timeout: .seconds(600))[1][0].int(0)
         } catch {
-            guard error.sqlState == "P0001" else { throw error }
-            throw TenantError.rejected(reason: "a trigger prevents the deletion: \(error.message)")
+            // A trigger has raised an error, or has changed a row that the statement deletes.
+            guard error.sqlState == "P0001" || error.sqlState == "27000" else { throw error }
+            let reason = [error.message, error.hint].compactMap(\.self).joined(separator: "; ")
+            throw refusal(tenant, "a trigger prevents it: \(reason)")
         }
+    }
+
+    private static func refusal(_ tenant: Int, _ reason: String) -> TenantError {
+        .conflict("the rows of tenant \(tenant) were not deleted, because \(reason)")
     }
 }

@@ -17,7 +17,9 @@ package struct AppStatement: Sendable {
                     + "\"\(command.prefix(20))\"; Chard begins and ends the transaction, and migrations change tables"
             )
         }
-        statement = PostgresStatement(sql, try values.map(Self.parameter))
+        var statement = PostgresStatement(sql, try values.map(Self.parameter))
+        statement.mayBePrepared = false
+        self.statement = statement
     }
 
     /// The first word, after any comments and parentheses.

@@ -97,7 +97,7 @@ final class PostgresTransaction: RowTransaction {
         do {
             return try await connection.pipeline(statements)
         } catch {
-            let error = classify(error)
+            let error = classify(error, isCommit: statements.last?.sql == "COMMIT")
             throw failure.withLock { first in
                 first = first ?? error
                 return first ?? error
@@ -106,13 +106,17 @@ final class PostgresTransaction: RowTransaction {
     }
 
     /// A `PostgresError` remains only for `TenantRefusal`, which follows a move or repeats the transaction.
-    private func classify(_ error: PostgresError) -> any Error {
+    private func classify(_ error: PostgresError, isCommit: Bool) -> any Error {
+        // A silent server is noticed long before a statement's time is over.
+        if error.kind == .timeout, !isCommit { return TenantError.slowStatement(server: server, reason: error.message) }
         switch error.sqlState {
         case "25006" where !writes: return TenantError.readOnly
         // An undefined table, column or function.
         case "42P01", "42703", "42883":
             let reason = [error.message, error.hint].compactMap(\.self).joined(separator: "; ")
             return TenantError.missingObject(server: server, reason: reason)
+        case "42P10" where error.message.contains("ON CONFLICT"):
+            return TenantError.sql(state: "42P10", message: error.message + "; include tenant_id", constraint: nil)
         case let state? where !error.isRetriable && !["TN001", "TN002", "TN003"].contains(state):
             return TenantError.sql(state: state, message: error.message, constraint: error.constraint)
         default:

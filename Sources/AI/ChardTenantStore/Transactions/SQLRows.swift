@@ -10,21 +10,31 @@ package struct SQLRows: Sendable {
     /// The number of rows that were changed or selected.
     package var count: Int { rows.affected }
 
-    /// A single column decodes as the value itself. Otherwise each property takes the column of its name.
+    /// Each property takes the column of its name. A single column that no property takes is the value itself.
     package func decoded<Row: Decodable>(as type: Row.Type) throws(TenantError) -> [Row] {
+        guard let first = rows.first else { return [] }
         let columns = Columns(rows)
-        var isScalar = columns.names.count == 1
         do {
-            return try rows.map { row in
-                if isScalar, let value = try? columns.value(0, of: row).decoded(as: type) { return value }
-                let value = try Row(from: RowDecoder(row: row, columns: columns))
-                isScalar = false
-                return value
+            if columns.names.count == 1, !Self.hasProperty(type, for: first, columns) {
+                return try rows.map { try columns.decode(type, column: 0, of: $0) }
             }
+            return try rows.map { try Row(from: RowDecoder(row: $0, columns: columns)) }
         } catch {
             throw .invalid("cannot decode the result as \(type): \(error)")
         }
     }
+
+    private static func hasProperty(_ type: any Decodable.Type, for row: PostgresRow, _ columns: Columns) -> Bool {
+        let usage = Usage()
+        _ = try? type.init(from: RowDecoder(row: row, columns: columns, usage: usage))
+        return usage.hasTakenColumn && !usage.hasListedKeys
+    }
+}
+
+/// What a type did with a row. Dictionaries and enums list the keys, and so have no property for a column.
+private final class Usage {
+    var hasTakenColumn = false
+    var hasListedKeys = false
 }
 
 private struct Columns {
@@ -42,8 +52,14 @@ private struct Columns {
     /// `tenantID` finds `tenant_id`.
     func number(of name: String) -> Int? { numbers[name] ?? numbers[Self.folded(name)] }
 
-    func value(_ number: Int, of row: PostgresRow) throws -> SQLValue {
-        SQLValue(text: try row.nullableText(.number(number)), type: types[number])
+    func decode<Value: Decodable>(_ type: Value.Type, column: Int, of row: PostgresRow) throws -> Value {
+        let text = try row.nullableText(.number(column))
+        do {
+            return try SQLValue(text: text, type: types[column]).decoded(as: type)
+        } catch {
+            let problem = text == nil ? "is NULL; use an optional type" : "is not a valid \(type): \(error)"
+            throw Mismatch(description: "column \(names[column]) \(problem)")
+        }
     }
 
     private static func folded(_ name: String) -> String { name.lowercased().filter { $0 != "_" } }
@@ -56,6 +72,7 @@ private struct Mismatch: Error, CustomStringConvertible {
 private struct RowDecoder: Decoder {
     let row: PostgresRow
     let columns: Columns
+    var usage: Usage?
 
     var codingPath: [any CodingKey] { [] }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
@@ -68,13 +85,8 @@ private struct RowDecoder: Decoder {
 
     func singleValueContainer() throws -> any SingleValueDecodingContainer { throw notScalar }
 
-    var notScalar: Mismatch {
-        guard columns.names.count == 1 else {
-            return Mismatch(description: "it has \(columns.names.count) columns; select one, or use a struct")
-        }
-        let isNull = (try? row.isNull(0)) == true
-        let problem = isNull ? "is NULL; use an optional type" : "has another type"
-        return Mismatch(description: "column \(columns.names[0]) \(problem)")
+    private var notScalar: Mismatch {
+        Mismatch(description: "it has \(columns.names.count) columns; select one, or use a struct")
     }
 }
 
@@ -82,20 +94,18 @@ private struct RowContainer<Key: CodingKey>: KeyedDecodingContainerProtocol {
     let decoder: RowDecoder
 
     var codingPath: [any CodingKey] { [] }
-    var allKeys: [Key] { decoder.columns.names.compactMap { Key(stringValue: $0) } }
+
+    var allKeys: [Key] {
+        decoder.usage?.hasListedKeys = true
+        return decoder.columns.names.compactMap { Key(stringValue: $0) }
+    }
 
     func contains(_ key: Key) -> Bool { decoder.columns.number(of: key.stringValue) != nil }
 
-    func decodeNil(forKey key: Key) throws -> Bool { try value(key).text == nil }
+    func decodeNil(forKey key: Key) throws -> Bool { try decoder.row.isNull(.number(column(key))) }
 
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
-        let value = try value(key)
-        do {
-            return try value.decoded(as: type)
-        } catch {
-            let problem = value.text == nil ? "is NULL; make the property optional" : "is not a valid \(type): \(error)"
-            throw Mismatch(description: "the column for \(key.stringValue) \(problem)")
-        }
+        try decoder.columns.decode(type, column: column(key), of: decoder.row)
     }
 
     func nestedContainer<Nested: CodingKey>(
@@ -115,11 +125,12 @@ private struct RowContainer<Key: CodingKey>: KeyedDecodingContainerProtocol {
         Mismatch(description: "\(key.stringValue) uses a nested container; decode it as a type of its own")
     }
 
-    private func value(_ key: Key) throws -> SQLValue {
+    private func column(_ key: Key) throws -> Int {
         guard let number = decoder.columns.number(of: key.stringValue) else {
             let names = decoder.columns.names.joined(separator: ", ")
             throw Mismatch(description: "it has no column for \(key.stringValue), only \(names)")
         }
-        return try decoder.columns.value(number, of: decoder.row)
+        decoder.usage?.hasTakenColumn = true
+        return number
     }
 }

@@ -96,7 +96,7 @@ final class PostgresPipelineExchange: PostgresExchange {
         _ cache: inout PostgresStatementCache
     ) throws(PostgresError) {
         var name = preparing[statement.key]
-        if name == nil {
+        if name == nil, statement.mayBePrepared {
             switch cache.way(for: statement.key) {
             case .once: break
             case .prepared(let known): name = known

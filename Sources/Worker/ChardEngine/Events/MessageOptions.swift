@@ -19,7 +19,8 @@ package struct MessageOptions: Sendable, Hashable {
     init(_ message: TaskMessage) {
         (priority, timeLimit, softTimeLimit) = (message.priority, message.hardTimeLimit, message.softTimeLimit)
         serializer = Self.writable(message.contentType)
-        writer = (message.header(TaskContext.writerHeader) ?? message.header(TaskContext.originalHeader))?.stringValue
+        let original = message.originalID
+        writer = message.header(TaskContext.writerHeader)?.stringValue ?? (original == message.id ? nil : original)
     }
 
     /// Ignores invalid fields.

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardClient
+import ChardIO
 import OrderedCollections
 import Synchronization
 
@@ -9,7 +10,7 @@ extension TaskContext {
     /// Set by the monitor's Retry, which sends a new task ID: the `writer` of the task that it retries.
     package static let originalHeader = "x-chard-retry-of"
 
-    package var originalID: String { message.header(Self.originalHeader)?.stringValue ?? id }
+    package var originalID: String { message.originalID }
 
     /// Whether a record under `originalID` can only be this task's own.
     package var mayHaveRun: Bool { TaskID.isUnique(originalID) || run.isRepeat || message.retries > 0 }
@@ -49,5 +50,14 @@ extension TaskContext {
         )
         let place = run.state.withLock { $0.writes.take(in: series) }
         return "\(content) \(place.number) \(place.series)"
+    }
+}
+
+extension TaskMessage {
+    /// The ID under which the task's writes are recorded. A replacement keeps the task's ID, but is another task.
+    var originalID: String {
+        let original = header(TaskContext.originalHeader)?.stringValue ?? id
+        guard replacedTaskNesting > 0, TaskID.isUnique(original) else { return original }
+        return Digest.hex(Digest.sha256(Array("\(original) \(replacedTaskNesting)".utf8)).prefix(16))
     }
 }
