@@ -32,11 +32,15 @@ ACCOUNTS = 10_000
 # The statements of `Transfer.pay`.
 PGBENCH = f"""\\set payer random(1, {ACCOUNTS - 1})
 BEGIN;
+{{}}
 UPDATE accounts SET balance = balance - 1 WHERE tenant_id = 1 AND id = :payer;
 UPDATE accounts SET balance = balance + 1 WHERE tenant_id = 1 AND id = :payer + 1;
 INSERT INTO transfers (tenant_id, reference, payer, payee, amount) VALUES (1, 'timed', :payer, :payer + 1, 1);
 COMMIT;
 """
+# What Chard adds to them: the tenant, the role and the record.
+BOOKKEEPING = """SELECT set_config('chard.tenant_id', '1', true), set_config('role', 'chard_tenant', true);
+INSERT INTO chard.transactions (id) VALUES (gen_random_uuid()) ON CONFLICT DO NOTHING;"""
 
 
 def sql(url: str, statement: str) -> None:
@@ -78,7 +82,7 @@ class Shards:
     def move_memory(self) -> int:
         """The peak in KiB."""
         command = [self.chard, "shards", "move", "--config", str(self.config), "--tenants", "0..9", "--to", "b"]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
             peak = 0
             # The figure of wait4 would include this program's memory, from before the exec.
             while process.poll() is None:
@@ -86,7 +90,7 @@ class Shards:
                 peak = int(found[0]) if found else peak
                 time.sleep(0.02)
         if process.returncode != 0:
-            raise SystemExit("the move failed")
+            raise SystemExit(f"{command} failed")
         return peak
 
 
@@ -108,13 +112,13 @@ def ledger(programs: Path) -> None:
                                   f"repeat('x', 200)) FROM generate_series(1, {count}) n")
         sql(shards.urls["a"], "ANALYZE")
         script = shards.folder / "transfer.sql"
-        script.write_text(PGBENCH)
 
         def transfers() -> float:
             tasks = [shards.send("ledger.time_transfers", 1, ACCOUNTS, SECONDS) for _ in range(CLIENTS)]
             return float(sum(task.get(60) for task in tasks))
 
-        def pgbench(mode: str) -> float:
+        def pgbench(mode: str, more: str) -> float:
+            script.write_text(PGBENCH.format(more))
             command = ["pgbench", "-n", f"-M{mode}", f"-c{CLIENTS}", f"-T{SECONDS}", f"-f{script}", shards.urls["a"]]
             return float(re.findall(r"tps = ([\d.]+)", subprocess.check_output(command, text=True))[0])
 
@@ -122,7 +126,9 @@ def ledger(programs: Path) -> None:
                 lambda: shards.send("ledger.time_gets", 2, 120_000, SECONDS).get(60),
                 lambda: shards.send("ledger.time_gets", 3, 100, SECONDS).get(60))
         for mode in ("simple", "prepared"):
-            compare(f"Named transactions against pgbench -M {mode}", transfers, partial(pgbench, mode))
+            for title, more in (("all statements", BOOKKEEPING), ("only the app's statements", "")):
+                compare(f"Named transactions against pgbench -M {mode} with {title}", transfers,
+                        partial(pgbench, mode, more))
 
 
 def inserts(chard: str, size: int, count: int) -> float:

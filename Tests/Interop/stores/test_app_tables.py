@@ -20,7 +20,6 @@ SCHEMA = """
         domain text GENERATED ALWAYS AS (split_part(email, '@', 2)) STORED,
         PRIMARY KEY (tenant_id, id), UNIQUE (tenant_id, email), FOREIGN KEY (tenant_id, boss) REFERENCES "Users"
         ON DELETE SET NULL (boss));
-    CREATE POLICY visible ON "Users" AS RESTRICTIVE USING (true);
     CREATE TABLE shop.events (
         "at ""when"" " timestamptz, tenant_id bigint, who int, ratio float8, raw bytea,
         PRIMARY KEY ("at ""when"" ", tenant_id), FOREIGN KEY (tenant_id, who) REFERENCES "Users" ON DELETE CASCADE
@@ -102,7 +101,8 @@ def test_a_file_that_fails_changes_nothing(empty, folder):
         child.format("FOREIGN KEY (x, tenant_id) REFERENCES p"): "does not link tenant_id to p.tenant_id",
         child.format("FOREIGN KEY (tenant_id, x) REFERENCES agent_data"): "refers to agent_data",
         child.format("FOREIGN KEY (tenant_id, x) REFERENCES p ON DELETE SET NULL"): "ON DELETE SET NULL (x)",
-        parent + "CREATE POLICY positive ON p USING (id > 0)": "create it AS RESTRICTIVE",
+        parent + "CREATE POLICY positive ON p USING (id > 0)": "applies to tasks",
+        parent + "CREATE TABLE c () INHERITS (p)": "use PARTITION BY",
         "-- +goose Up\n" + parent + "-- +goose Down\nDROP TABLE p": "would undo itself",
         parent + "COMMIT": "remove its BEGIN and COMMIT",
         parent + "\nSELEC 1": "line 3: syntax error",
@@ -141,13 +141,35 @@ def test_a_migration_adopts_a_table_that_it_lists(empty, folder):
 
 
 def test_a_migration_that_waits_for_a_lock_lets_others_pass(shards, folder):
-    (folder / "2.sql").write_text("ALTER TABLE audit ADD note text")
+    (folder / "2.sql").write_text("CREATE TABLE colours (id serial PRIMARY KEY)")
+    shards.run("migrate")
+    (folder / "3.sql").write_text("INSERT INTO colours DEFAULT VALUES; ALTER TABLE audit ADD note text")
+    waiting = "SELECT 1 FROM pg_locks WHERE relation = 'audit'::regclass AND NOT granted"
     with psycopg.connect(shards.urls["a"]) as reader:
         reader.execute("SELECT FROM audit")
         migration = shards.start("migrate")
-        eventually(lambda: shards.sql("a", "SELECT 1 FROM pg_locks WHERE relation = 'audit'::regclass AND NOT granted"))
+        eventually(lambda: shards.sql("a", waiting), WAIT)
         shards.sql("a", f"SET LOCAL lock_timeout = '{WAIT}s'; SELECT FROM audit")
-    assert "a: applied 2.sql" in finish(migration)
+    assert "a: applied 3.sql" in finish(migration)
+    assert [shards.sql(server, "TABLE colours") for server in "ab"] == [[(1,)], [(1,)]], "the same IDs on each shard"
+
+
+def test_a_move_finds_rows_by_their_primary_key(empty, folder):
+    (folder / "1.sql").write_text("""
+        CREATE SCHEMA extensions;
+        CREATE EXTENSION citext SCHEMA extensions;
+        CREATE TABLE people (tenant_id int, email extensions.citext, n serial, PRIMARY KEY (tenant_id, email));
+        CREATE INDEX ON people (tenant_id, n)""")
+    empty.run("migrate")
+    empty.sql("a", """
+        INSERT INTO people SELECT 5, (ARRAY['a', 'B', 'c'])[n % 3 + 1] || n, n FROM generate_series(1, 10000) n;
+        SELECT setval('people_n_seq', 10001, false)""")
+    empty.move()
+    assert empty.sql("b", "SELECT count(*), nextval('people_n_seq') FROM people") == [(10000, 10001)]
+    movers = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'chard move'"
+    reads = "SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relname = 'people'"
+    eventually(lambda: not empty.sql("b", movers), WAIT)
+    assert empty.sql("b", reads)[0][0] < 20 * 10000
 
 
 def test_a_move_copies_them_without_firing_triggers(shards):
@@ -178,7 +200,7 @@ def test_changes_during_a_move_are_copied(shards, folder, how):
             shards.kill(mover)
         if how == "migration":
             (folder / "2.sql").write_text("UPDATE \"Users\" SET email = 'x' || email")
-            shards.run("migrate")
+            assert "finish it: chard shards move --tenants 0..4999 --to b" in shards.run("migrate", status=1)
         elif how == "unseen":
             shards.sql("a", "TRUNCATE shop.events")
         else:

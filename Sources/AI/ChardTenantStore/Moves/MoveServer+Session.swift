@@ -2,12 +2,15 @@ import ChardPostgres
 
 extension MoveServer {
     /// Values get one exact text form on both servers. A policy that would hide rows causes an error. Commits are
-    /// durable. The triggers of `MoveWatch` ignore the mover.
+    /// durable. The triggers of `MoveWatch` ignore the mover. The operators of extensions' types are found.
     private static let settings: PostgresStatement = """
         SELECT set_config(name, value, true) FROM (VALUES
             ('datestyle', 'ISO, YMD'), ('timezone', 'UTC'), ('intervalstyle', 'postgres'), ('extra_float_digits', '3'),
             ('bytea_output', 'hex'), ('lc_monetary', 'C'), ('row_security', 'off'), ('chard.mover', 'on'),
-            ('search_path', 'public'),
+            ('search_path', concat_ws(', ', 'public', (
+                SELECT string_agg(DISTINCT extnamespace::regnamespace::text, ', ') FROM pg_extension
+                WHERE extnamespace <> 'pg_catalog'::regnamespace
+            ))),
             ('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'))
         ) AS s (name, value)
         """
@@ -15,7 +18,8 @@ extension MoveServer {
     /// Makes lookups use the primary key. A partition that is being filled has no useful statistics.
     static let byKey: PostgresStatement = """
         SELECT set_config(name, 'off', true), set_config('plan_cache_mode', 'force_custom_plan', true)
-        FROM unnest('{enable_seqscan, enable_bitmapscan, enable_hashjoin, enable_mergejoin, jit}'::text[]) AS name
+        FROM unnest('{enable_seqscan, enable_bitmapscan, enable_hashjoin, enable_mergejoin, enable_sort,
+            enable_incremental_sort, jit}'::text[]) AS name
         """
 
     /// Runs a statement that finds rows by their primary key.

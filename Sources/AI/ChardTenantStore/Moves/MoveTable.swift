@@ -37,15 +37,24 @@ struct MoveTable: Sendable, Equatable {
     }
 
     /// SQL for the rows whose keys are in the JSON array `$1`.
-    var rows: String { "\(keys) JOIN \(name) r USING (\(list()))" }
+    ///
+    /// Only the primary key can serve this form. For a plain join, a table without statistics may get another index that
+    /// starts with `tenant_id`, and scan the whole tenant for each key.
+    var rows: String {
+        """
+        (SELECT r.* FROM \(keys), LATERAL (
+            SELECT r.tableoid, r.ctid, r.* FROM \(name) r WHERE (\(list("r."))) >= (\(list("k."))) \(order) LIMIT 1
+        ) r WHERE (\(list("r."))) = (\(list("k.")))) r
+        """
+    }
 
-    var deletion: String { "DELETE FROM \(name) r USING \(keys) WHERE (\(list("r."))) = (\(list("k.")))" }
+    var deletion: String { "DELETE FROM \(name) d USING \(rows) WHERE d.ctid = r.ctid AND d.tableoid = r.tableoid" }
 
     /// The next keys of a range of tenants, in the order of the primary key.
     func page(of range: TenantRange, after last: String?, limit: Int) -> PostgresStatement {
         let bounds: [PostgresValue] = [.int(range.first), .int(range.last)]
         let select = "SELECT \(keyText(of: "r")) FROM \(name) r WHERE r.tenant_id <= $2 AND"
-        let order = "ORDER BY \(list("r.")) LIMIT \(limit)"
+        let order = "\(order) LIMIT \(limit)"
         guard let last else { return PostgresStatement("\(select) r.tenant_id >= $1 \(order)", bounds) }
         let start = key.map { "(SELECT k.\($0.name) FROM jsonb_to_record($3) AS k (\(definitions)))" }.joined(
             separator: ", "
@@ -57,11 +66,14 @@ struct MoveTable: Sendable, Equatable {
 
     static func parameter(_ keys: [String]) -> PostgresValue { .text("[\(keys.joined(separator: ","))]") }
 
+    /// Names the operator, so that the order is always that of the comparisons.
+    private var order: String { "ORDER BY " + key.map { "r.\($0.name) USING <" }.joined(separator: ", ") }
+
     private var definitions: String { key.map { "\($0.name) \($0.type)" }.joined(separator: ", ") }
 
     private var keys: String { "(SELECT DISTINCT * FROM jsonb_to_recordset($1) AS k (\(definitions))) k" }
 
-    private func list(_ prefix: String = "") -> String { key.map { prefix + $0.name }.joined(separator: ", ") }
+    private func list(_ prefix: String) -> String { key.map { prefix + $0.name }.joined(separator: ", ") }
 
     private static func key(of table: String, on server: MoveServer) async throws -> [KeyColumn] {
         try await server.describe(

@@ -45,15 +45,13 @@ struct MoveTables: Sendable, Equatable {
     /// Makes the target's new values follow those of the source. False: a sequence was locked.
     func advanceSequences(from source: MoveServer, to target: MoveServer) async throws -> Bool {
         guard !migrations.isEmpty else { return true }
-        let positions = try await source.describe(
-            """
-            SELECT name, pg_sequence_last_value(oid), seqincrement
-            FROM (\(AppRelations.catalog)) r JOIN pg_sequence ON seqrelid = oid
-            """
+        let sequences = try await source.describe(
+            "SELECT name, seqincrement FROM (\(AppRelations.catalog)) r JOIN pg_sequence ON seqrelid = oid"
         )
-        for row in positions {
-            guard let last = try row.nullableInt(1) else { continue }
-            guard try await target.advance(sequence: row.text(0), past: last, by: row.int(2)) else { return false }
+        for row in sequences {
+            let (name, step) = (try row.text(0), try row.int(1))
+            let last = try await source.describe("SELECT \(MoveServer.lastValue(of: name, step: step))")[0].int(0)
+            guard try await target.advance(sequence: name, past: last, by: step) else { return false }
         }
         return true
     }
@@ -69,17 +67,21 @@ extension MoveServer {
         }
     }
 
+    /// SQL for the value before the next one, also if the sequence was restarted and not used since.
+    fileprivate static func lastValue(of sequence: String, step: Int) -> String {
+        "(SELECT last_value - CASE WHEN is_called THEN 0 ELSE \(step) END FROM \(sequence))"
+    }
+
     fileprivate func advance(sequence: String, past last: Int, by step: Int) async throws -> Bool {
-        let isBehind = "coalesce(pg_sequence_last_value($1::text::regclass) \(step > 0 ? "<" : ">") $2, true)"
-        let values: [PostgresValue] = [.text(sequence), .int(last)]
-        guard try await describe("SELECT \(isBehind)", values)[0].bool(0) else { return true }
+        let isBehind = "\(Self.lastValue(of: sequence, step: step)) \(step > 0 ? "<" : ">") \(last)"
+        guard try await describe("SELECT \(isBehind)")[0].bool(0) else { return true }
         do {
             _ = try await transaction { connection in
                 try await connection.pipeline([
                     "SET LOCAL lock_timeout = '1s'",
                     // This changes nothing, but holds off nextval, so that setval cannot go backwards.
                     PostgresStatement("ALTER SEQUENCE \(sequence) INCREMENT BY \(step)"),
-                    PostgresStatement("SELECT setval($1::text::regclass, $2) WHERE \(isBehind)", values),
+                    PostgresStatement("SELECT setval($1::text::regclass, \(last)) WHERE \(isBehind)", [.text(sequence)]),
                 ])
             }
             return true

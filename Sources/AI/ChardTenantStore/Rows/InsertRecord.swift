@@ -34,7 +34,7 @@ package struct InsertRecord: Sendable {
             bytes += row.data.utf8
             bytes.append(0)
         }
-        name = "\(original)#\(Digest.hex(Digest.sha256(bytes).prefix(16)))"
+        name = "\(original)#\(Digest.hex(Digest.sha256(bytes).prefix(8)))"
         formerName = mayHaveRun ? original : nil
         self.task = task
     }

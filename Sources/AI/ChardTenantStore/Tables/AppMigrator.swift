@@ -66,7 +66,16 @@ struct AppMigrator: Sendable {
                         + "keep the applied files, and name new ones so that they sort last"
             )
         }
-        return applied.count < files.count ? (applied.count + 1, files[applied.count]) : nil
+        guard applied.count < files.count else { return nil }
+        // The file could fail on the target's partial copy, and the move could then not be finished either.
+        let moves = try await connection.query("SELECT first, last, target FROM chard.moves WHERE phase <> 'done'")
+        if let move = moves.first {
+            throw TenantError.conflict(
+                "cannot apply \(files[applied.count].record.name) during a move; wait for it, or finish it: chard "
+                    + "shards move --tenants \(try move.int(0))..\(try move.int(1)) --to \(try move.text(2))"
+            )
+        }
+        return (applied.count + 1, files[applied.count])
     }
 
     private func apply(_ file: AppMigration, number: Int, on connection: PostgresConnection) async throws {
@@ -78,7 +87,8 @@ struct AppMigrator: Sendable {
                     "INSERT INTO chard.app_migrations (number, name, checksum) VALUES ($1, $2, $3)",
                     [.int(number), .text(file.record.name), .text(file.record.checksum)]
                 ),
-                // An unfinished move compares all rows again after a migration, so its triggers are bypassed.
+                PostgresStatement(AppRelations.protectSequences),
+                // A file must have the same outcome on a server that its tenants have left.
                 "SELECT set_config('chard.migrating', 'on', true), set_config('chard.mover', 'on', true)",
                 PostgresStatement("SELECT set_config('chard.file', $1, true) IS NULL", [.text(file.sql)]),
                 // EXECUTE rejects statements that would end the transaction.

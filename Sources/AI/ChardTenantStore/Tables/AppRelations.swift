@@ -40,6 +40,22 @@ enum AppRelations {
         ])
     }
 
+    /// Makes a rollback also reset the sequences of tables without tenants, whose IDs must be the same on all servers.
+    static let protectSequences = """
+        DO $$
+        DECLARE
+            item record;
+        BEGIN
+            FOR item IN
+                SELECT seqrelid::regclass AS name, seqincrement FROM pg_sequence JOIN pg_depend ON objid = seqrelid
+                WHERE classid = 'pg_class'::regclass AND refclassid = classid
+                    AND refobjid IN (SELECT oid FROM (\(catalog)) t WHERE tenant IS NULL)
+            LOOP
+                EXECUTE format('ALTER SEQUENCE %s INCREMENT BY %s', item.name, item.seqincrement);
+            END LOOP;
+        END $$
+        """
+
     /// Gives tasks their access. It alters only what needs it, because that locks a table.
     ///
     /// Row-level security is not forced, so that migrations and moves, which run as the owner, see all rows.
@@ -47,6 +63,8 @@ enum AppRelations {
         DO $$
         DECLARE
             item record;
+            -- The body of chard.tenant(), which PostgreSQL would parse again for each statement.
+            tenant_sql text := $sql$nullif(current_setting('chard.tenant_id', true), '')::int$sql$;
         BEGIN
             FOR item IN
                 SELECT t.*, c.relnamespace, c.reloptions, c.relrowsecurity AND NOT c.relforcerowsecurity AS is_secured
@@ -73,10 +91,10 @@ enum AppRelations {
                             item.name);
                     END IF;
                     IF NOT EXISTS (SELECT FROM pg_policy WHERE polrelid = item.oid AND polname = 'chard_tenant') THEN
-                        EXECUTE format('CREATE POLICY chard_tenant ON %s USING (tenant_id = chard.tenant())', item.name);
+                        EXECUTE format('CREATE POLICY chard_tenant ON %s USING (tenant_id = %s)', item.name, tenant_sql);
                     END IF;
                     IF NOT EXISTS (SELECT FROM pg_attrdef WHERE adrelid = item.oid AND adnum = item.tenant) THEN
-                        EXECUTE format('ALTER TABLE %s ALTER tenant_id SET DEFAULT chard.tenant()', item.name);
+                        EXECUTE format('ALTER TABLE %s ALTER tenant_id SET DEFAULT %s', item.name, tenant_sql);
                     END IF;
                     EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON %s TO chard_tenant', item.name);
                 END IF;

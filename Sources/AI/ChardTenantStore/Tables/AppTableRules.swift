@@ -48,10 +48,15 @@ enum AppTableRules {
             to_jsonb(conkey))
 
         UNION ALL
-        SELECT 7, format('the policy %I of table %s would show rows of other tenants, because PostgreSQL combines '
-            'permissive policies with OR; create it AS RESTRICTIVE, or for other roles only', polname, name)
+        -- A permissive policy would show other tenants' rows, and a restrictive one would hide rows from delete_tenant.
+        SELECT 7, format('the policy %I of table %s applies to tasks, whose access Chard sets; remove it, or limit it '
+            'to other roles with TO', polname, name)
         FROM pg_policy JOIN tenant_tables t ON t.oid = polrelid
-        WHERE polpermissive AND polname <> 'chard_tenant' AND polroles && ARRAY[0::oid, 'chard_tenant'::regrole::oid]
+        WHERE polname <> 'chard_tenant' AND polroles && ARRAY[0::oid, 'chard_tenant'::regrole::oid]
+
+        UNION ALL
+        SELECT 0, format('table %s uses INHERITS, which a move cannot copy exactly; use PARTITION BY', name)
+        FROM pg_inherits JOIN tenant_tables t ON t.oid = inhrelid
         ORDER BY 1, 2 LIMIT 1
         """#
 }
