@@ -110,7 +110,7 @@ def test_your_own_tasks_run_on_the_four_queues(stack, client):
     """docs/swift/deploying.md, with the workers' real permissions on the stores."""
     listed = stack.docker("stack", "services", "--format", "{{.Name}} {{.Image}}", stack_under_test.NAME).splitlines()
     own = {line.split()[0] for line in listed if line.endswith(images.HELPDESK)}
-    assert own == {line.split()[0] for line in listed if "_worker-" in line}
+    assert own == {line.split()[0] for line in listed if "_worker-" in line or "_tables " in line}
 
     def run(name, *args):
         return client.send_task(name, [42, *args]).get(timeout=180)

@@ -81,7 +81,10 @@ extension MoveServer {
                     "SET LOCAL lock_timeout = '1s'",
                     // This changes nothing, but holds off nextval, so that setval cannot go backwards.
                     PostgresStatement("ALTER SEQUENCE \(sequence) INCREMENT BY \(step)"),
-                    PostgresStatement("SELECT setval($1::text::regclass, \(last)) WHERE \(isBehind)", [.text(sequence)]),
+                    PostgresStatement(
+                        "SELECT setval($1::text::regclass, \(last)) WHERE \(isBehind)",
+                        [.text(sequence)]
+                    ),
                 ])
             }
             return true
