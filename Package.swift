@@ -354,7 +354,7 @@ let programs = [
         dependencies: imports("helpdesk-worker ChardAITesting"),
         path: "Examples/helpdesk/Tests/HelpdeskTests"
     ),
-    program("ledger-worker", in: "Tests/Support/Ledger/worker", uses: "ChardAI"),
+    program("ledger-worker", in: "Tests/Ledger/worker", uses: "ChardAI"),
     program("conformance-worker", in: "Tests/Conformance/worker", uses: "CeleryWorker ChardRedis"),
     program(
         "store-bench",

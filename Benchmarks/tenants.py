@@ -24,7 +24,7 @@ from pathlib import Path
 from celery import Celery
 from celery.result import AsyncResult
 
-MIGRATIONS = Path(__file__).resolve().parents[1] / "Tests/Support/Ledger/migrations"
+MIGRATIONS = Path(__file__).resolve().parents[1] / "Tests/Ledger/migrations"
 ROUNDS = 5
 SECONDS = 4
 CLIENTS = 4

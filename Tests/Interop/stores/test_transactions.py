@@ -1,4 +1,4 @@
-"""Named transactions of Tests/Support/Ledger, while things fail."""
+"""Named transactions of Tests/Ledger, while things fail."""
 import contextlib
 import random
 import subprocess
@@ -29,7 +29,7 @@ class Bank:
     def __init__(self, urls, direct, worker, queue, app, chard, folder):
         self.direct, self.worker, self.app, self.chard = direct, worker, app, chard
         self.queues = {queue: catalogue.queue(["*"], concurrency=4, retry={"max_retries": 20})}
-        self.shards = {"migrations": str(ROOT / "Tests/Support/Ledger/migrations"), "servers": {
+        self.shards = {"migrations": str(ROOT / "Tests/Ledger/migrations"), "servers": {
             "a": {"url": urls[0], "tenants": "0..9999"}, "b": {"url": urls[1], "tenants": "10000..19999"}}}
         self.config = str(catalogue.write(folder / "shards.yaml", self.queues, shards=self.shards))
         chard("shards", "migrate", "--config", self.config)

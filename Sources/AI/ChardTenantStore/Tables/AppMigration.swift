@@ -39,7 +39,10 @@ package struct AppMigration: Sendable {
 
     private init(name: String, in folder: String) throws {
         let path = "\(folder)/\(name)"
-        guard let data = FileManager.default.contents(atPath: path) else {
+        let data: Data
+        do {
+            data = try FileHandle(forReadingFrom: URL(fileURLWithPath: path)).readToEnd() ?? Data()
+        } catch {
             throw TenantError.conflict("cannot read the migration \(path); check that it is a readable file")
         }
         let bytes = data.starts(with: [0xEF, 0xBB, 0xBF]) ? data.dropFirst(3) : data
