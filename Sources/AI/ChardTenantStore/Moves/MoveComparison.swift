@@ -81,7 +81,7 @@ struct MoveComparison: Sendable {
         _ limit: Int
     ) async throws -> [Fingerprint] {
         guard let table else { return [] }
-        return try await server.lookUp(
+        return try await server.scan(
             """
             SELECT tenant_id, id, encode(sha256(convert_to(text, 'UTF8')), 'hex'), octet_length(text) FROM (
                 SELECT r.tenant_id, r.id, \(columns.text) AS text FROM \(table) r

@@ -18,13 +18,23 @@ extension MoveServer {
     /// Makes lookups use the primary key. A partition that is being filled has no useful statistics.
     static let byKey: PostgresStatement = """
         SELECT set_config(name, 'off', true), set_config('plan_cache_mode', 'force_custom_plan', true)
-        FROM unnest('{enable_seqscan, enable_bitmapscan, enable_hashjoin, enable_mergejoin, enable_sort,
-            enable_incremental_sort, jit}'::text[]) AS name
+        FROM unnest('{enable_seqscan, enable_bitmapscan, enable_hashjoin, enable_mergejoin, jit}'::text[]) AS name
         """
 
     /// Runs a statement that finds rows by their primary key.
     func lookUp(_ sql: String, _ parameters: [PostgresValue]) async throws -> PostgresRows {
         try await pool.pipeline([Self.settings, Self.byKey, PostgresStatement(sql, parameters)])[2]
+    }
+
+    /// Leaves the primary key as the only index for an ORDER BY of its columns. Not for a plain join, where PostgreSQL
+    /// would then scan the whole table to avoid a sort.
+    static let inKeyOrder: PostgresStatement = """
+        SELECT set_config('enable_sort', 'off', true), set_config('enable_incremental_sort', 'off', true)
+        """
+
+    /// Runs a statement that reads rows in the order of their primary key.
+    func scan(_ sql: String, _ parameters: [PostgresValue]) async throws -> PostgresRows {
+        try await pool.pipeline([Self.settings, Self.byKey, Self.inKeyOrder, PostgresStatement(sql, parameters)])[3]
     }
 
     /// Reads the catalog. The names that it returns are valid in the mover's other statements.

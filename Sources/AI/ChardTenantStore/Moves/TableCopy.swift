@@ -46,7 +46,7 @@ struct TableCopy: Sendable {
     }
 
     private func fingerprints(of keys: [String], on server: MoveServer) async throws -> Fingerprints {
-        let rows = try await server.lookUp(
+        let rows = try await server.scan(
             """
             SELECT key, encode(sha256(convert_to(text, 'UTF8')), 'hex'), octet_length(text) FROM (
                 SELECT \(table.keyText(of: "r")) AS key, \(table.columns.text) AS text FROM \(table.rows) OFFSET 0
@@ -62,7 +62,7 @@ struct TableCopy: Sendable {
     /// follow it there, and give up their own values meanwhile, so two rows that swapped values get through as well.
     private func replaceOrDefer(_ keys: PostgresValue) async throws -> PostgresError? {
         let sql = "SELECT string_agg(\(table.columns.line), ''), \(table.columns.unorderedHash) FROM \(table.rows)"
-        let batch = try await copy.source.lookUp(sql, [keys])[0]
+        let batch = try await copy.source.scan(sql, [keys])[0]
         do {
             try await replace(keys, with: batch.nullableBytes(0), hash: batch.nullableText(1))
             return nil
@@ -92,7 +92,8 @@ struct TableCopy: Sendable {
     /// Commits only if the target returns the same values as the source did.
     private func replace(_ keys: PostgresValue, with lines: [UInt8]?, hash: String?) async throws {
         try await copy.write { connection in
-            let deleted = try await connection.pipeline(bypass + [PostgresStatement(table.deletion, [keys])])
+            let statements = bypass + [MoveServer.inKeyOrder, PostgresStatement(table.deletion, [keys])]
+            let deleted = try await connection.pipeline(statements)
             var change = -(deleted.last?.affected ?? 0)
             if let lines {
                 change += try await connection.copyIn(table.columns.copyStatement(into: table.name), [lines])

@@ -38,7 +38,7 @@ struct TablesMove: Sendable {
             var allowance = try await 2 * count(table.table, on: server) + 100_000
             repeat {
                 let page = table.table.page(of: copy.range, after: position.lastKey, limit: TableCopy.pageSize)
-                let keys = try await server.lookUp(page.sql, page.parameters).map { try $0.text(0) }
+                let keys = try await server.scan(page.sql, page.parameters).map { try $0.text(0) }
                 if !keys.isEmpty { _ = try await table.reconcile(keys) }
                 position.lastKey = keys.count == TableCopy.pageSize ? keys.last : nil
                 if position.lastKey == nil { position.pass += 1 }
