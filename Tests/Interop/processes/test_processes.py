@@ -55,7 +55,7 @@ def test_processes_run_behind_a_pooler(processes: Processes, worker: Workers, qu
         worker(queue)
         drivers = [processes.driver(), processes.driver()]
         started = [processes.start("sums", n=number) for number in range(8)]
-        assert {processes.ended(process) for process in started} == {"done"}
+        assert {processes.ended(process) for process in started} == {"completed"}
         assert len(processes.json("list", "sums")) == 8
         for driver in drivers:
             driver.stop()
