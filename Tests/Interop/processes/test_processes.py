@@ -59,7 +59,7 @@ def test_processes_run_behind_a_pooler(processes: Processes, worker: Workers, qu
         assert len(processes.json("list", "sums")) == 8
         for driver in drivers:
             driver.stop()
-            assert "prepared statement" not in driver.log
+            assert "prepared statement" not in driver.log()
 
 
 def test_what_failed_is_undone_in_reverse(processes: Processes, worker: Workers, queue: str, tmp_path: Path) -> None:
