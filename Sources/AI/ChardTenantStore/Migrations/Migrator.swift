@@ -16,7 +16,7 @@ package struct Migrator: Sendable {
     /// - Throws: `TenantError.newerSchema`, `TenantError.conflict`, or `PostgresError`.
     package func run() async throws -> [String] {
         var names: [String] = []
-        while let name = try await pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED", applyNext) {
+        while let name = try await pool.transaction(begin: PostgresTransaction.beginWrite, applyNext) {
             names.append(name)
         }
         return names

@@ -43,7 +43,7 @@ extension MoveServer {
     }
 
     func transaction<Result: Sendable>(_ body: (PostgresConnection) async throws -> Result) async throws -> Result {
-        try await pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED") { connection in
+        try await pool.transaction(begin: PostgresTransaction.beginWrite) { connection in
             _ = try await connection.pipeline([Self.settings])
             return try await body(connection)
         }

@@ -32,8 +32,8 @@ struct MoveTable: Sendable, Equatable {
     }
 
     /// SQL for the key of a row.
-    func keyText(of row: String) -> String {
-        "jsonb_build_object(\(key.map { "\($0.literal), \(row).\($0.name)" }.joined(separator: ", ")))::text"
+    var keyText: String {
+        "jsonb_build_object(\(key.map { "\($0.literal), r.\($0.name)" }.joined(separator: ", ")))::text"
     }
 
     /// SQL for the rows whose keys are in the JSON array `$1`.
@@ -53,7 +53,7 @@ struct MoveTable: Sendable, Equatable {
     /// The next keys of a range of tenants, in the order of the primary key.
     func page(of range: TenantRange, after last: String?, limit: Int) -> PostgresStatement {
         let bounds: [PostgresValue] = [.int(range.first), .int(range.last)]
-        let select = "SELECT \(keyText(of: "r")) FROM \(name) r WHERE r.tenant_id <= $2 AND"
+        let select = "SELECT \(keyText) FROM \(name) r WHERE r.tenant_id <= $2 AND"
         let order = "\(order) LIMIT \(limit)"
         guard let last else { return PostgresStatement("\(select) r.tenant_id >= $1 \(order)", bounds) }
         let start = key.map { "(SELECT k.\($0.name) FROM jsonb_to_record($3) AS k (\(definitions)))" }.joined(

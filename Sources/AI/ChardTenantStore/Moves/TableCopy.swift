@@ -49,7 +49,7 @@ struct TableCopy: Sendable {
         let rows = try await server.scan(
             """
             SELECT key, encode(sha256(convert_to(text, 'UTF8')), 'hex'), octet_length(text) FROM (
-                SELECT \(table.keyText(of: "r")) AS key, \(table.columns.text) AS text FROM \(table.rows) OFFSET 0
+                SELECT \(table.keyText) AS key, \(table.columns.text) AS text FROM \(table.rows) OFFSET 0
             ) page
             """,
             [MoveTable.parameter(keys)]
@@ -114,7 +114,7 @@ struct TableCopy: Sendable {
     /// Tables without tenants are not copied, and foreign keys are bypassed.
     private func checkReferences(of keys: PostgresValue, on connection: PostgresConnection) async throws {
         for (other, isMissing) in table.references {
-            let sql = "SELECT \(table.keyText(of: "r")) FROM \(table.rows) WHERE \(isMissing) LIMIT 1"
+            let sql = "SELECT \(table.keyText) FROM \(table.rows) WHERE \(isMissing) LIMIT 1"
             guard let row = try await connection.query(sql, [keys]).first else { continue }
             throw TenantError.moveFailed(
                 copy.range,

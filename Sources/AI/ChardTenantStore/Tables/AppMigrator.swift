@@ -20,18 +20,18 @@ struct AppMigrator: Sendable {
     func applyNext() async throws -> String? {
         for attempt in 1..<Self.attempts {
             do {
-                return try await applyNext(pausesWriters: attempt > 1, isLastAttempt: false)
+                return try await applyNext(attempt: attempt)
             } catch let error as PostgresError where error.isLockFailure {
                 try await Task.sleep(for: .seconds(Self.lockSeconds))
             }
         }
-        return try await applyNext(pausesWriters: true, isLastAttempt: true)
+        return try await applyNext(attempt: Self.attempts)
     }
 
-    /// - Parameter pausesWriters: Holds off named transactions, which lock the tables in any order and so can deadlock
-    ///   with the file.
-    private func applyNext(pausesWriters: Bool, isLastAttempt: Bool) async throws -> String? {
-        try await server.pool.transaction(begin: "BEGIN ISOLATION LEVEL READ COMMITTED") { connection in
+    /// After the first attempt, it holds off named transactions, which lock the tables in any order and so can deadlock
+    /// with the file.
+    private func applyNext(attempt: Int) async throws -> String? {
+        try await server.pool.transaction(begin: PostgresTransaction.beginWrite) { connection in
             _ = try await connection.query(
                 "SELECT pg_advisory_xact_lock(\(AdvisoryLock.migrations), 0)",
                 timeout: Self.timeout
@@ -39,10 +39,10 @@ struct AppMigrator: Sendable {
             guard let (number, file) = try await next(on: connection) else { return nil }
             do {
                 try await connection.script(Self.limitLocks)
-                if pausesWriters { try await connection.script("LOCK TABLE \(TenantTable.records) IN SHARE MODE") }
+                if attempt > 1 { try await connection.script("LOCK TABLE \(TenantTable.records) IN SHARE MODE") }
                 try await apply(file, number: number, on: connection)
             } catch let error as PostgresError where error.isLockFailure {
-                guard isLastAttempt else { throw error }
+                guard attempt == Self.attempts else { throw error }
                 throw failure(
                     of: file,
                     "other transactions kept its tables locked; end them, and run the command again"
