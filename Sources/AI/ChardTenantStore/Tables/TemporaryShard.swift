@@ -18,9 +18,7 @@ package enum TemporaryShard {
         let admin = PostgresPool(url, options: PostgresPoolOptions(size: 1), logger: logger)
         let name = "chard_test_" + UUID().uuidString.lowercased().filter { $0 != "-" }
         url.database = name
-        var layout = try TenantLayout(servers: [
-            .init(name: "test", url: url, tenants: [TenantRange(clamping: 0, Int(Int32.max))])
-        ])
+        var layout = try TenantLayout(servers: [.init(name: "test", url: url, tenants: [.all])])
         layout.migrations = migrations
         _ = try await admin.query("CREATE DATABASE \(name)")
         let rows = TenantRows(layout, pool: "test", logger: logger)
