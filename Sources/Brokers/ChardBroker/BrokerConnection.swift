@@ -42,6 +42,8 @@ package protocol ConsumerConnection: AnyObject {
     /// Sets a second limit, for the consumers of all queues that this was called for. Call it before the channel's first
     /// delivery. A broker may ignore it where Celery's worker has no such limit either.
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) throws(BrokerError)
+    /// While it is closed, the consumers that share a prefetch get no messages. Only kombu's order on Redis needs that.
+    func setSharedPrefetch(isClosed: Bool)
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError)
     /// Receives the queue's delayed messages ahead of its backlog. Returns whether that has started a consumer. It has not
     /// if the broker does this anyway, or has never delayed a message of the queue.
@@ -71,6 +73,7 @@ package protocol ConsumerConnection: AnyObject {
 }
 
 extension ConsumerConnection {
+    package func setSharedPrefetch(isClosed: Bool) {}
     package func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) { try body() }
 }
 

@@ -174,7 +174,7 @@ public struct WorkerConfiguration: Sendable {
         let values = overrides.values.merging(move?.overrides ?? [:]) { $1 }
         let context = SettingsContext(file: file, environment: environment, overrides: values)
         var node = yaml.flatMap { YAMLDocument.compose($0, context: context) }
-        if let python { node = python.layered(below: node) }
+        node = python?.layered(below: node) ?? node
         var configuration = WorkerConfiguration(
             reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
             file: yaml == nil ? nil : file,

@@ -15,7 +15,8 @@ extension RedisScripts {
     ///
     /// Arguments: the lease; the numbers of receipts to acknowledge, to requeue at the front and at the back; these
     /// receipts; and for each queue its name, the numbers wanted of queued and of due messages, the first serial number,
-    /// the mode, the end of a record, and the room in a shared prefetch if it has one. For each queue, the reply has
+    /// the mode, the end of a record, the room in a shared prefetch if it has one, and its rank if that prefetch keeps
+    /// kombu's order. For each queue, the reply has
     /// `[next, milliseconds until a delayed message is due, the number of due messages, those, the others...]`.
     ///
     /// Idle consumers of a queue form a line, and only the first watches the lists. It takes its share of what arrives, goes
@@ -35,7 +36,7 @@ extension RedisScripts {
           return taken, bytes
         end
 
-        local function fetch(queue, wanted, dueWanted, serial, mode, tail, room)
+        local function fetch(queue, wanted, dueWanted, serial, mode, tail, room, isAhead)
           local idle, consumers = own .. 'idle:' .. queue, own .. 'consumers:' .. queue
           local out, first, lists = {0, -1, 0}, {}, listsOf(queue)
           if mode == 'once' then return out, select(2, takeFromLists(lists, wanted, room, serial, tail, out)) end
@@ -47,7 +48,8 @@ extension RedisScripts {
           local head, others, share, bytes = first[1], 0, wanted, 0
           if first[2] or (head and head ~= me) then
             others = call('ZCARD', idle) - (call('ZSCORE', idle, me) and 1 or 0)
-            share = math.min(wanted, math.ceil(length(lists) / (others + 1)))
+            -- What it left for others could start after its own messages of a lower rank.
+            if not isAhead then share = math.min(wanted, math.ceil(length(lists) / (others + 1))) end
           end
           if mayHaveDelays then
             -- A full worker leaves due messages to the idle ones.
@@ -83,11 +85,16 @@ extension RedisScripts {
         for i = 5, front - 1, 1000 do forget(held, unpack(ARGV, i, math.min(i + 999, front - 1))) end
         for i = front, queues - 1 do giveBack(held, ARGV[i], i < back and 'RPUSH' or 'LPUSH') end
         local replies, room, spent = {}, batchBytes, 0
-        for i = queues, #ARGV, 7 do
-          local wanted, shared = tonumber(ARGV[i + 1]), tonumber(ARGV[i + 6])
-          if shared then wanted = math.min(wanted, shared - spent) end
-          local isDone, out, bytes =
-            pcall(fetch, ARGV[i], wanted, tonumber(ARGV[i + 2]), tonumber(ARGV[i + 3]), ARGV[i + 4], ARGV[i + 5], room)
+        local parts, isLeft = plan(queues)
+        for i = queues, #ARGV, 8 do
+          local wanted, shared, part = tonumber(ARGV[i + 1]), tonumber(ARGV[i + 6]), parts[i]
+          if part and isLeft then
+            wanted = part.count
+          elseif shared and ARGV[i + 7] == '' then
+            wanted = math.min(wanted, shared - spent)
+          end
+          local isDone, out, bytes = pcall(fetch, ARGV[i], wanted, tonumber(ARGV[i + 2]), tonumber(ARGV[i + 3]),
+            ARGV[i + 4], ARGV[i + 5], room, part and part.isAhead)
           if not isDone then
             local reason = type(out) == 'table' and out.err or tostring(out)
             if not string.find(reason, 'WRONGTYPE', 1, true) then return redis.error_reply(reason) end

@@ -22,7 +22,15 @@ struct RedisScripts: Sendable {
 
             """
         func script(_ parts: String...) -> RedisScript { RedisScript(names + parts.joined(separator: "\n")) }
-        settle = script(Self.basics, Self.returning, Self.waking, Self.taking, Self.delaying, Self.settleSource)
+        settle = script(
+            Self.basics,
+            Self.returning,
+            Self.waking,
+            Self.taking,
+            Self.delaying,
+            Self.ordering,
+            Self.settleSource
+        )
         lease = script(Self.basics, Self.returning, Self.waking, Self.leaseSource)
         push = script(Self.basics, Self.counting, Self.screening, Self.pushSource)
         queue = script(

@@ -2,18 +2,8 @@ import ChardIO
 
 /// Fetches the messages of one queue for one channel.
 final class RedisConsumer {
-    /// A prefetch limit that several consumers share.
-    final class Window {
-        var limit = 0
-        fileprivate var heldCount = 0
-
-        var room: Int { limit == 0 ? RedisConsumer.maxPrefetch : max(0, limit - heldCount) }
-    }
-
-    /// After this many fetches that have left nothing for it, it goes before queues of a higher priority.
-    private static let patience = 32
     /// Stands in for an unlimited prefetch, because one script returns all messages of a worker that has died.
-    private static let maxPrefetch = 10_000
+    static let maxPrefetch = 10_000
     private static let maxBatch = 500
 
     let queue: String
@@ -31,10 +21,12 @@ final class RedisConsumer {
     var isCancelled = false
     /// Set if it fetches only once, for ``ConsumerConnection/fetch(from:id:channel:)``.
     var fetchID: UInt32?
-    var window: Window?
+    var window: RedisWindow?
     var priority = 0
     /// The fetches since it last had its turn in the shared window.
     var passedOver = 0
+    /// Set while a queue of a higher rank has messages but no room. That queue's next fetch includes this one.
+    var isHeldBack = false
     private var heldCount = 0
     /// Due messages have a window of their own, so that a backlog does not keep them out.
     private var heldDueCount = 0
@@ -70,10 +62,7 @@ final class RedisConsumer {
     var dueWanted: Int { max(0, min(prefetch - heldDueCount, batchLimit)) }
 
     /// An idle consumer whose shared window has filled up must pass its turn on.
-    var needsFetch: Bool { wanted > 0 || hasDueMessages && dueWanted > 0 || wantsFetch && isInLine }
-
-    /// The higher goes first in a shared window.
-    var rank: (Int, Int) { (passedOver >= Self.patience ? .max : priority, passedOver) }
+    var needsFetch: Bool { wanted > 0 && !isHeldBack || hasDueMessages && dueWanted > 0 || wantsFetch && isInLine }
 
     func countHeld(_ change: Int, isDue: Bool) {
         if isDue {

@@ -26,6 +26,8 @@ extension RedisSessionConnection {
         sharedWindow.limit = Int(count)
     }
 
+    func setSharedPrefetch(isClosed: Bool) { sharedWindow.isClosed = isClosed && sharedWindow.keepsKombuOrder }
+
     /// Every consumer gets the due messages of its queue first.
     func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
 
@@ -88,12 +90,14 @@ extension RedisSessionConnection {
     func start(_ consumer: RedisConsumer) throws(BrokerError) {
         try acquire(.consumer(queue: consumer.queue))
         consumers.append(consumer)
-        flush()
+        // A worker fetches at the end of its turn, when all its queues have their consumers.
+        if !isWorker { flush() }
     }
 
     func cancel(_ consumer: RedisConsumer) {
         consumer.isCancelled = true
         consumers.removeAll { $0 === consumer }
+        for other in consumers { other.isHeldBack = false }
         guard !consumers.contains(where: { $0.queue == consumer.queue }) else { return }
         operations.append(drop(.consumer(queue: consumer.queue)))
         wake()

@@ -26,7 +26,7 @@ extension RedisSessionConnection {
         }
     }
 
-    typealias Fetch = (consumer: RedisConsumer, firstSerial: Int)
+    typealias Fetch = (consumer: RedisConsumer, firstSerial: Int, wanted: Int)
 
     /// What a reply is to.
     enum Step {
@@ -101,8 +101,7 @@ extension RedisSessionConnection {
         for serial in sent.acknowledged + sent.starting { call.add(receipt: serial, of: lease) }
         // The newest first, so that the oldest ends up at the front.
         for serial in sent.front.sorted(by: >) + sent.back { call.add(receipt: serial, of: lease) }
-        var fetchers = fetching ? consumers.filter(\.needsFetch) : []
-        if fetchers.count > 1, sharedWindow.limit > 0 { fetchers.sort { $0.rank > $1.rank } }
+        var fetchers = fetching ? sharedWindow.fetchers(among: consumers) : []
         if fetching, !requests.isEmpty { fetchers += exchange(&requests, with: []) }
         let fetches = fetchers.map { addFetch(of: $0, to: &call) }
         append(call, .settle(sent, fetches), to: link)
@@ -121,9 +120,11 @@ extension RedisSessionConnection {
         )
         call.add(consumer.recordEnd)
         if let window = consumer.window { call.add(window.room) } else { call.add("") }
+        if consumer.window?.keepsKombuOrder == true { call.add(consumer.priority) } else { call.add("") }
         (consumer.wantsFetch, consumer.hasDueMessages, consumer.isWatching) = (false, false, false)
         (consumer.nextLook, consumer.nextPoll) = (.distantFuture, .distantFuture)
-        return (consumer, first)
+        consumer.isHeldBack = false
+        return (consumer, first, wanted)
     }
 
     /// Redis reports the next change of the keys that `EXISTS` reads. Its reply covers the time since the fetch.
@@ -217,7 +218,9 @@ extension RedisSessionConnection {
             }
             for serial in [sent.acknowledged, sent.front, sent.back].joined() { copies[serial] = nil }
             confirmedStarts += sent.starting
+            let heldCount = sharedWindow.heldCount
             for (fetch, reply) in zip(fetches, replies) { received(reply.array ?? [], fetch) }
+            if sharedWindow.heldCount == heldCount { sharedWindow.noteEmptyFetch(of: fetches) }
             for channel in sent.pings where channels[channel] != nil { post(.pong(channel: channel)) }
         case .operation:
             do throws(BrokerError) {
@@ -261,6 +264,7 @@ extension RedisSessionConnection {
         }
         if let id = consumer.fetchID { return count > 0 ? () : post(.fetchedNothing(id: id)) }
         consumer.noteBatch(count: count, bytes: size)
+        consumer.window?.noteFetch(of: consumer, count: count - dueCount)
         let next = RedisScripts.Next(rawValue: reply[0].integer ?? 0) ?? .fetch
         consumer.isInLine = next == .wait || next == .watch
         consumer.passedOver = next == .fetch && count == dueCount ? consumer.passedOver + 1 : 0

@@ -45,7 +45,7 @@ final class RedisSessionConnection: BrokerConnection {
     var consumers: [RedisConsumer] = []
     /// Single fetches, until they are sent.
     var requests: [RedisConsumer] = []
-    let sharedWindow = RedisConsumer.Window()
+    let sharedWindow: RedisWindow
     var prepared: [String: QueueSettings] = [:]
     var partitions: [QueueSettings] = []
     var subscribers: [RedisSubscriber] = []
@@ -76,6 +76,7 @@ final class RedisSessionConnection: BrokerConnection {
         (broker, url, publisher) = (link.broker, link.url, RedisPublisher(link))
         (self.name, self.logger, self.waker) = (name, logger, waker)
         upkeep = Upkeep(link.broker)
+        sharedWindow = RedisWindow(keepsKombuOrder: link.broker.configuration.python?.keepsKombuOrder == true)
     }
 
     var link: RedisBrokerLink? { publisher?.link }

@@ -23,6 +23,9 @@ package struct AppSettings: Sendable {
     package let catalogue: QueueCatalogue
     /// Whether Chard and the app store results in the same Redis, in the same format.
     package private(set) var sharesBackend = false
+    /// Whether queues are served in kombu's order on Redis: by the tasks' priorities, then by `queue_order_strategy`. A
+    /// `priority` in queues.yaml selects Chard's order instead.
+    package private(set) var keepsKombuOrder = false
     /// What `check` has found that does not keep the worker from starting.
     private(set) var notes: [String] = []
     private let broker: BrokerSettings
@@ -70,7 +73,9 @@ package struct AppSettings: Sendable {
     }
 
     /// The file's settings on top of the app's.
-    func layered(below file: Node?) -> Node {
+    mutating func layered(below file: Node?) -> Node {
+        let queueSections = (file?["queues"]?.mapping?.map(\.value) ?? []) + [file?["defaults"]].compactMap(\.self)
+        keepsKombuOrder = broker.isRedis && queueSections.allSatisfy { $0[ConfigKeys.Queue.priority.name] == nil }
         var base = manifest.settings
         var file = file
         for section in manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {

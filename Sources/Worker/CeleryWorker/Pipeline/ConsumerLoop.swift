@@ -102,8 +102,11 @@ final class ConsumerLoop: ReactorSource {
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         if now >= napsUntil { parts.outbox.isPaced.store(false, ordering: .relaxed) }
+        // First, so that a queue that has yielded has its consumer again before the others fetch.
+        var deadline = parts.prefetchWatch.look()
         for request in parts.broker.takeRequests() { carryOut(request) }
-        var deadline = session.turn(now: now, ready: ready)
+        session.connection?.setSharedPrefetch(isClosed: parts.prefetchWatch.isSharedLaneYielding)
+        deadline = min(deadline, session.turn(now: now, ready: ready))
         if isDraining, interruption != nil { deadline = min(deadline, giveUpInterruptedSession(now)) }
         let hasSent = send(now)
         answer()
@@ -112,7 +115,7 @@ final class ConsumerLoop: ReactorSource {
         parts.broker.isSettled.store(storing.isEmpty && again.isEmpty, ordering: .releasing)
         parts.broker.isConfirming.store(isConfirming, ordering: .releasing)
         deadline = min(deadline, watch.turn(now, self), autoscale.turn(now, parts.pool), lookForAbsent(now))
-        deadline = min(deadline, parts.screening.look(), parts.prefetchWatch.look())
+        deadline = min(deadline, parts.screening.look())
         return min(deadline, lookAfterRunners(now, isBusy: hasSent || ready.contains(.read)))
     }
 

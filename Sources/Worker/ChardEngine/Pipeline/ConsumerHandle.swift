@@ -61,6 +61,12 @@ package final class ConsumerHandle: Sendable {
         waker.wake()
     }
 
+    /// The thread carries them out in one turn.
+    func submit(_ all: [Request]) {
+        requests.withLock { $0 += all }
+        waker.wake()
+    }
+
     var hasRequests: Bool { requests.withLock { !$0.isEmpty } }
 
     package func takeRequests() -> [Request] {

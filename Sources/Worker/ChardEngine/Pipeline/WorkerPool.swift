@@ -52,6 +52,7 @@ package final class WorkerPool: WorkerComponent {
             lanes: lanes.map { ($0.queue.priority, $0.queue.concurrency) },
             // The size of a Python pool must not limit the reports, which need no child.
             totalSlots: configuration.isPythonProcessDriver ? nil : initialSize,
+            kombuOrder: configuration.python?.keepsKombuOrder == true ? configuration.broker.redis : nil,
             maxRunners: min(slots + 4, 1024),
             hasThreads: hasThreads,
             now: { [clock = context.clock] in clock.now }
@@ -228,9 +229,8 @@ package final class WorkerPool: WorkerComponent {
         if (before >= size) != (after >= size) { adjustAll() }
     }
 
-    private func adjustAll() {
-        for lane in consumed { broker.submit(.adjust(lane)) }
-    }
+    /// Together, or the first queue would fetch before a more urgent one has a consumer.
+    private func adjustAll() { broker.submit(consumed.map { .adjust($0) }) }
 
     /// Lets another task start while a run continues.
     func lendSlot(of lane: Lane) {

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardIO
 import DequeModule
 import Synchronization
@@ -6,7 +7,8 @@ import Synchronization
 ///
 /// Each queue is a lane with slots of its own, so that ten training tasks never take the slot of an inference task.
 /// Among the lanes that have both a delivery and a free slot the one with the highest priority is served; but a priority
-/// that has waited for `patience` starts of others goes first, so that the lowest is slow and never starved.
+/// that has waited for `patience` starts of others goes first, so that the lowest is slow and never starved. In kombu's
+/// order, the priorities of the waiting tasks count before those of their lanes.
 package struct PriorityDispatch {
     /// A delivery in its batch, or the call of a line.
     package struct Entry: Sendable {
@@ -52,6 +54,10 @@ package struct PriorityDispatch {
         /// Kept if it was decoded while it waited.
         var message: TaskMessage?
 
+        fileprivate var priority: UInt8 {
+            BasicProperties.priority(in: batch.bytes, range: batch.deliveries[index].properties) ?? 0
+        }
+
         private static let noBatch = DeliveryBatch(bytes: [], deliveries: [])
 
         package init(batch: DeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil) {
@@ -70,7 +76,8 @@ package struct PriorityDispatch {
         init(_ run: TaskRun) {
             let delivery = run.delivery
             self.init(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch, receivedAt: delivery.receivedAt)
-            (isAnnounced, passed) = (delivery.isAnnounced, run.state.withLock(\.passed))
+            passed = run.state.withLock(\.passed)
+            isAnnounced = delivery.isAnnounced || passed.isAnnounced
         }
     }
 
@@ -95,6 +102,9 @@ package struct PriorityDispatch {
     private struct Lane {
         var priority: Int
         var slots: Int
+        /// Lowers its priority while its tasks are not of the most urgent step. Only in kombu's order.
+        var step = 0
+        var steps = WaitingSteps()
         var waiting: Deque<Entry> = []
         var due: Deque<Entry> = []
         var calls: Deque<Entry> = []
@@ -122,6 +132,15 @@ package struct PriorityDispatch {
         var shares = FairShares()
 
         var callCount: Int { calls.count + fairCalls.count }
+        var rank: Int { priority - 256 * step }
+
+        /// Celery starts a due task whatever its priority.
+        var mostUrgentStep: Int {
+            guard due.isEmpty else { return 0 }
+            let ofMessages = waiting.first.flatMap { steps.mostUrgent(from: $0.number) }
+            let ofCall = (calls.first ?? fairCalls.first).map { -($0.share?.rank ?? 0) }
+            return min(ofMessages ?? ofCall ?? 0, ofCall ?? .max)
+        }
 
         /// Due messages go first. Calls alternate with queued messages of their priority, so that neither starves the other.
         mutating func removeNext(now: () -> MonotonicTime, slots: Int) -> Entry {
@@ -203,6 +222,8 @@ package struct PriorityDispatch {
     private var lanes: [Lane]
     /// Lane numbers from the highest priority to the lowest.
     private var order: [Int] = []
+    /// Has the priority steps. Nil unless the lanes are served in kombu's order.
+    private let kombuOrder: RedisBrokerSettings?
     private(set) var totalSlots: Int
     private(set) var waitingCount = 0
     private(set) var runningCount = 0
@@ -211,7 +232,9 @@ package struct PriorityDispatch {
     /// - Parameters:
     ///   - lanes: Priority (larger is first) and number of slots of each lane.
     ///   - totalSlots: How many may run at once in all lanes together; nil for as many as the lanes have.
-    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int? = nil) {
+    ///   - kombuOrder: The broker's settings, if the lanes are served in kombu's order.
+    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int? = nil, kombuOrder: RedisBrokerSettings? = nil) {
+        self.kombuOrder = kombuOrder
         self.totalSlots = totalSlots ?? .max
         self.lanes = lanes.map { Lane(priority: $0.priority, slots: max(1, $0.slots)) }
         sortLanes()
@@ -232,6 +255,9 @@ package struct PriorityDispatch {
         lanes[lane].count += 1
         lanes[lane].added += 1
         entry.number = lanes[lane].added
+        if lanes.count > 1, entry.rank == .queued, let step = kombuOrder?.step(of: entry.priority) {
+            lanes[lane].steps.add(step: step, number: entry.number)
+        }
         switch entry.rank {
         case .queued: lanes[lane].waiting.append(entry)
         case .due: lanes[lane].due.append(entry)
@@ -278,11 +304,15 @@ package struct PriorityDispatch {
 
     /// Takes the delivery that is to start now, and a slot of its lane.
     mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
-        guard waitingCount > 0, runningCount < totalSlots, let lane = choose() else { return nil }
+        guard waitingCount > 0, runningCount < totalSlots else { return nil }
+        if lanes.count > 1, kombuOrder != nil {
+            for lane in lanes.indices where lanes[lane].count > 0 { lanes[lane].step = lanes[lane].mostUrgentStep }
+        }
+        guard let lane = choose() else { return nil }
         for other in lanes.indices {
             let step = lanes[other].count > 0 ? 1 : 0
             lanes[other].passedOver += step
-            lanes[other].outranked = lanes[other].priority == lanes[lane].priority ? 0 : lanes[other].outranked + step
+            lanes[other].outranked = lanes[other].rank == lanes[lane].rank ? 0 : lanes[other].outranked + step
         }
         lanes[lane].passedOver = 0
         lanes[lane].running += 1
@@ -423,8 +453,12 @@ package struct PriorityDispatch {
 
     /// Lanes of the same priority take turns, and have one patience together.
     private func passes(_ lane: Int, _ earlier: Int) -> Bool {
-        if lanes[lane].priority == lanes[earlier].priority { return lanes[lane].passedOver > lanes[earlier].passedOver }
-        return lanes[lane].outranked >= Self.patience && lanes[earlier].outranked < Self.patience
+        if lanes[lane].rank == lanes[earlier].rank { return lanes[lane].passedOver > lanes[earlier].passedOver }
+        return lanes[lane].rank < lanes[earlier].rank ? isOverdue(lane, beside: earlier) : !isOverdue(earlier, beside: lane)
+    }
+
+    private func isOverdue(_ lower: Int, beside higher: Int) -> Bool {
+        lanes[lower].outranked >= Self.patience && lanes[higher].outranked < Self.patience
     }
 
     private func choose() -> Int? {

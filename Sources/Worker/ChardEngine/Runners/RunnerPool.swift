@@ -61,17 +61,20 @@ package final class RunnerPool: TaskExecutor, Sendable {
     /// - Parameters:
     ///   - lanes: Priority and slots of each queue.
     ///   - totalSlots: How many tasks may run at once in all; nil for as many as the lanes allow.
+    ///   - kombuOrder: The broker's settings, if the lanes are served in kombu's order.
     ///   - maxRunners: How many threads there may be; beyond that, blocked bodies hold up the others.
     ///   - hasThreads: Without threads, work happens only in `step`.
     init(
         lanes: [(priority: Int, slots: Int)],
         totalSlots: Int?,
+        kombuOrder: RedisBrokerSettings? = nil,
         maxRunners: Int,
         hasThreads: Bool = true,
         now: @escaping @Sendable () -> MonotonicTime = { .now }
     ) {
         self.hasThreads = hasThreads
-        state = Mutex(State(dispatch: PriorityDispatch(lanes: lanes, totalSlots: totalSlots), now: now))
+        let dispatch = PriorityDispatch(lanes: lanes, totalSlots: totalSlots, kombuOrder: kombuOrder)
+        state = Mutex(State(dispatch: dispatch, now: now))
         self.maxRunners = Atomic(max(2, maxRunners))
     }
 
