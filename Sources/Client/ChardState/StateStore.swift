@@ -127,6 +127,7 @@ package final class StateStore: StateStorage {
     private static func clientOptions(_ options: StateOptions, hook: ReadyHook?) -> RedisClientOptions {
         var client = RedisClientOptions(timeout: options.timeout, onDenial: options.onDenial)
         client.connection.clientName = "chard-state"
+        client.connectsOnFirstCall = true
         client.connection.scripts = hook == nil ? ModelCache.scripts : StateScripts.all + MetricScripts.all
         if let hook {
             client.onStateChange = { state in

@@ -1,4 +1,5 @@
 import ChardIO
+import Synchronization
 
 /// A Redis client for any task: calls from everywhere share one connection and are pipelined.
 ///
@@ -11,6 +12,16 @@ package final class RedisClient: Sendable {
     private let options: RedisClientOptions
     private let inbox: RedisInbox<RedisCall>
     private let reactor: Reactor?
+    private let status = Status()
+
+    /// What the reactor's thread reports to the others.
+    final class Status: Sendable {
+        let outage = Mutex<RedisError?>(nil)
+    }
+
+    /// Why the connection is down; nil if it is up, or is still making its first attempt. A caller that has a fallback
+    /// need not wait for a timeout.
+    package var outage: RedisError? { status.outage.withLock { $0 } }
 
     /// A client with a thread of its own. It connects at once; nothing is thrown when the server is away.
     package init(url: RedisURL, options: RedisClientOptions = .init()) {
@@ -18,8 +29,8 @@ package final class RedisClient: Sendable {
         self.url = url
         self.options = options
         self.inbox = inbox
-        reactor = Reactor(name: "chard-redis") { waker in
-            [RedisClientSource(url: url, options: options, inbox: inbox, waker: waker)]
+        reactor = Reactor(name: "chard-redis") { [status] waker in
+            [RedisClientSource(url: url, options: options, inbox: inbox, status: status, waker: waker)]
         }
     }
 
@@ -36,7 +47,7 @@ package final class RedisClient: Sendable {
 
     /// Makes the connection of an unattached client. To be called once, on the reactor's thread.
     package func makeSource(waker: Waker) -> any ReactorSource {
-        RedisClientSource(url: url, options: options, inbox: inbox, waker: waker)
+        RedisClientSource(url: url, options: options, inbox: inbox, status: status, waker: waker)
     }
 
     /// Ends the connection; waiting and later calls throw `closed`. Returns at once.

@@ -1,4 +1,5 @@
 import ChardIO
+import Synchronization
 
 /// The part of a `RedisClient` that lives on the reactor's thread.
 final class RedisClientSource: ReactorSource {
@@ -14,9 +15,20 @@ final class RedisClientSource: ReactorSource {
     private var returned: [RedisCall] = []
     private var deadlines = RedisDeadlines()
     private var isClosed = false
+    /// A link connects when it gets its first turn.
+    private var isStarted: Bool
+    private let status: RedisClient.Status
 
-    init(url: RedisURL, options: RedisClientOptions, inbox: RedisInbox<RedisCall>, waker: Waker) {
+    init(
+        url: RedisURL,
+        options: RedisClientOptions,
+        inbox: RedisInbox<RedisCall>,
+        status: RedisClient.Status,
+        waker: Waker
+    ) {
         link = url.link(options: options.connection, waker: waker)
+        isStarted = !options.connectsOnFirstCall
+        self.status = status
         self.inbox = inbox
         onStateChange = options.onStateChange
         onDenial = options.onDenial
@@ -31,7 +43,8 @@ final class RedisClientSource: ReactorSource {
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         let (calls, isClosed) = inbox.take()
         for call in calls { accept(call) }
-        let deadline = link.turn(now: now, ready: ready)
+        isStarted = isStarted || !calls.isEmpty
+        let deadline = isStarted ? link.turn(now: now, ready: ready) : .distantFuture
         sendWaiting()
         expire(now: now)
         inbox.setHeld(waiting.count + sent.count)
@@ -112,6 +125,8 @@ final class RedisClientSource: ReactorSource {
             for call in waiting { call.waiter.finish(.failure(error)) }
             waiting = []
         }
+        let outage = state == .starting ? nil : connectionError
+        status.outage.withLock { $0 = outage }
         onStateChange?(state)
     }
 

@@ -34,6 +34,8 @@ package struct RedisClientOptions: Sendable {
     package var timeout: Duration = .seconds(10)
     /// How many calls may wait at once; more throw `tooManyCalls`. Default 100,000.
     package var maxWaitingCalls = 100_000
+    /// For a client that many processes never use. Some hosts allow only a few connections.
+    package var connectsOnFirstCall = false
     /// Told once per change of the connection's state, on the reactor's thread: must not block.
     package var onStateChange: (@Sendable (RedisConnectionState) -> Void)?
     /// Called when the user may not run a command on a key, even if the caller ignores the error. Must not block.

@@ -1,6 +1,5 @@
 import CeleryProtocol
 import ChardIO
-import ChardRedis
 import Logging
 import Synchronization
 
@@ -22,7 +21,8 @@ struct RedeliveryGate: EngineComponent, Gate {
     /// not caused the crash.
     func check(_ run: TaskRun) async -> Verdict {
         let isOrphan = await waitForTwin(of: run)
-        guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
+        guard run.delivery.isCurrent else { return .abandon }
+        let count = await countStart(run, isOrphan: isOrphan)
         run.state.withLock { $0.starts = count }
         starts.forgetAfterAcknowledgement(run)
         switch count {
@@ -100,30 +100,16 @@ struct RedeliveryGate: EngineComponent, Gate {
         }
     }
 
-    /// The number of this start; nil when the message is no longer ours.
-    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int? {
-        guard let results = celery.resultStore else { return await starts.countAtBroker(run) }
-        var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
-        while run.delivery.isCurrent {
+    /// The number of this start. While the store is unavailable, the broker counts, and a task that has ended may run again.
+    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int {
+        if let results = starts.availableStore {
             do {
                 return try await countStart(run, in: results, isOrphan: isOrphan)
             } catch {
-                // This user may run tasks but not count in Redis, so the broker counts.
-                if ErrorKind(error).needsOperator, !isWriteRefused(error) {
-                    troubles.note("counting task starts", error, isBypassed: true)
-                    return await starts.countAtBroker(run)
-                }
-                logger.debug("counting starts of \(run.message.id): \(error)")
-                await delays.sleep(clock)
+                troubles.note("counting task starts", error, isBypassed: true)
             }
         }
-        return nil
-    }
-
-    /// Whether Redis refuses all writes, so that no result could be stored either.
-    private func isWriteRefused(_ error: any Error) -> Bool {
-        guard let code = (error as? RedisError)?.serverError?.code else { return false }
-        return code != "NOPERM"
+        return await starts.countAtBroker(run)
     }
 
     /// Returns when everything in the outbox is stored, or after a second.

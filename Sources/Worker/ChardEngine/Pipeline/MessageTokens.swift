@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardRedis
 import ChardStores
 import Synchronization
 
@@ -127,7 +128,8 @@ final class MessageTokens: WorkerComponent {
         _ request: (any TokenStore) async throws -> Value,
         or fallback: (inout TokenTable) -> Value
     ) async -> Value {
-        if let shared, clock.now.nanoseconds >= sharedAgainAt.load(ordering: .relaxed) {
+        let isPaused = clock.now.nanoseconds < sharedAgainAt.load(ordering: .relaxed)
+        if let shared, !isPaused, celery.results?.client.outage == nil {
             do {
                 return try await request(shared)
             } catch {
