@@ -105,10 +105,11 @@ TABLE: list[tuple[Chard | Python | NoEffect, str]] = [
     (
         NoEffect(_OWN_QUEUES),
         """
-        control_queue_durable control_queue_exclusive control_queue_expires control_queue_ttl event_queue_durable
-        event_queue_exclusive event_queue_expires event_queue_prefix event_queue_ttl
+        control_queue_durable control_queue_expires control_queue_ttl event_queue_durable event_queue_expires
+        event_queue_prefix event_queue_ttl
         """,
     ),
+    (NoEffect(_OWN_QUEUES, same=(True,)), "control_queue_exclusive event_queue_exclusive"),
     (NoEffect("Chard sends events as JSON", same=("auth",)), "event_serializer"),
     (NoEffect(_OWN_LOOP), "worker_autoscaler worker_consumer worker_pool_putlocks"),
     (NoEffect("Chard always detects quorum queues"), "worker_detect_quorum_queues"),

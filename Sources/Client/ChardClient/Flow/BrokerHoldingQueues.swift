@@ -29,7 +29,8 @@ package final class BrokerHoldingQueues: Sendable {
         }
     }
 
-    private func connection() -> any BrokerClient {
+    /// A new connection, which the caller must stop. Few workers ever move anything, so they keep none open.
+    package func connection() -> any BrokerClient {
         celery.broker.client(name: "chard waiting rooms", logger: celery.logger)
     }
 
@@ -176,10 +177,14 @@ package final class BrokerHoldingQueues: Sendable {
     }
 
     /// How many holding queues a queue has, and which of them have messages.
-    package func survey(_ queue: String) async throws(BrokerError) -> (count: Int, filled: [Int]) {
-        // Few workers ever move anything, and need no connection for it.
-        let client = connection()
-        defer { client.stop() }
+    ///
+    /// - Parameter shared: The caller's `connection()`, if it surveys several queues.
+    package func survey(
+        _ queue: String,
+        on shared: (any BrokerClient)? = nil
+    ) async throws(BrokerError) -> (count: Int, filled: [Int]) {
+        let client = shared ?? connection()
+        defer { if shared == nil { client.stop() } }
         return try await client.perform { (queues) throws(BrokerError) in
             var filled: [Int] = []
             for number in 0..<HoldLimits.holdingQueues {

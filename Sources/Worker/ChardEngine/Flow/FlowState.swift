@@ -107,17 +107,22 @@ final class FlowState: Sendable {
         }
     }
 
-    /// Registers a queue that the store does not know, because it is new or the store has lost its data.
+    /// Registers queues that the store does not know, because they are new or the store has lost its data.
     ///
     /// - Parameter known: `known`, from before the store was asked.
-    func open(_ queue: String, known: Set<String>) async throws {
-        let wasKnown = known.contains(queue)
-        try await opening(queue, wasKnown: wasKnown) { [self] in
-            let found = try await holdingQueues.survey(queue)
-            if !found.filled.isEmpty {
-                logger.warning("Redis lost its record of the parked tasks of queue \(queue); reading them again")
+    func open(_ queues: [String], known: Set<String>) async throws {
+        guard !queues.isEmpty else { return }
+        let client = holdingQueues.connection()
+        defer { client.stop() }
+        for queue in queues {
+            let wasKnown = known.contains(queue)
+            try await opening(queue, wasKnown: wasKnown) { [self] in
+                let found = try await holdingQueues.survey(queue, on: client)
+                if !found.filled.isEmpty {
+                    logger.warning("Redis lost its record of the parked tasks of queue \(queue); reading them again")
+                }
+                try await store?.open(queue, holdingQueues: found.count, filled: found.filled, hasLostData: wasKnown)
             }
-            try await store?.open(queue, holdingQueues: found.count, filled: found.filled, hasLostData: wasKnown)
         }
     }
 

@@ -47,7 +47,7 @@ final class FlowSlots: EngineComponent {
             let outcome = try await store.take(request)
             switch outcome {
             case .unknown:
-                try await flow.open(lane.queue.name, known: known)
+                try await flow.open([lane.queue.name], known: known)
                 continue
             case .taken:
                 table.update(key) { line in

@@ -76,8 +76,8 @@ final class LineFinder: EngineComponent {
         guard isActive || !flow.overrides.isEmpty || clock.now >= state.withLock(\.nextLook) else { return }
         let counts = try await store.holdingQueueCounts(of: lanes.map(\.queue.name))
         state.withLock { $0.nextLook = clock.now.advanced(by: .seconds(counts.allSatisfy { $0 == 0 } ? 5 : 0)) }
+        try await flow.open(zip(lanes, counts).filter { $1 == nil }.map(\.0.queue.name), known: known)
         for (lane, made) in zip(lanes, counts) {
-            if made == nil { try await flow.open(lane.queue.name, known: known) }
             flow.learn(lane.queue.name)
             guard let made, made > 0 else { continue }
             pool.noteLines(in: lane)
