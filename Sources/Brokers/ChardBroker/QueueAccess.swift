@@ -75,6 +75,12 @@ package protocol QueueRestoring {
     func restoreDelayed(of queue: String) throws(BrokerError) -> Int
 }
 
+/// The `QueueAccess` of a broker that can read delayed messages without taking them.
+package protocol DelayListing {
+    /// The messages that are due next. Of all callers with the same ticket, only the first gets them.
+    func delayed(of queue: String, limit: Int, ticket: String) throws(BrokerError) -> DeliveryBatch
+}
+
 package struct QueueStatus: Sendable, Hashable {
     /// Messages that are ready, without those that consumers hold.
     package var messages: Int

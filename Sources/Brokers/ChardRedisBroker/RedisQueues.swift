@@ -201,6 +201,18 @@ extension RedisQueues: QueueRestoring {
     }
 }
 
+extension RedisQueues: DelayListing {
+    func delayed(of queue: String, limit: Int, ticket: String) throws(BrokerError) -> DeliveryBatch {
+        var bytes: [UInt8] = []
+        var deliveries: [BrokerDelivery] = []
+        for message in try call("listDelayed", queue, "listing the delayed tasks of", ticket, limit).array ?? [] {
+            let parts = reader.append(message.bytes ?? [], from: queue, to: &bytes)
+            deliveries.append(BrokerDelivery(parts, channel: 0, tag: 0))
+        }
+        return DeliveryBatch(bytes: bytes, deliveries: deliveries)
+    }
+}
+
 extension QueueSettings {
     /// A queue without bindings of its own is bound to its exchange by its routing key and by its name.
     package var redisBindings: [QueueBinding] {

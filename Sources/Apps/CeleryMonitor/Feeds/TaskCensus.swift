@@ -26,7 +26,8 @@ struct TaskCensus: Sendable {
         self.ask =
             ask ?? { command, workers in
                 let inspect = monitor.celery.inspect(workers, timeout: Inspector.patience)
-                return try await command == "active" ? inspect.active(safe: true) : inspect(command)
+                if command == "active" { return try await inspect.active(safe: true) }
+                return try await inspect(command, arguments: command == "scheduled" ? ["own": true] : [:])
             }
     }
 

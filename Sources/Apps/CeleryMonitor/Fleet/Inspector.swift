@@ -188,7 +188,7 @@ final class Inspector: Sendable {
         async let stats = inspect.stats()
         async let queues = inspect.activeQueues()
         async let registered = inspect.registered()
-        async let scheduled = inspect.scheduled()
+        async let scheduled = inspect("scheduled", arguments: ["own": true])
         async let active = inspect.active()
         async let reserved = inspect.reserved()
         async let revoked = inspect.revoked()

@@ -104,6 +104,21 @@ extension RedisScripts {
           return {count, math.min(done, 1)}
         end
 
+        -- Arguments: a ticket, and the most messages. Only the first call with a ticket gets them.
+        if action == 'listDelayed' then
+          local out, bytes, claim = {}, 0, own .. 'listed:' .. ARGV[3] .. ':' .. queue
+          if call('EXISTS', delayed) == 0 or not call('SET', claim, '', 'NX', 'EX', '60') then return out end
+          for _, receipt in ipairs(call('ZRANGE', delayed, '0', text(ARGV[4] - 1))) do
+            local record = call('HGET', (keysOf(string.match(receipt, '^(.*):%d+$'))), receipt)
+            if record then
+              out[#out + 1] = messageOf(record)
+              bytes = bytes + #record
+            end
+            if bytes >= 4 * batchBytes then break end
+          end
+          return out
+        end
+
         -- The latest first, so that the earliest ends up at the front.
         if action == 'restoreDelayed' then
           local last, receipts = call('ZRANGE', delayed, '-500', '-1'), {}

@@ -118,6 +118,7 @@ extension Celery {
         }
         do {
             try await (try? FlowControl(self))?.release(turns, of: queue, includingDelayed: includingDelayed)
+            if includingDelayed { try await ScheduledTaskStore(self)?.removeAll(of: queue) }
         } catch {
             // A purge must work during an outage of Redis. Slots expire, and these claims block no worker.
             logger.warning("queue \(queue) was purged, but its slots and claims were not released: \(error)")

@@ -24,7 +24,7 @@ extension ControlCommand {
 
 /// A command whose answer takes a moment. It runs beside the control thread.
 protocol WaitingControlCommand: ControlCommand {
-    func answer(on core: WorkerCore) async -> CeleryValue
+    func answer(to request: ControlRequest, on core: WorkerCore) async -> CeleryValue
 }
 
 extension WaitingControlCommand {

@@ -38,7 +38,9 @@ extension ControlLoop {
         let denial = core.denial(of: request)
         if denial == nil, core.needsPython(request) { return core.control(throughPython: message, isSigned: isSigned) }
         if denial == nil, let command = ControlCommands.waiting(for: request, on: core) {
-            Task { [core] in core.control.send(.reply(await command.answer(on: core), request, isSigned: isSigned)) }
+            Task { [core] in
+                core.control.send(.reply(await command.answer(to: request, on: core), request, isSigned: isSigned))
+            }
             return
         }
         try reply(denial ?? ControlCommands.run(request, on: core), to: request, isSigned: isSigned, on: connection)

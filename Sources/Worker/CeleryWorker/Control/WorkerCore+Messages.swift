@@ -25,12 +25,15 @@ extension WorkerCore {
     /// Whether the worker can run a task of that name.
     func knows(task name: String) -> Bool { celery.registry.all.contains { $0.name == name } }
 
-    /// All tasks with a future ETA, the earliest first.
-    func scheduledTasks(early: [TaskMessage]) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
+    /// The tasks with a future ETA that this worker holds or has delayed, the earliest first.
+    ///
+    /// - Parameter withListed: Whether to include those that `DelayedTaskListing` has.
+    func scheduledTasks(early: [TaskMessage], withListed: Bool = true) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
         let waiting = zip(early, infos.all(early.map { ($0, nil) })).compactMap { message, info in
             message.eta.map { (message.id, $0, info) }
         }
-        let held = postponement.held.all().map { entry -> (id: String, eta: Timestamp, info: CeleryValue) in
+        let entries = postponement.held.all().filter { withListed || !$0.isListed }
+        let held = entries.map { entry -> (id: String, eta: Timestamp, info: CeleryValue) in
             let eta = entry.eta
             switch entry.content {
             case .held(let message): return (entry.id, eta, infos.one(message))

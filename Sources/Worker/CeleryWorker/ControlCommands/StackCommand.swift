@@ -11,7 +11,7 @@ struct StackCommand: WaitingControlCommand {
     /// The tasks to report; all if there are none.
     var ids: CeleryValue?
 
-    func answer(on core: WorkerCore) async -> CeleryValue {
+    func answer(to request: ControlRequest, on core: WorkerCore) async -> CeleryValue {
         let wanted = Set(ids?.asList.compactMap(AgentID.text) ?? [])
         let now = MonotonicTime.now
         let runs = core.runs.running.all.filter { wanted.isEmpty || wanted.contains($0.message.id) }

@@ -23,15 +23,30 @@ struct ReservedTasks: ControlCommand {
 }
 
 /// `scheduled`: the tasks with a future ETA.
-struct ScheduledTasks: ControlCommand {
+struct ScheduledTasks: WaitingControlCommand {
     static let names = ["scheduled", "dump_schedule"]
 
     /// The priority of kombu's timer for tasks with an ETA (`celery/worker/strategy.py`).
     private static let priority = 6
 
-    func run(on core: WorkerCore) -> CeleryValue? {
-        .array(
-            core.scheduledTasks(early: core.waitingMessages.early).map {
+    /// Whether to list only those that this worker holds or has delayed, for a caller that asks each worker separately.
+    var own: CeleryValue?
+
+    func run(on core: WorkerCore) -> CeleryValue? { reply(adding: nil, on: core) }
+
+    func answer(to request: ControlRequest, on core: WorkerCore) async -> CeleryValue {
+        guard own?.isTrue != true, let ticket = request.ticket else { return reply(adding: nil, on: core) }
+        return reply(adding: await core.postponement.listing.entries(ticket: ticket), on: core)
+    }
+
+    private func reply(adding listed: [DelayedTaskListing.Entry]?, on core: WorkerCore) -> CeleryValue {
+        let here = core.scheduledTasks(early: core.waitingMessages.early, withListed: listed == nil)
+        // A task that was delayed again, or redelivered, may have two descriptions.
+        var seen: Set<CeleryValue> = []
+        let others = (listed ?? []).filter { seen.insert([$0.info["id"] ?? .null, .string($0.eta.iso)]).inserted }
+        let all = here.map { DelayedTaskListing.Entry(eta: $0.eta, info: $0.info) } + others
+        return .array(
+            all.sorted { $0.eta < $1.eta }.map {
                 ["eta": .string($0.eta.iso), "priority": .int(Self.priority), "request": $0.info]
             }
         )

@@ -162,7 +162,7 @@ extension WorkerCore {
                     return await python.notify("run_command", ["signed": .bool(isSigned)], about: message)
                 }
                 let waiting = denial == nil ? ControlCommands.waiting(for: request, on: self) : nil
-                let known = await waiting?.answer(on: self) ?? denial
+                let known = await waiting?.answer(to: request, on: self) ?? denial
                 guard let answer = known ?? ControlCommands.run(request, on: self), request.replyTo != nil else {
                     return
                 }

@@ -12,6 +12,8 @@ package final class HeldTasks: Sendable {
         package var id: String
         package var eta: Timestamp
         package var content: Content
+        /// Whether `DelayedTaskListing` has it too.
+        package var isListed: Bool
 
         package enum Content: Sendable {
             case held(TaskMessage)
@@ -31,10 +33,10 @@ package final class HeldTasks: Sendable {
     private let state = Mutex(State())
 
     /// Returns a number for `remove`.
-    func hold(_ message: TaskMessage, eta: Timestamp) -> Int {
+    func hold(_ message: TaskMessage, eta: Timestamp, isListed: Bool = false) -> Int {
         state.withLock { state in
             state.next += 1
-            state.entries[state.next] = Entry(id: message.id, eta: eta, content: .held(message))
+            state.entries[state.next] = Entry(id: message.id, eta: eta, content: .held(message), isListed: isListed)
             return state.next
         }
     }
@@ -46,13 +48,14 @@ package final class HeldTasks: Sendable {
     /// - Parameters:
     ///   - info: The task as `inspect` shows it.
     ///   - delay: How long the broker keeps it.
-    func putOff(_ id: String, eta: Timestamp, info: CeleryValue, for delay: Duration) {
+    ///   - isListed: Whether `DelayedTaskListing` has it too.
+    func putOff(_ id: String, eta: Timestamp, info: CeleryValue, for delay: Duration, isListed: Bool = false) {
         let now = MonotonicTime.now
         state.withLock { state in
             if state.putOff.count >= Self.mostPutOff { Self.shrink(&state, now) }
             state.next += 1
             let content = Entry.Content.putOff(info, until: now.advanced(by: delay))
-            state.entries[state.next] = Entry(id: id, eta: eta, content: content)
+            state.entries[state.next] = Entry(id: id, eta: eta, content: content, isListed: isListed)
             state.putOff.append(state.next)
         }
     }

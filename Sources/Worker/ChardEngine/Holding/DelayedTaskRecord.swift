@@ -1,13 +1,16 @@
+import CeleryProtocol
 import ChardIO
 import ChardStores
 import Logging
 import Synchronization
 
-/// Lists delayed tasks in Redis, in batches, so that their revocations last until they are due.
+/// Lists delayed tasks in Redis, in batches, so that their revocations last until they are due and `inspect` finds them.
 final class DelayedTaskRecord: Sendable {
     private struct State {
         /// By task ID: its due time in seconds since 1970, or nil if it is due now.
         var changes: [String: Double?] = [:]
+        /// By queue.
+        var descriptions: [String: [ScheduledTaskStore.Entry]] = [:]
         var isWriting = false
     }
 
@@ -15,6 +18,7 @@ final class DelayedTaskRecord: Sendable {
     private static let shortest = Celery.holdLimit
 
     private let store: RevocationStore
+    private let scheduled: ScheduledTaskStore?
     private let revocations: Revocations
     private let resources: EngineResources
     private let state = Mutex(State())
@@ -22,10 +26,20 @@ final class DelayedTaskRecord: Sendable {
     init?(_ resources: EngineResources, _ revocations: Revocations) {
         guard let store = revocations.store else { return nil }
         (self.store, self.revocations, self.resources) = (store, revocations, resources)
+        scheduled = ScheduledTaskStore(resources.context.celery)
     }
 
-    func add(_ id: String, dueIn delay: Duration) {
-        if delay > Self.shortest { note(id, due: WallClock.seconds + delay.secondsValue) }
+    func add(_ id: String, dueIn delay: Duration, eta: Timestamp, info: @autoclosure () -> CeleryValue, lane: Lane) {
+        guard delay > Self.shortest else { return }
+        if scheduled != nil, lane.queue.broadcast == nil {
+            let entry = ScheduledTaskStore.Entry(eta: eta, info: info())
+            state.withLock { state in
+                // They pile up during an outage.
+                guard state.descriptions[lane.queue.name]?.count ?? 0 < ScheduledTaskStore.limit else { return }
+                state.descriptions[lane.queue.name, default: []].append(entry)
+            }
+        }
+        note(id, due: WallClock.seconds + delay.secondsValue)
     }
 
     func remove(_ id: String) { note(id, due: nil) }
@@ -41,12 +55,14 @@ final class DelayedTaskRecord: Sendable {
     private func write() async {
         while let changes = takeChanges() {
             let isDraining: @Sendable () -> Bool = { self.resources.broker.isDraining.load(ordering: .relaxed) }
+            let descriptions = state.withLock { exchange(&$0.descriptions, with: [:]) }
             await resources.retrier.briefly("listing delayed tasks", until: isDraining) { [self] in
                 let added = changes.compactMapValues { $0 }
                 try await store.noteDelays(added, now: WallClock.seconds)
                 try await store.forgetDelays(changes.filter { $0.value == nil }.map(\.key))
                 // A revocation may have come before the entry.
                 try await revocations.keepIfDelayed(added.keys.filter(revocations.contains))
+                for (queue, entries) in descriptions { try await scheduled?.add(entries, to: queue) }
             }
         }
     }

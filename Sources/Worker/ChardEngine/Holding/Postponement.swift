@@ -10,6 +10,7 @@ package final class Postponement: EngineComponent {
     package let resources: EngineResources
     /// The delayed tasks, for `inspect`.
     package let held = HeldTasks()
+    package var listing: DelayedTaskListing { DelayedTaskListing(resources) }
     private let mover: MessageMover
     /// Nil without Redis.
     private let record: DelayedTaskRecord?
@@ -26,7 +27,8 @@ package final class Postponement: EngineComponent {
     func postpone(_ run: TaskRun, until eta: Timestamp) async {
         let (delivery, message) = (run.delivery, run.message)
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
-        let number = held.hold(message, eta: eta)
+        let wasListed = delivery.frame.origin == .delayQueue
+        let number = held.hold(message, eta: eta, isListed: wasListed)
         let isSoon = wait <= Celery.holdLimit
         if isSoon, delivery.frame.origin == .delayQueue {
             if await holdFromDelayQueue(run, for: wait, ended: { held.remove(number) }) { return }
@@ -34,7 +36,8 @@ package final class Postponement: EngineComponent {
             hold(run, for: wait, rank: .due) { [held] in held.remove(number) }
             return
         }
-        record?.add(message.id, dueIn: wait)
+        let info = TaskInfo(context: context).kept(message)
+        record?.add(message.id, dueIn: wait, eta: eta, info: info, lane: delivery.lane)
         // Monitors cannot see into delay queues, so they get the event now. They already know about a retry.
         var headers: CeleryMap = [:]
         if events.isEnabled, message.retries == 0, !message.isTold {
@@ -45,7 +48,8 @@ package final class Postponement: EngineComponent {
         held.remove(number)
         if isMoved {
             let hop = isSoon ? wait : celery.hop(of: wait)
-            held.putOff(message.id, eta: eta, info: TaskInfo(context: context).kept(message), for: hop)
+            let isListed = wasListed || !isSoon || celery.broker.capabilities.contains(.exactDelays)
+            held.putOff(message.id, eta: eta, info: info, for: hop, isListed: isListed && delivery.lane.queue.broadcast == nil)
         }
     }
 
@@ -174,7 +178,9 @@ package final class Postponement: EngineComponent {
     /// Publishes the next attempt. Returns false if the message went back to the broker meanwhile.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
         await celery.note(run.message, in: .delayQueue, for: delay)
-        record?.add(run.message.id, dueIn: delay)
+        let eta = Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)
+        let info = { TaskInfo(context: self.context).kept(run.message) }
+        record?.add(run.message.id, dueIn: delay, eta: eta, info: info(), lane: run.delivery.lane)
         // Not the token of an earlier run's retry: that may have ended, and this run has replaced its state with RETRY.
         let token = MessageToken()
         return await retrier.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {

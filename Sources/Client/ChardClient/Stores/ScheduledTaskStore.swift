@@ -1,0 +1,88 @@
+import CeleryProtocol
+import ChardIO
+import ChardRedis
+
+/// Describes a queue's delayed tasks for `inspect scheduled`, because RabbitMQ cannot list a delay queue.
+///
+/// Each queue has a sorted set of descriptions, scored by their ETA in seconds. Nothing else depends on it.
+package struct ScheduledTaskStore: Sendable {
+    package struct Entry: Sendable {
+        package var eta: Timestamp
+        /// As `inspect` shows the task.
+        package var info: CeleryValue
+
+        package init(eta: Timestamp, info: CeleryValue) {
+            self.eta = eta
+            self.info = info
+        }
+    }
+
+    /// For each queue. Those that are due last are left out.
+    package static let limit = 10_000
+    /// Celery's clients wait for a second, so a worker then replies without the store.
+    private static let timeout = Duration.milliseconds(500)
+
+    private let results: RedisResults
+    private let virtualHost: String
+
+    /// Nil without Redis, and on a broker that can list its delayed tasks itself.
+    package init?(_ celery: Celery) {
+        guard let results = celery.results, !celery.broker.capabilities.contains(.exactDelays) else { return nil }
+        self.results = results
+        virtualHost = celery.configuration.broker.urls.first?.virtualHost ?? ""
+    }
+
+    /// Adding an entry again changes nothing.
+    package func add(_ entries: [Entry], to queue: String) async throws {
+        var arguments: [any RedisArgument] = [String(WallClock.seconds), Self.limit]
+        for entry in entries {
+            arguments.append(String(Double(entry.eta.microsecondsSince1970) / 1e6))
+            arguments.append(JSONWriter.bytes(["eta": .int(Int(entry.eta.microsecondsSince1970)), "info": entry.info]))
+        }
+        _ = try await results.client.evaluate(Self.addScript, keys: [key(of: queue)], arguments: arguments)
+    }
+
+    /// The tasks that are not due yet. Of all callers with the same ticket, only the first gets those of a queue.
+    package func entries(of queues: [String], ticket: String) async throws -> [Entry] {
+        if let outage = results.client.outage { throw outage }
+        let claims = queues.map { RedisCommand("SET", key: "\(key(of: $0)).\(ticket)", "", "NX", "EX", 60) }
+        let claimed = zip(queues, try await send(claims)).filter { !$1.isNull }.map(\.0)
+        let now = String(WallClock.seconds)
+        let replies = try await send(claimed.map { RedisCommand("ZRANGEBYSCORE", key: key(of: $0), now, "+inf") })
+        return replies.flatMap { $0.array ?? [] }.compactMap(Self.entry)
+    }
+
+    package func removeAll(of queue: String) async throws {
+        _ = try await results.client.send(RedisCommand("DEL", key: key(of: queue)))
+    }
+
+    private func send(_ commands: [RedisCommand]) async throws -> [RedisValue] {
+        let replies = try await results.client.pipeline(commands, timeout: Self.timeout)
+        if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
+        return replies
+    }
+
+    /// Apps in different virtual hosts may share a result backend, and have queues of the same name.
+    private func key(of queue: String) -> String {
+        results.commands.namespace.resultPrefix + "chard-scheduled." + MessageToken.name(from: virtualHost, queue)
+    }
+
+    private static func entry(_ member: RedisValue) -> Entry? {
+        guard let value = member.bytes.flatMap({ try? JSONParser.parse($0) }), let eta = value["eta"]?.intValue,
+            let info = value["info"]
+        else { return nil }
+        return Entry(eta: Timestamp(microsecondsSince1970: Int64(eta)), info: info)
+    }
+
+    /// Arguments: the time, the limit, and pairs of a score and a member. The key expires with its last member.
+    private static let addScript = RedisScript(
+        """
+        for i = 3, #ARGV, 2000 do redis.call('ZADD', KEYS[1], unpack(ARGV, i, math.min(i + 1999, #ARGV))) end
+        redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', ARGV[1])
+        redis.call('ZREMRANGEBYRANK', KEYS[1], ARGV[2], -1)
+        local last = redis.call('ZRANGE', KEYS[1], -1, -1, 'WITHSCORES')[2]
+        if last then redis.call('EXPIRE', KEYS[1], string.format('%d', math.ceil(last - ARGV[1]) + 1)) end
+        return 1
+        """
+    )
+}

@@ -1,0 +1,49 @@
+import CeleryProtocol
+import Logging
+
+/// Lists the delayed tasks of this worker's queues, whichever worker has delayed them.
+///
+/// All workers of a queue get the same `inspect scheduled`. The first to ask for its ticket lists the queue, so each task
+/// appears once.
+package struct DelayedTaskListing: EngineComponent {
+    package typealias Entry = ScheduledTaskStore.Entry
+
+    package let resources: EngineResources
+
+    init(_ resources: EngineResources) { self.resources = resources }
+
+    /// Nil if neither the broker nor a Redis can list them.
+    package func entries(ticket: String) async -> [Entry]? {
+        let lanes = pool.lanes.all.filter { $0.queue.broadcast == nil }
+        // A client chooses the ticket, and it becomes a part of a key.
+        let ticket = MessageToken.name(from: ticket)
+        do {
+            if celery.broker.capabilities.contains(.exactDelays) { return try await entriesInBroker(lanes, ticket) }
+            return try await ScheduledTaskStore(celery)?.entries(of: lanes.map(\.queue.name), ticket: ticket)
+        } catch {
+            logger.warning("listing delayed tasks: \(error); the reply has only those that this worker has delayed")
+            return nil
+        }
+    }
+
+    private func entriesInBroker(_ lanes: [Lane], _ ticket: String) async throws -> [Entry]? {
+        let batches = try await celery.publisher.perform(timeout: .seconds(5)) { (queues) throws(BrokerError) in
+            try (queues as? any DelayListing).map { (listing) throws(BrokerError) in
+                try lanes.map { (lane) throws(BrokerError) in
+                    try listing.delayed(of: lane.queue.name, limit: ScheduledTaskStore.limit, ticket: ticket)
+                }
+            }
+        }
+        return batches.map { zip($0, lanes).flatMap(entries) }
+    }
+
+    /// Messages without an ETA wait for one of Chard's rules.
+    private func entries(in batch: DeliveryBatch, of lane: Lane) -> [Entry] {
+        let info = TaskInfo(context: context)
+        return batch.deliveries.indices.compactMap { index in
+            let delivery = Delivery(PriorityDispatch.Entry(batch: batch, index: index, epoch: 0), lane: lane)
+            guard let message = try? context.decode(delivery), let eta = message.eta else { return nil }
+            return Entry(eta: eta, info: info.kept(message))
+        }
+    }
+}
