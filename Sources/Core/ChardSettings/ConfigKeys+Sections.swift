@@ -421,7 +421,8 @@ extension ConfigKeys {
         public static let rateLimitScope = ConfigKey(
             "rate_limit_scope",
             "Whether `rate_limit` applies to each worker as in Celery (worker), or to all workers together using "
-                + "Redis (cluster). Default: worker."
+                + "Redis (cluster). If it is set, a Python task over the limit is parked, and blocks no other tasks. "
+                + "Default: worker."
         )
         public static let ignoreResult = ConfigKey("ignore_result", "Whether to skip storing the task's result.")
         public static let blocking = ConfigKey(

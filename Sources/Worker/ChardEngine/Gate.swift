@@ -17,6 +17,8 @@ struct GateRecord: Sendable, Equatable {
     /// Whether it has passed `DebounceGate` before it had a slot.
     var isDebounced = false
     var hasClaimedToken = false
+    /// Whether monitors were told of it when it began to wait.
+    var isAnnounced = false
 }
 
 enum Verdict: Sendable {

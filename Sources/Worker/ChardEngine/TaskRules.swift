@@ -23,6 +23,8 @@ package struct TaskRules: Sendable {
     package var isLeased = false
     var rateLimit: RateLimit?
     var rateLimitScope = RateLimitScope.worker
+    /// Whether a backlog that waits for the rate limit leaves its queue. Under Celery's plain `rate_limit` it stays there.
+    var parksForRate = true
     /// Nil for most: then nothing of it is asked.
     package var flow: FlowRules?
 

@@ -54,7 +54,8 @@ def test_9082_a_task_that_kills_its_child_is_not_redelivered_for_ever(proj):
 
 
 def test_8119_a_rate_limit_does_not_block_other_tasks(proj):
-    proj.write("@app.task(name='slow', rate_limit='1/m')\ndef slow(): note('slow')").start("-c", "1")
+    source = "@app.task(name='slow', rate_limit='1/m', chard={'rate_limit_scope': 'worker'})\ndef slow(): note('slow')"
+    proj.write(source).start("-c", "1")
     for _ in range(20):
         proj.send("slow")
     assert proj.call("add", 1, 2) == 3

@@ -14,7 +14,9 @@ TASKS = """
 def quick(self, label):
     note("ran", label, self.request.hostname, bool(self.request.delivery_info.get("redelivered")))
 
-@app.task(name="limited", bind=True, rate_limit=os.environ.get("RATE"))
+OPTIONS = {"rate_limit_scope": "worker"} if "PARKS" in os.environ else {}
+
+@app.task(name="limited", bind=True, rate_limit=os.environ.get("RATE"), chard=OPTIONS)
 def limited(self, label):
     note("ran", label, self.request.hostname, False)
 """
@@ -74,7 +76,7 @@ def test_the_revocation_of_a_delayed_task_outlasts_the_others(proj):
 
 
 def test_a_purge_deletes_rate_limited_tasks_and_on_request_delayed_ones(proj):
-    proj.write(TASKS).start("-c", "1", RATE="1/h")
+    proj.write(TASKS).start("-c", "1", RATE="1/h", PARKS="1")
     proj.send("quick", "delayed", countdown=3600)
     send_all(proj, "limited", 21)
     eventually(lambda: " 20 " in proj.run("flow").stdout, what="20 parked tasks")
@@ -85,7 +87,7 @@ def test_a_purge_deletes_rate_limited_tasks_and_on_request_delayed_ones(proj):
 
 @pytest.mark.parametrize(("backend", "end"), [(..., "cancel_consumer"), (None, "shutdown")], ids=["redis", "none"])
 def test_celery_finishes_what_the_last_worker_had_parked(proj, backend, end):
-    worker = proj.write(TASKS, backend=backend).start("-c", "1", RATE="1/h")
+    worker = proj.write(TASKS, backend=backend).start("-c", "1", RATE="1/h", PARKS="1")
     send_all(proj, "limited", 20)
     proj.send("quick", "other")
     assert labels(proj, 2) == [0, "other"]
@@ -108,13 +110,13 @@ def test_tasks_with_the_booked_times_of_an_earlier_release_run_once(proj):
     assert labels(proj, 10) == list(range(10))
 
 
-@pytest.mark.parametrize("source", ["option", "option without a backend", "control command"])
+@pytest.mark.parametrize("source", ["plain", "option", "option without a backend", "control command"])
 def test_a_rate_limited_backlog_keeps_its_order(proj, source):
     proj.write(TASKS, backend=None if source == "option without a backend" else ...)
     if source == "control command":
-        proj.start("-c", "1")
+        proj.start("-c", "1", PARKS="1")
         proj.client.control.rate_limit("limited", "400/s", reply=True, limit=1, timeout=30)
     else:
-        proj.start("-c", "1", RATE="400/s")
+        proj.start("-c", "1", RATE="400/s", **({} if source == "plain" else {"PARKS": "1"}))
     send_all(proj, "limited", 600)
     assert labels(proj, 600) == list(range(600))

@@ -17,6 +17,13 @@ extension EventSink {
         append { $0.writeReceived(message, queue: queue, clock: $1, now: $2, into: &$3) }
     }
 
+    /// Emits `task-received` for a task that has to wait in this worker, unless monitors know of it.
+    func announce(_ run: TaskRun) {
+        guard isEnabled, run.known.rules.sendsEvents, !run.delivery.isAnnounced, run.message.isNewToMonitors else { return }
+        run.state.withLock { $0.passed.isAnnounced = true }
+        received(run.message, from: run.delivery.lane.queue.name)
+    }
+
     /// The task was accepted: counts it, and tells, also that it was received, unless monitors know.
     func started(_ run: TaskRun, traceID: @autoclosure () -> String?) {
         run.known.task.acceptedCount.add(1, ordering: .relaxed)

@@ -75,5 +75,9 @@ struct LineGate: Gate {
 }
 
 extension TaskRun {
-    func line(of rate: RateLimits.Limit) -> FlowLine { .rate(task: rate.task, isDue: message.eta != nil) }
+    /// Delayed tasks have a line of their own, which is always parked. They would otherwise block other due tasks.
+    func line(of rate: RateLimits.Limit) -> FlowLine {
+        let isFromQueue = delivery.frame.origin == .queue && !delivery.isTurn
+        return .rate(task: rate.task, isDue: message.eta != nil && (known.rules.parksForRate || !isFromQueue))
+    }
 }

@@ -42,13 +42,19 @@ final class LineTable: Sendable {
             let (wasParked, held) = (line.isParked, line.held.count)
             let (value, calls) = (change(&line), makesCalls && line.beginCall(at: now))
             if line.isParked != wasParked { parkedCount.add(wasParked ? -1 : 1, ordering: .relaxed) }
-            pool.heldCount.add(line.held.count - held, ordering: .relaxed)
+            if line.held.count != held { countHeld(line.held.count - held, in: key) }
             if !line.isUnused(at: now) { lines[key] = line }
             count.store(lines.count, ordering: .relaxed)
             return (value, calls ? Turn(key, line, scale(of: key), at: now) : nil)
         }
         if let turn { pool.runners.push(PriorityDispatch.Entry(call: turn), lane: key.lane) }
         return value
+    }
+
+    private func countHeld(_ change: Int, in key: LineKey) {
+        let lane = pool.lanes[key.lane]
+        pool.heldCount.add(change, ordering: .relaxed)
+        if lane.waitsInWindow(key.line) { lane.rateLimitedCount.add(change, ordering: .relaxed) }
     }
 
     func scale(of key: LineKey) -> PriorityScale {

@@ -1,6 +1,7 @@
 import CeleryProtocol
 import ChardIO
 import DequeModule
+import Logging
 import Synchronization
 
 /// The one way to wait for a concurrency limit, a rate limit or a pause. `WaitingLine` describes it, and `Permits` has the
@@ -11,6 +12,7 @@ package final class WaitingLines: EngineComponent {
     let parking: Parking
     let permits: Permits
     let partitions: PartitionWaiters
+    private let hasWarnedOfFullWindow = Atomic(false)
 
     init(_ resources: EngineResources, _ table: LineTable, _ parking: Parking, _ permits: Permits) {
         (self.resources, self.table, self.parking, self.permits) = (resources, table, parking, permits)
@@ -44,6 +46,8 @@ package final class WaitingLines: EngineComponent {
         let end = clock.now.advanced(by: patience.time)
         let rank = table.scale(of: key).rank(run.delivery.batch, run.delivery.index)
         let weight = line.keyed?.fair.flatMap { run.holds?.rules.fair?.weight(of: $0) } ?? 1
+        let waitsInWindow = lane.waitsInWindow(line)
+        if waitsInWindow { events.announce(run) }
         let isHeld = table.update(key) { line in
             line.weight = weight
             line.rank = rank.map { line.isWaiting ? max($0, line.rank ?? $0) : $0 }
@@ -53,6 +57,24 @@ package final class WaitingLines: EngineComponent {
             return !line.held.isEmpty
         }
         if isHeld { setTimer(of: key, to: end) }
+        if waitsInWindow { noteWaitInWindow(of: run) }
+    }
+
+    private func noteWaitInWindow(of run: TaskRun) {
+        let lane = run.delivery.lane
+        // `PrefetchWatch` makes room for other tasks.
+        if lane.narrowWindow.load(ordering: .relaxed) > 0 { broker.waker.wake() }
+        guard lane.prefetch > 0, !hasWarnedOfFullWindow.load(ordering: .relaxed) else { return }
+        let sharing = pool.sharesPrefetch(lane) ? pool.lanes.all.filter(pool.sharesPrefetch) : [lane]
+        let count = sharing.reduce(0) { $0 + $1.rateLimitedCount.load(ordering: .relaxed) }
+        guard count >= lane.prefetch, !hasWarnedOfFullWindow.exchange(true, ordering: .relaxed) else { return }
+        logger.warning(
+            """
+            tasks that wait for their rate_limit fill the prefetch window, so other tasks wait behind them, as under \
+            Celery; to let them wait in a queue of their own, give task \(run.known.task.name) the option \
+            chard={"rate_limit_scope": "worker"}
+            """
+        )
     }
 
     /// For a message that was called, and that a gate wants to see again. It stays first, so that its line is not fetched
@@ -70,6 +92,7 @@ package final class WaitingLines: EngineComponent {
     /// A worker's own queue expires soon after the worker, so its messages stay in memory. So do those that Celery would leave
     /// to their queue's TTL or maximum length.
     private func mayPark(_ line: FlowLine, _ lane: Lane) -> Bool {
+        guard !lane.waitsInWindow(line) else { return false }
         let isRate = line.keyed.map { $0.limit == nil && $0.throttle == nil } ?? line.isRate
         return lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(isRate && lane.dropsMessages)
     }

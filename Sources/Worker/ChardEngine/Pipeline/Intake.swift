@@ -162,14 +162,16 @@ package final class Intake: WorkerComponent {
             guard let message = try? context.decode(delivery) else { return }
             if message.sharesBytes(with: entry.batch) { entry.message = message }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
-            // It is only checked, and stays a retry for monitors until its server is back.
-            guard message.awaitedServer == nil, !message.isTold || message.retries > 0 else { return }
+            guard message.isNewToMonitors else { return }
             parts.runs.events.received(message, from: delivery.lane.queue.name)
         }
     }
 }
 
 extension TaskMessage {
+    /// One that waits for a server is only checked, and stays a retry for monitors until that is back.
+    var isNewToMonitors: Bool { awaitedServer == nil && (!isTold || retries > 0) }
+
     /// If it does not, keeping it would keep a decompressed body in memory while the message waits.
     func sharesBytes(with batch: DeliveryBatch) -> Bool {
         if case .json(let bytes, _, _, _) = body { bytes.count == batch.bytes.count } else { false }

@@ -53,6 +53,8 @@ package final class Lane: Sendable {
 
     /// Messages that wait here for long: until their time, or until somebody mends what they need. Others come beside them.
     let kept = Atomic<Int>(0)
+    /// The messages of the lines that `waitsInWindow`.
+    let rateLimitedCount = Atomic<Int>(0)
     /// Slots that pool control has added, beyond what the queue's settings say.
     let extraSlots = Atomic<Int>(0)
 
@@ -92,6 +94,15 @@ package final class Lane: Sendable {
     var mayYield: Bool {
         isShared && !queue.isAutoDeleted && (queue.arguments.isEmpty || !dropsMessages && queue.arguments["x-single-active-consumer"] == nil)
     }
+
+    /// Whether the line's messages keep their places in the prefetch window, as under Celery.
+    func waitsInWindow(_ line: FlowLine) -> Bool {
+        guard case .rate(let task, isDue: false) = line else { return false }
+        return tasks[task]?.rules.parksForRate == false
+    }
+
+    /// Whether such messages fill a whole window. A new consumer would get a new window, and take more of the backlog.
+    var isFullOfRateLimited: Bool { prefetch > 0 && rateLimitedCount.load(ordering: .relaxed) >= prefetch }
 
     var dropsMessages: Bool { ["x-message-ttl", "x-max-length", "x-max-length-bytes"].contains { queue.arguments[$0] != nil } }
 

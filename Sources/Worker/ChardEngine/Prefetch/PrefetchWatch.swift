@@ -47,6 +47,12 @@ package final class PrefetchWatch: EngineComponent {
 
     init(_ resources: EngineResources, _ intake: Intake) { (self.resources, self.intake) = (resources, intake) }
 
+    /// Whether a lane that shares its prefetch has yielded. The others would then fetch past its more urgent messages.
+    package var isSharedLaneYielding: Bool {
+        isAnyYielding.load(ordering: .relaxed)
+            && pool.consumed.contains { $0.isYielding.load(ordering: .relaxed) && pool.sharesPrefetch($0) }
+    }
+
     /// Call it after any change of the slots, and while tasks run. Returns when it wants to be called again.
     package func look() -> MonotonicTime {
         let now = clock.now
@@ -120,9 +126,12 @@ package final class PrefetchWatch: EngineComponent {
             return .distantFuture
         }
         widenIfQuick(lane, load, state)
-        // The window may be full of messages that are running, while other slots have become free.
+        // The window may be full of messages that are running or wait for their rate limit, while slots are free.
         let window = lane.narrowWindow.load(ordering: .relaxed)
-        guard window > 0, load.waiting == 0, load.starts != state.startsAtSubscription, load.running >= window else {
+        let taken = load.running + lane.rateLimitedCount.load(ordering: .relaxed)
+        guard window > 0, load.waiting == 0, load.starts != state.startsAtSubscription, taken >= window,
+            !lane.isFullOfRateLimited
+        else {
             state.idleSince = nil
             return .distantFuture
         }
@@ -140,7 +149,7 @@ package final class PrefetchWatch: EngineComponent {
     }
 
     private func widen(_ lane: Lane) {
-        if lane.narrowWindow.load(ordering: .relaxed) > 0 { subscribe(lane, window: 0) }
+        if lane.narrowWindow.load(ordering: .relaxed) > 0, !lane.isFullOfRateLimited { subscribe(lane, window: 0) }
     }
 
     private func subscribe(_ lane: Lane, window: Int) {
