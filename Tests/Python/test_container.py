@@ -9,6 +9,7 @@ from chard_worker._launcher.container import Limits
 from support.loading import Loaded
 
 MIB = 1 << 20
+SMALL = f"cpu=2 memory={1024 * MIB}"
 Describe = Callable[..., dict[str, Any]]
 #: Celery's default is the machine's number of cores.
 LARGE_MACHINE = """
@@ -30,40 +31,44 @@ def describe(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Describe:
 
 
 @pytest.mark.parametrize(
-    ("limits", "count", "word"),
+    ("limits", "count"),
     [
-        (Limits(4), 4, "cores"),
-        (Limits(64, cpu=2.5), 3, "CPU limit is 2.5"),
-        (Limits(64, cpu=0.1), 2, "CPU"),
-        (Limits(1, cpu=0.1), 1, "cores"),
-        (Limits(64, memory=1024 * MIB, app_size=40 * MIB), 6, "1024 MiB, and a child may need 128 MiB"),
-        (Limits(64, cpu=8, memory=1024 * MIB, app_size=200 * MIB), 3, "may need 200 MiB"),
-        (Limits(64, memory=1024 * MIB, app_size=900 * MIB), 1, "memory"),
-        (Limits(64, memory=1024 * MIB, app_size=40 * MIB, has_async_tasks=True), 3, "memory"),
-        (Limits(4, memory=1024 * MIB, app_size=40 * MIB, has_async_tasks=True), 3, "memory"),
-        (Limits(2, memory=1024 * MIB, app_size=40 * MIB, has_async_tasks=True), 2, "cores"),
+        (Limits(64, 1024 * MIB, 40 * MIB), 6),
+        (Limits(2, 1024 * MIB, 40 * MIB), 6),
+        (Limits(64, 1024 * MIB, 200 * MIB), 3),
+        (Limits(64, 1024 * MIB, 900 * MIB), 1),
+        (Limits(64, 1024 * MIB, 40 * MIB, has_async_tasks=True), 3),
+        (Limits(2, 1024 * MIB, 40 * MIB, has_async_tasks=True), 4),
     ],
 )
-def test_the_tightest_limit_decides(limits: Limits, count: int, word: str) -> None:
-    assert limits.children()[0] == count and word in limits.children()[1]
+def test_as_many_children_start_as_fit_into_the_memory(limits: Limits, count: int) -> None:
+    assert limits.concurrency() == count
 
 
 def test_the_default_is_a_setting_that_queues_yaml_outranks(describe: Describe) -> None:
-    manifest = describe("cpu=3.0")
-    assert manifest["arguments"] == ["worker"] and manifest["settings"]["worker"]["concurrency"] == 3
+    manifest = describe(f"{SMALL} app_size={40 * MIB}")
+    assert manifest["arguments"] == ["worker"] and manifest["settings"]["worker"]["concurrency"] == 6
     assert manifest["container"]["celery_concurrency"] == 64
-    assert manifest["container"]["note"].startswith("concurrency is 3 instead of 64, because the container's CPU")
+    assert manifest["container"]["note"].startswith("concurrency is 6 instead of 64, because the container's memory")
+
+
+@pytest.mark.parametrize("limits", ["cpu=2.5", f"cpu=2.5 memory={65536 * MIB} app_size={40 * MIB}"])
+def test_a_cpu_limit_only_gets_a_suggestion(describe: Describe, limits: str) -> None:
+    manifest = describe(limits)
+    assert manifest["settings"]["worker"]["concurrency"] == manifest["container"]["concurrency"] == 64
+    assert manifest["container"]["note"].endswith("set -c 3")
 
 
 @pytest.mark.parametrize(
     ("limits", "options", "source", "expected"),
     [
         ("", "", "", 64),
-        ("cpu=2", "-c 64", "", 64),
-        ("cpu=2", "--autoscale 9,1", "", 9),
-        ("cpu=2", "-P threads", "", 64),
-        ("cpu=2", "", "app.conf.worker_concurrency = 64", 64),
-        ("cpu=2", "", "@signals.worker_init.connect\ndef size(sender, **_): sender.concurrency = 7", 7),
+        ("", "", "os.sched_getaffinity = lambda _: {0}", 64),
+        (SMALL, "-c 64", "", 64),
+        (SMALL, "--autoscale 9,1", "", 9),
+        (SMALL, "-P threads", "", 64),
+        (SMALL, "", "app.conf.worker_concurrency = 64", 64),
+        (SMALL, "", "@signals.worker_init.connect\ndef size(sender, **_): sender.concurrency = 7", 7),
     ],
 )
 def test_any_other_size_is_celerys(describe: Describe, limits: str, options: str, source: str, expected: int) -> None:

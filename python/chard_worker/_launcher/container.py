@@ -1,4 +1,4 @@
-"""Derives the prefork pool's default size from the container's limits.
+"""Lowers the prefork pool's default size if Celery's might exceed the container's memory limit.
 
 The worker reads the limits and passes them on: `Sources/Worker/ChardPython/PythonContainer.swift`. It corrects the size
 when it has measured the tasks: `Sources/Worker/ChardEngine/Memory/PoolGrowth.swift`.
@@ -29,34 +29,26 @@ _report: dict[str, Any] = {}
 
 
 class Limits(NamedTuple):
-    #: The cores that the process may run on.
+    #: The cores that the process can keep busy.
     cores: int
-    #: The CPU quota, in cores.
-    cpu: float | None = None
-    memory: int | None = None
+    memory: int
     #: The bytes of the main process with the app imported.
-    app_size: int = 0
+    app_size: int
     has_async_tasks: bool = False
+
+    @property
+    def child_size(self) -> int:
+        """Reference counting soon makes a child copy the pages that it shares with the main process."""
+        return max(self.app_size, _SMALLEST_CHILD)
 
     def async_children(self, concurrency: int) -> int:
         """The children that the pool starts for async tasks, in addition to `concurrency`."""
-        return min(concurrency, self._replace(memory=None).children()[0]) if self.has_async_tasks else 0
+        return min(concurrency, self.cores) if self.has_async_tasks else 0
 
-    def children(self) -> tuple[int, str]:
-        """How many children fit, and which limit decides that."""
-        bounds = [(self.cores, f"the worker may use only {self.cores} of the machine's cores")]
-        if self.cpu:
-            # At least two, so that one slow task does not block all others.
-            bounds.append((max(2, math.ceil(self.cpu)), f"the container's CPU limit is {self.cpu:g}"))
-        if self.memory:
-            # Reference counting soon makes a child copy the pages that it shares with the main process.
-            child = max(self.app_size, _SMALLEST_CHILD)
-            count = max(1, int(self.memory * _USABLE - self.app_size) // child)
-            if self.has_async_tasks:
-                count = max(1, count // 2, count - self.async_children(count))
-            reason = f"the container's memory limit is {self.memory // _MIB} MiB, and a child may need {child // _MIB}"
-            bounds.append((count, f"{reason} MiB"))
-        return min(bounds, key=lambda bound: bound[0])
+    def concurrency(self) -> int:
+        """The most that fits into the memory."""
+        count = int(self.memory * _USABLE - self.app_size) // self.child_size
+        return max(1, count // 2, count - self.async_children(count))
 
 
 def install() -> None:
@@ -87,20 +79,39 @@ def cores() -> int:
 
 def _fit(worker: Any, given: dict[str, float]) -> None:
     global _cores
-    limits = Limits(len(os.sched_getaffinity(0)), given.get("cpu"))
-    _cores = limits.children()[0]
-    limits = limits._replace(has_async_tasks=any(map(is_async, worker.app.tasks.values())))
+    _cores = len(os.sched_getaffinity(0))
+    if "cpu" in given:
+        # As `ControlGroup.cores(of:)` does.
+        _cores = min(_cores, max(2, math.ceil(given["cpu"])))
     if "memory" in given:
-        limits = limits._replace(memory=int(given["memory"]), app_size=int(given.get("app_size") or _own_size()))
-        _report["app_size"] = limits.app_size
-    count, reason = limits.children()
-    if _has_default_size(worker) and count < worker.concurrency:
-        if extra := limits.async_children(count):
-            reason += f"; async tasks get {extra} more {'child' if extra == 1 else 'children'}"
-        advice = "it grows if tasks need less; set -c to override this"
-        note = f"concurrency is {count} instead of {worker.concurrency}, because {reason}; {advice}"
-        _report.update(concurrency=count, note=note, celery_concurrency=worker.concurrency)
-        worker.concurrency = count
+        _report["app_size"] = int(given.get("app_size") or _own_size())
+    if not _has_default_size(worker):
+        return
+    celerys = worker.concurrency
+    notes = []
+    if "memory" in given:
+        has_async_tasks = any(map(is_async, worker.app.tasks.values()))
+        limits = Limits(_cores, int(given["memory"]), _report["app_size"], has_async_tasks)
+        if limits.concurrency() < celerys:
+            worker.concurrency = limits.concurrency()
+            notes.append(_memory_note(limits, celerys))
+    if "cpu" in given and _cores < celerys:
+        notes.append(
+            f"the container's CPU limit is {given['cpu']:g}, but Celery's default concurrency is {celerys}; if your "
+            f"tasks mostly compute, set -c {min(_cores, worker.concurrency)}"
+        )
+    if notes:
+        _report.update(concurrency=worker.concurrency, note="; ".join(notes), celery_concurrency=celerys)
+
+
+def _memory_note(limits: Limits, celerys: int) -> str:
+    count = limits.concurrency()
+    reason = f"the container's memory limit is {limits.memory // _MIB} MiB"
+    reason += f", and a child may need {limits.child_size // _MIB} MiB"
+    if extra := limits.async_children(count):
+        reason += f"; async tasks get {extra} more {'child' if extra == 1 else 'children'}"
+    advice = "it grows if tasks need less; set -c to override this"
+    return f"concurrency is {count} instead of {celerys}, because {reason}; {advice}"
 
 
 def _has_default_size(worker: Any) -> bool:

@@ -1,50 +1,34 @@
 import ChardIO
 
-/// Decides when a pool that was sized to its container gets more children. It has no I/O and no clock.
+/// Decides the size of a pool that a memory limit has made smaller than Celery's. It has no I/O and no clock.
 ///
-/// The first size assumes that tasks keep a core busy and need much memory. If measurements show that they do not, the
-/// pool grows towards the size that Celery would have started.
+/// The first size assumes that tasks need much memory. A busy pool grows to as many children as its measured memory
+/// allows, up to the size that Celery would have started.
 package struct PoolGrowth: Sendable {
     /// What the container offers. A running container can be resized.
     package struct Limits: Sendable {
-        var cores: Double
         var memory: Int?
         /// The bytes that do not depend on the number of children: the app's main process, and files in a tmpfs.
         var fixedMemory: Int
 
-        package init(cores: Double, memory: Int?, fixedMemory: Int) {
-            (self.cores, self.memory, self.fixedMemory) = (cores, memory, fixedMemory)
+        package init(memory: Int?, fixedMemory: Int) {
+            self.memory = memory
+            self.fixedMemory = fixedMemory
         }
 
         var memoryForChildren: Int? { memory.map { max(0, $0 - fixedMemory) } }
     }
 
-    /// A measurement while all children are busy.
-    package struct Sample: Sendable {
-        var memory: Int
-        var cpuSeconds: Double
-        /// The tasks that have started so far.
-        var started: Int
-        var hasTimeLimit: Bool
-
-        package init(memory: Int, cpuSeconds: Double, started: Int, hasTimeLimit: Bool) {
-            (self.memory, self.cpuSeconds, self.started) = (memory, cpuSeconds, started)
-            self.hasTimeLimit = hasTimeLimit
-        }
-    }
-
     /// The samples since the last decision. Earlier tasks say nothing about the present ones.
     private struct Window {
         var seconds = 0.0
-        var cpuSeconds = 0.0
-        var started = 0
         /// The most bytes that the container has needed per child.
         var childSize = 1
     }
 
-    /// How long all children must have been busy before each step. Their tasks show what they need in that time.
+    /// How long all children must have been busy before a decision. Their tasks show what they need in that time.
     private static let busySeconds = 3.0
-    /// The share of each limit that the children may plan to use.
+    /// The share of the memory that the children may plan to use.
     private static let usable = 0.8
     /// The pause before new growth, if the pool has run out of memory repeatedly. It doubles each time.
     private static let pauses = Duration.seconds(30)...Duration.seconds(600)
@@ -54,7 +38,7 @@ package struct PoolGrowth: Sendable {
     package private(set) var size: Int
     private let range: ClosedRange<Int>
     private var window = Window()
-    private var last: (sample: Sample, time: MonotonicTime)?
+    private var lastSample: MonotonicTime?
     /// The first kill after the latest growth.
     private var lastKill: MonotonicTime?
     private var hasGrownSinceKill = false
@@ -63,23 +47,18 @@ package struct PoolGrowth: Sendable {
     /// - Parameter range: The first size, and Celery's.
     package init(range: ClosedRange<Int>) { (self.range, size) = (range, range.lowerBound) }
 
-    package mutating func hasIdleChild() { last = nil }
+    package mutating func hasIdleChild() { lastSample = nil }
 
-    package mutating func isBusy(_ sample: Sample, within limits: Limits, at now: MonotonicTime) {
+    /// - Parameter used: The container's bytes, while all children are busy.
+    package mutating func isBusy(used: Int, within limits: Limits, at now: MonotonicTime) {
         if let lastKill, now < lastKill.advanced(by: pause) { return }
-        defer { last = (sample, now) }
-        window.childSize = max(window.childSize, (sample.memory - limits.fixedMemory) / size)
-        guard let last else { return }
-        window.seconds += Double(now.nanoseconds(since: last.time)) / 1e9
-        window.cpuSeconds += sample.cpuSeconds - last.sample.cpuSeconds
-        window.started += sample.started - last.sample.started
+        defer { lastSample = now }
+        window.childSize = max(window.childSize, (used - limits.fixedMemory) / size)
+        guard let lastSample else { return }
+        window.seconds += Double(now.nanoseconds(since: lastSample)) / 1e9
         guard window.seconds >= Self.busySeconds else { return }
-        // Long tasks must not block short ones. But sharing the cores could make them exceed a time limit.
-        let isBlocked = window.started == 0 && !sample.hasTimeLimit
-        let load = isBlocked ? 0 : window.cpuSeconds / window.seconds
-        let forCores = Int(Double(size) * (load > 0 ? min(2, limits.cores * Self.usable / load) : 2))
         let forMemory = limits.memoryForChildren.map { Int(Double($0) * Self.usable) / window.childSize } ?? .max
-        let fitting = min(forCores, forMemory, range.upperBound)
+        let fitting = min(forMemory, range.upperBound)
         if fitting > size { (size, hasGrownSinceKill) = (fitting, true) }
         window = Window()
     }
@@ -95,7 +74,7 @@ package struct PoolGrowth: Sendable {
         } else if hasGrownSinceKill {
             (lastKill, pause) = (now, min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound))
         }
-        (hasGrownSinceKill, window, last) = (false, Window(), nil)
+        (hasGrownSinceKill, window, lastSample) = (false, Window(), nil)
         size = max(range.lowerBound, Int(Double(size) * Self.usable))
     }
 }

@@ -4,34 +4,24 @@ import Testing
 @testable import ChardEngine
 
 struct PoolGrowthTests {
-    /// It has 2 cores and 1080 MiB. The app takes 80 MiB, so the pool plans with 800.
+    /// It has 1080 MiB. The app takes 80 MiB, so the pool plans with 800.
     private struct Container {
         var growth = PoolGrowth(range: 2...64)
-        var limits = PoolGrowth.Limits(cores: 2, memory: 1080 << 20, fixedMemory: 80 << 20)
-        var sample = PoolGrowth.Sample(memory: 0, cpuSeconds: 0, started: 0, hasTimeLimit: false)
+        var limits = PoolGrowth.Limits(memory: 1080 << 20, fixedMemory: 80 << 20)
         var second: Int64 = 0
 
         var now: MonotonicTime { MonotonicTime(nanoseconds: second * 1_000_000_000) }
 
-        /// Runs tasks that each need `load` cores and `memory` MiB, and returns the pool's size.
+        /// Runs tasks that each need `memory` MiB, and returns the pool's size.
         @discardableResult
-        mutating func run(
-            for seconds: Int = 60,
-            tasks: Int = .max,
-            load: Double = 0,
-            memory: Int,
-            end: Bool = true
-        ) -> Int {
+        mutating func run(for seconds: Int = 60, tasks: Int = .max, memory: Int) -> Int {
             for _ in 0..<seconds {
                 let running = min(tasks, growth.size)
                 second += 1
-                sample.memory = limits.fixedMemory + running * memory << 20
-                sample.cpuSeconds += min(limits.cores, Double(running) * load)
-                if end { sample.started += running }
                 if running < growth.size {
                     growth.hasIdleChild()
                 } else {
-                    growth.isBusy(sample, within: limits, at: now)
+                    growth.isBusy(used: limits.fixedMemory + running * memory << 20, within: limits, at: now)
                 }
             }
             return growth.size
@@ -43,29 +33,28 @@ struct PoolGrowthTests {
         }
     }
 
-    private func size(tasks: Int = .max, load: Double, memory: Int) -> Int {
+    private func size(after seconds: Int = 60, tasks: Int = .max, memory: Int) -> Int {
         var container = Container()
-        return container.run(tasks: tasks, load: load, memory: memory)
+        return container.run(for: seconds, tasks: tasks, memory: memory)
     }
 
-    @Test func smallTasksThatWaitGetCelerysNumberOfChildren() {
-        #expect(size(load: 0, memory: 5) == 64)
+    @Test func smallTasksGetCelerysNumberOfChildrenInOneStep() {
+        #expect(size(after: 3, memory: 5) == 2 && size(after: 4, memory: 5) == 64)
     }
 
-    @Test func eachLimitEndsTheGrowth() {
-        #expect(size(load: 1, memory: 5) == 2 && size(load: 0.125, memory: 5) == 12)
-        #expect(size(load: 0, memory: 90) == 8 && size(load: 0, memory: 500) == 2)
+    @Test func theMemoryLimitEndsTheGrowth() {
+        #expect(size(memory: 90) == 8 && size(memory: 500) == 2)
     }
 
     @Test func aPoolWithAnIdleChildDoesNotGrow() {
-        #expect(size(tasks: 1, load: 0, memory: 5) == 2 && size(tasks: 5, load: 0, memory: 5) == 8)
+        #expect(size(tasks: 1, memory: 5) == 2)
     }
 
     @Test func shortBurstsAddUp() {
         var container = Container()
-        for _ in 0..<9 {
-            container.run(for: 2, tasks: 8, memory: 5)
-            container.run(for: 10, tasks: 0, memory: 5)
+        for _ in 0..<3 {
+            container.run(for: 2, tasks: 8, memory: 50)
+            container.run(for: 10, tasks: 0, memory: 50)
         }
         #expect(container.growth.size == 16)
     }
@@ -76,17 +65,11 @@ struct PoolGrowthTests {
         #expect(container.run(memory: 10) == 16)
     }
 
-    @Test func thePoolFollowsRaisedLimits() {
+    @Test func thePoolFollowsARaisedLimit() {
         var container = Container()
-        #expect(container.run(load: 1, memory: 400) == 2)
-        (container.limits.cores, container.limits.memory) = (10, 5080 << 20)
-        #expect(container.run(load: 1, memory: 400) == 8)
-    }
-
-    @Test(arguments: [false, true]) func longTasksLeaveAChildFreeUnlessTheyHaveATimeLimit(hasTimeLimit: Bool) {
-        var container = Container()
-        container.sample.hasTimeLimit = hasTimeLimit
-        #expect(container.run(tasks: 3, load: 1, memory: 5, end: false) == (hasTimeLimit ? 2 : 4))
+        #expect(container.run(memory: 400) == 2)
+        container.limits.memory = 5080 << 20
+        #expect(container.run(memory: 400) == 10)
     }
 
     @Test func eachKillForMemoryShrinksThePoolDownToItsFirstSize() {
@@ -107,7 +90,7 @@ struct PoolGrowthTests {
         container.run(memory: kills > 0 ? 90 : 500)
         for _ in 0..<kills { container.kill() }
         #expect(container.growth.size == 2)
-        #expect(container.run(for: 8, memory: 5) == 8)
+        #expect(container.run(for: 8, memory: 5) == 64)
     }
 
     @Test func repeatedKillsDelayTheGrowthUntilAnHourHasPassedWithoutOne() {
