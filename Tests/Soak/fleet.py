@@ -77,6 +77,8 @@ class PythonWorker(Worker):
     #: How many synchronous and how many `async def` tasks it runs at a time.
     CONCURRENCY, ASYNC_CONCURRENCY = 4, 8
     variables = {"PYTHONPATH": str(HERE), "PYTHONDONTWRITEBYTECODE": "1", "C_FORCE_ROOT": "1"}
+    # The prefork pool then overlaps, and the threads pool still restarts.
+    variables["CHARD_WORKER_OVERLAP_RELOADS"] = "true"
 
     def loaders(self) -> list[int]:
         return children(self.process.pid)

@@ -152,6 +152,11 @@ extension ConfigKeys {
             "How long running tasks have to finish during a graceful (warm) shutdown, 0 to 30d. Default: 30s, 25s in "
                 + "a Kubernetes pod, and 30d with -A."
         )
+        package static let overlapReloads = ConfigKey(
+            "overlap_reloads",
+            "With -A, whether HUP starts the new code while running tasks finish with the old. The app must tolerate "
+                + "two copies of itself. Default: false, so the tasks finish first, as under Celery."
+        )
         public static let softShutdownTimeout = ConfigKey(
             "soft_shutdown_timeout",
             "How long running tasks have to finish during a cold shutdown (worker_soft_shutdown_timeout), 0 to 30d. "
@@ -270,7 +275,7 @@ extension ConfigKeys {
         )
         public static let all = [
             hostname, queues, excludeQueues, createMissingQueues, concurrency, autoscale, prefetchMultiplier,
-            gracePeriod, softShutdownTimeout, cancelOnConnectionLoss, logLevel, logFormat,
+            gracePeriod, overlapReloads, softShutdownTimeout, cancelOnConnectionLoss, logLevel, logFormat,
             inheritParentPriority, taskEvents, remoteControl, heartbeat,
             heartbeatInterval, gossip, mingle, trackStarted, acceptContent, maxBodySize, processes, poolRestarts,
             maxTasksPerChild,

@@ -25,7 +25,7 @@ package final class PythonLoader: Sendable {
     /// Begins when the process has exited.
     package let exit: Shutdown
 
-    /// In the mode `reload`: the new code imports, but it must not start beside the old.
+    /// In the mode `reload`: the new code cannot start beside the old.
     package struct RestartNeeded: Error {
         package let reason: String
     }

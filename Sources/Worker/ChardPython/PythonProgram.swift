@@ -28,7 +28,7 @@ package struct PythonProgram: Sendable {
     package enum Mode: String {
         /// Report the app, and stay to fork children if the command is `worker`.
         case run
-        /// Like `run`, but stop after the import if the app could notice that older code is still running.
+        /// Like `run`, while older code is still running.
         case reload
         /// Only report the app.
         case describe

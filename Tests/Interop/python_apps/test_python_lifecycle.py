@@ -338,8 +338,9 @@ def test_code_that_blocks_the_main_process_is_reported_but_not_stopped(proj):
 
 
 @pytest.mark.on_rabbitmq
-def test_a_reload_of_an_app_with_startup_code_follows_celerys_order(proj):
+def test_hup_follows_celerys_order(proj):
     source = """
+        note("life", "import", {0!r})
         for name in "worker_init", "worker_shutdown", "task_postrun":
             getattr(signals, name).connect(lambda name=name, **_: note("life", name, {0!r}), weak=False)
     """
@@ -348,14 +349,27 @@ def test_a_reload_of_an_app_with_startup_code_follows_celerys_order(proj):
     proj.noted("held")
     proj.write(source.format("new"))
     worker.signal(signal.SIGHUP)
-    worker.wait_for_log("have finished: the app has a receiver of worker_init")
+    worker.wait_for_log("restarting when the running tasks have finished")
     worker.wait_for_log("waiting for 1 running tasks")
     assert proj.client.control.inspect(limit=1, timeout=WAIT).active() and not proj.client.control.ping(timeout=0.5)
     proj.open()
     assert running.get(timeout=WAIT) in old and proj.call("add", 1, 2) == 3
-    before = [["worker_init", "old"], ["task_postrun", "old"], ["worker_shutdown", "old"]]
-    assert proj.noted("life", 5) == [*before, ["worker_init", "new"], ["task_postrun", "new"]]
+    before = [["import", "old"], ["worker_init", "old"], ["task_postrun", "old"], ["worker_shutdown", "old"]]
+    assert proj.noted("life", 7) == [*before, ["import", "new"], ["worker_init", "new"], ["task_postrun", "new"]]
     assert not any(map(is_alive, old))
+
+
+def test_hup_imports_an_app_without_startup_code_only_after_its_tasks(proj):
+    worker = proj.write("note('import')").start("-c", "2")
+    running = proj.send("held")
+    proj.noted("held")
+    worker.signal(signal.SIGHUP)
+    worker.wait_for_log("waiting for 1 running tasks")
+    assert len(proj.notes("import")) == 1
+    proj.open()
+    running.get(timeout=WAIT)
+    worker.wait_for_log(" ready.", count=2)
+    assert len(proj.notes("import")) == 2 and proj.call("add", 1, 2) == 3
 
 
 def test_a_child_is_replaced_only_after_its_exit_and_knows_a_task_of_a_bootstep(proj):

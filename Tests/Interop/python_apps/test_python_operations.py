@@ -33,7 +33,7 @@ def status(port, path):
 
 
 def test_hup_reloads_the_code_without_losing_a_task(proj):
-    worker = proj.write(VERSIONED.format("old")).start("-c", "2")
+    worker = proj.write(VERSIONED.format("old")).configure(worker={"overlap_reloads": True}).start("-c", "2")
     before = descendants(worker.pid)
     running = proj.send("version", True)
     proj.noted("waits")
@@ -53,7 +53,7 @@ def test_hup_reloads_the_code_without_losing_a_task(proj):
 
 
 def test_hup_restarts_the_worker_for_a_new_task_but_not_for_a_wrong_option(proj):
-    worker = proj.write().start("-c", "1")
+    worker = proj.write().start("-c", "1", CHARD_WORKER_OVERLAP_RELOADS="true")
     proj.write("@app.task(name='new', chard={'uniqe': True})\ndef new(): return 1")
     worker.signal(signal.SIGHUP)
     worker.wait_for_log("keeps running the old code")

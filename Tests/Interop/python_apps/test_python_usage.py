@@ -98,7 +98,7 @@ def test_runs_and_the_worker_are_measured(proj, events):
 
 
 def test_the_version_follows_a_reload(proj, events):
-    worker = proj.start("-c", "1")
+    worker = proj.start("-c", "1", CHARD_WORKER_OVERLAP_RELOADS="true")
     first = stats(proj, worker)["app_version"]
     assert re.fullmatch("[0-9a-f]{8}", first) and f"app version {first}" in worker.log()
     proj.write(APP + "app.conf.chard_app_version = 'second'")

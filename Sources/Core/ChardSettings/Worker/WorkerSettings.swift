@@ -19,6 +19,8 @@ public struct WorkerSettings: Sendable, Hashable {
     var isPrefetchMultiplierForced = false
     /// How long running tasks may go on after a request to stop.
     public var gracePeriod: Duration = .seconds(30)
+    /// Whether HUP imports a Python app again beside its running tasks.
+    package var overlapsReloads = false
     /// How long running tasks may go on after a request to stop at once.
     public var softShutdownTimeout: Duration = .zero
     /// Whether running tasks end when the broker's connection is lost, since their messages are delivered again.
@@ -82,6 +84,7 @@ public struct WorkerSettings: Sendable, Hashable {
         // Kubernetes kills a pod after 30 s by default, and the worker needs time to requeue its tasks.
         if reader.context.pod != nil { gracePeriod = .seconds(25) }
         gracePeriod = reader.duration(keys.gracePeriod, in: .zero ... .seconds(30 * 86400)) ?? gracePeriod
+        overlapsReloads = reader.flag(keys.overlapReloads) ?? overlapsReloads
         softShutdownTimeout =
             reader.duration(keys.softShutdownTimeout, in: .zero ... .seconds(30 * 86400)) ?? softShutdownTimeout
         cancelOnConnectionLoss = reader.flag(keys.cancelOnConnectionLoss) ?? cancelOnConnectionLoss

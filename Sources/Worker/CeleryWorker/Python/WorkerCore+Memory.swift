@@ -53,35 +53,6 @@ extension WorkerCore {
         )
     }
 
-    /// Imports a second copy of the app beside the running one. Nil if it does not fit.
-    func importSecondCopy(of app: PythonApp) async throws -> PythonLoader? {
-        let policy = ControlGroup.own.memoryLimit.map(MemoryPolicy.init(limit:))
-        let appSize = app.manifest.container.appSize ?? 0
-        let fits = { @Sendable [self] (missing: Int) -> Bool in
-            guard let policy, let used = ControlGroup.own.memoryUsage else { return true }
-            return policy.fitsSecondCopy(of: appSize, used: used + missing, hasTasks: runs.running.count > 0)
-        }
-        guard fits(appSize) else { return nil }
-        logger.notice("reloading the app")
-        let loading = Task { [program = app.program] in try await PythonLoader.start(program, .reload) }
-        // The new code may be larger than the old, and a task may start.
-        let watching = Task {
-            guard policy != nil else { return }
-            while fits(0) { try await Task.sleep(for: .milliseconds(10)) }
-            loading.cancel()
-        }
-        defer { watching.cancel() }
-        do {
-            return try await withTaskCancellationHandler {
-                try await loading.value
-            } onCancel: {
-                loading.cancel()
-            }
-        } catch is CancellationError where !Task.isCancelled {
-            return nil
-        }
-    }
-
     var memoryMetrics: [HealthMetric] {
         guard python != nil, let limit = ControlGroup.own.memoryLimit, let used = ControlGroup.own.memoryUsage
         else { return [] }

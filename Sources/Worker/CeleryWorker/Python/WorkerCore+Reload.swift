@@ -5,7 +5,7 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// Reloads the Python app. `_main/reloading.py` decides whether the old and the new code may overlap.
+/// Reloads the Python app. `_main/reloading.py` is the other side.
 extension WorkerCore {
     /// With `--reload`, calls `reload` after each change of the app's files, until the worker stops.
     func watchSources(_ reload: () -> Void) async {
@@ -17,31 +17,32 @@ extension WorkerCore {
         }
     }
 
-    /// Imports the app again and replaces the children. Returns true if that is not enough and the worker must restart.
+    /// Returns true if the worker must restart, which is Celery's order. With `worker.overlap_reloads` or `--reload`,
+    /// it first tries to import the app beside the running code, and to replace only the Python processes.
     func reloadPython() async -> Bool {
         guard let python, let settings = configuration.python else { return true }
         let pool = python.pool
         // No reply means that the main process has exited or the worker is stopping.
         let old = try? await python.value("inspect_for_reload")
         guard !shutdown.hasBegun else { return false }
-        let obstacle = old?["obstacle"]?.stringValue
         func restart(_ reason: String) -> Bool {
             logger.notice("restarting when the running tasks have finished: \(reason)")
             restartsBesideThreads.store(old?["has_lasting_threads"]?.boolValue == true, ordering: .relaxed)
             return true
         }
+        guard configuration.worker.overlapsReloads || pool.app.sources != nil else {
+            return restart("worker.overlap_reloads is off")
+        }
+        if let obstacle = old?["obstacle"]?.stringValue { return restart(obstacle) }
         do {
-            if let obstacle, old?["allows_second_import"]?.boolValue != true { return restart(obstacle) }
-            guard let loader = try await importSecondCopy(of: pool.app) else {
-                return restart("no memory for a second copy of the app")
-            }
+            logger.notice("reloading the app")
+            let loader = try await PythonLoader.start(pool.app.program, .reload)
             pool.app.sources?.add(loader.sources)
             let isUnchanged = loader.manifest == pool.app.manifest && !settings.haveFilesChanged(configuration.file)
-            guard pool.kind.forks, isUnchanged, obstacle == nil else {
+            guard pool.kind.forks, isUnchanged else {
                 loader.server.kill()
                 try AppSettings.read(loader.manifest)
-                let others = isUnchanged ? "only the prefork pool has children" : "tasks or settings have changed"
-                return restart(obstacle ?? others)
+                return restart(isUnchanged ? "only the prefork pool has children" : "tasks or settings have changed")
             }
             await pool.adopt(loader)
             guard await waitDuringStartup(until: { pool.isReady }) else { return false }

@@ -61,14 +61,4 @@ package struct MemoryPolicy: Sendable {
         let grown = children.filter { $0.growth >= margin }.sorted { $0.growth > $1.growth }
         return grown.first { !$0.isBusy } ?? grown.first
     }
-
-    /// Whether a reload may import a second copy of the app.
-    ///
-    /// Running tasks may still grow, and their children keep their memory beside the new ones. So with tasks, the
-    /// limit must be far away.
-    ///
-    /// - Parameter used: The container's bytes with both copies.
-    package func fitsSecondCopy(of appSize: Int, used: Int, hasTasks: Bool) -> Bool {
-        hasTasks ? appSize <= limit / 20 && used <= limit / 2 : used <= limit / 10 * 9
-    }
 }

@@ -199,8 +199,10 @@ class Site:
         slots = 2 * len(self.run.cases) + 1 if POOLS[self.run.pool].is_concurrent else 1
         queues = "shared,own,ai.tasks" if self.run.has("partition") else "shared,own"
         broker = {"CELERY_BROKER_URL": self._proxy.url} if self._proxy else {}
+        # Only the prefork pool can overlap, so the runs with the other pools have HUP's default.
+        reloads = {"CHARD_WORKER_OVERLAP_RELOADS": str(self.run.pool == "prefork").lower()}
         words = ["-P", self.run.pool, "-c", str(slots), "-Q", queues]
-        return self._start_worker(name, [self.chard, "-A", "proj", "worker", *words], **broker)
+        return self._start_worker(name, [self.chard, "-A", "proj", "worker", *words], **broker, **reloads)
 
     def start_gateway(self):
         gateway = self._start_program("gateway", [self.chard, "-A", "proj", "gateway", "--port", "0"])

@@ -57,12 +57,4 @@ struct MemoryPolicyTests {
         #expect(policy.victim(among: busy + [child(3, 5, isBusy: false)])?.pid == 2)
         #expect(policy.victim(among: [child(1, 5), child(2, 31)]) == nil)
     }
-
-    @Test(arguments: [
-        (400, 920, false, true), (400, 930, false, false), (50, 500, true, true), (50, 520, true, false),
-        (60, 200, true, false),
-    ])
-    func aReloadTakesNoMemoryFromRunningTasks(app: Int, used: Int, hasTasks: Bool, fits: Bool) {
-        #expect(policy.fitsSecondCopy(of: app << 20, used: used << 20, hasTasks: hasTasks) == fits)
-    }
 }
