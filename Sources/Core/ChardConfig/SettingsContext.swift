@@ -44,6 +44,13 @@ package final class SettingsContext {
         if !problems.contains(problem) { problems.append(problem) }
     }
 
+    /// Removes the problems of the variables with this prefix, and returns them.
+    package func takeProblems(ofVariables prefix: String) -> [ConfigurationProblem] {
+        let isTaken = { (problem: ConfigurationProblem) in problem.line == nil && problem.source.hasPrefix(prefix) }
+        defer { problems.removeAll(where: isTaken) }
+        return problems.filter(isTaken)
+    }
+
     package func warning(_ text: String) {
         if !warnings.contains(text) { warnings.append(text) }
     }

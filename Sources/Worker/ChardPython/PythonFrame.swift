@@ -17,6 +17,7 @@ package enum PythonFrame {
     }
 
     package enum Report: UInt8 {
+        /// The job is 1 if the process has OpenTelemetry's instrumentation of Celery, and otherwise 0.
         case ready = 1
         /// A ``PythonJobResult``, and then what the task has used, if it was measured.
         case end = 2

@@ -15,6 +15,7 @@ from celery.utils.nodenames import node_format
 from .. import _patches as patches
 from .. import signing
 from .._child.children import Setup
+from .._common.instrumentation import is_instrumented
 from .._main import compatibility, task_manifest
 from .._main.control import own_commands
 from .._patches import environment, tls
@@ -164,6 +165,7 @@ def _common(app: Any, translation: Translation, arguments: list[str]) -> dict[st
         "shares_backend": translation.shares_backend,
         "foreign_backend": translation.has_foreign_backend,
         "unpickles_results": translation.unpickles_results,
+        "is_instrumented": is_instrumented(),
         "given_urls": [section for section, name in URL_VARIABLES.items() if os.environ.get(name)],
         "workdir": None if os.getcwd() == _FIRST_DIRECTORY else os.getcwd(),
     }

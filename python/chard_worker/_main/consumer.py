@@ -13,6 +13,7 @@ from kombu import Queue
 from kombu.asynchronous import Hub
 
 from .._common import redis_transport
+from .._common.instrumentation import is_instrumented
 from .._protocol.worker_calls import worker_calls
 from . import reloading
 from .in_process import build_tracers
@@ -129,7 +130,7 @@ class ConsumerSteps:
             reloading.remember_startup_threads()
         consumer.update_strategies()
         self._check_shutdown()
-        worker_calls.ask("ready")
+        worker_calls.ask("ready", is_instrumented=is_instrumented())
 
         def is_over() -> bool:
             self._check_shutdown()

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from kombu.utils import json as kombu_json
 
 from .._common import own_threads, redis_transport
+from .._common.instrumentation import is_instrumented
 
 
 class Role(enum.IntEnum):
@@ -131,7 +132,7 @@ class Channel:
         return Order(kind, job, flags, data[_ORDER.size : body], data[body:end])
 
     def send_ready(self) -> None:
-        self._send(_REPORT.pack(5, _READY, 0))
+        self._send(_REPORT.pack(5, _READY, is_instrumented()))
 
     def send_end(self, job: int, end: End, usage: bytes = b"", is_running: bool = False) -> None:
         """`usage` comes from `usage.py`, if the job was measured. A job that `is_running` sends its end again later."""

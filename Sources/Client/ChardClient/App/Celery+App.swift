@@ -18,6 +18,9 @@ extension Celery {
         }
     }
 
+    /// Whether the app has its own span for each message that it builds.
+    var appRecordsSpans: Bool { configuration.python?.manifest.isInstrumented == true }
+
     /// For a program that has a process with the app already.
     package func setAppSender(_ sender: AppSender) {
         attachments.one(AppSenderSlot.init).sender.withLock { $0 = sender }
@@ -58,7 +61,9 @@ extension Celery {
         try await publisher.perform(timeout: timeout ?? configuration.broker.publishTimeout) { _ in }
         let own = try await SendSpans.during { spans in
             var drafts = drafts
-            for place in drafts.indices { spans?.begin(&drafts[place], routingKey: queues[place]) }
+            for place in drafts.indices where !appRecordsSpans || given[drafts[place].id] == nil {
+                spans?.begin(&drafts[place], routingKey: queues[place])
+            }
             let calls = zip(drafts, queues).map { draft, queue -> AppCall? in
                 guard let options = given[draft.id], case .values(let args, let kwargs) = draft.arguments else {
                     return nil

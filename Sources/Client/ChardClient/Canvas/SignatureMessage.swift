@@ -37,9 +37,10 @@ struct SignatureMessage {
         try Self.set(signature.options, on: &draft)
         let (exchange, key) = Self.route(signature, own, celery, builtinsQueue, fallbackAgent: draft.rootID ?? id)
         try prepare(&draft, key)
-        spans?.begin(&draft, exchange: exchange, routingKey: key)
+        let isBuiltByApp = celery.appSender?.builds(signature.task) == true
+        if !isBuiltByApp || !celery.appRecordsSpans { spans?.begin(&draft, exchange: exchange, routingKey: key) }
         publication = try celery.publication(of: draft, exchange: exchange, routingKey: key, now: now)
-        if celery.appSender?.builds(signature.task) == true {
+        if isBuiltByApp {
             appCall = AppCall(signature, draft, queue: exchange.isEmpty ? key : nil, parentPriority: parentPriority)
         }
         // A detour ends at the default exchange; what goes elsewhere waits where it arrives.

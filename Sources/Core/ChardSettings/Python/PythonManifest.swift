@@ -19,10 +19,10 @@ package struct PythonManifest: Sendable, Equatable {
     package struct Container: Sendable {
         /// The bytes of the main process after the import. Nil without a memory limit.
         package var appSize: Int?
-        /// The default number of children and a line for the log, if the limits have lowered that number.
+        /// The default number of children and a line for the log, if the container has limits that matter.
         package var concurrency: Int?
         package var note: String?
-        /// The number that Celery would have started instead.
+        /// The number that Celery would have started.
         package var celeryConcurrency: Int?
         package var guardsMemory: Bool
     }
@@ -70,6 +70,8 @@ package struct PythonManifest: Sendable, Equatable {
     /// Whether the app uses steps or checkpoints, and `celery worker` would look for them in its result backend.
     var stepsFollowBackend: Bool { value["steps_follow_backend"]?.boolValue ?? false }
     var sharesBackend: Bool { value["shares_backend"]?.boolValue ?? false }
+    /// Whether the import has turned on OpenTelemetry's instrumentation of Celery.
+    package var isInstrumented: Bool { value["is_instrumented"]?.boolValue ?? false }
     /// The signals of Celery's main process that have receivers.
     package var signals: Set<String> { Set(strings("signals")) }
     /// The names of the app's own control commands.

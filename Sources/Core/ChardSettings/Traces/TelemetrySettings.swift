@@ -27,10 +27,23 @@ public struct TelemetrySettings: Sendable {
             }
         timeout = otlp.duration(ConfigKeys.OTLP.timeout, in: .milliseconds(100) ... .seconds(600)) ?? timeout
         headers = Self.headers(otlp)
-        let urlKey = otlp.has(ConfigKeys.OTLP.tracesURL) ? ConfigKeys.OTLP.tracesURL : ConfigKeys.OTLP.url
-        client = otlp.httpClient(urlKey, url: tracesURL)
         service = reader.text(keys.service)?.text ?? service
+        let switches = TelemetrySwitches(reader.context)
         sample = Self.share(reader) ?? sample
+        if switches.samplesNoNewTraces { sample = 0 }
+        let urlKey = otlp.has(ConfigKeys.OTLP.tracesURL) ? ConfigKeys.OTLP.tracesURL : ConfigKeys.OTLP.url
+        let endpoint = otlp.text(urlKey)
+        let isWanted = endpoint != nil && !switches.isOff
+        let fromVariable = endpoint.flatMap { $0.isFromFile ? nil : URL(string: $0.text) }
+        let obstacle = isWanted ? switches.obstacle(endpoint: fromVariable) : nil
+        if !isWanted || obstacle != nil { tracesURL = nil }
+        client = otlp.httpClient(urlKey, url: tracesURL)
+        // These variables belong to the app too, so they must not stop its worker.
+        let problem = reader.context.takeProblems(ofVariables: "OTEL_").first
+        if isWanted, let reason = obstacle ?? problem?.description {
+            tracesURL = nil
+            reader.context.warning("Chard exports no spans of its own: \(reason)")
+        }
     }
 
     private static func url(_ key: ConfigKey, _ reader: SettingsReader) -> String? {
@@ -41,7 +54,7 @@ public struct TelemetrySettings: Sendable {
             reader.problem("must be a URL such as http://jaeger:4318", key, at: value)
             return nil
         }
-        if url.port == 4317 {
+        if url.port == 4317, value.isFromFile {
             reader.context.warning(
                 "\(value.source): port 4317 is for OTLP over gRPC; Chard uses HTTP, usually on port 4318"
             )

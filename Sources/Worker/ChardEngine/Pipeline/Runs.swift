@@ -71,7 +71,8 @@ package final class Runs: EngineComponent {
     // MARK: Traces
 
     func beginSpan(of run: TaskRun) {
-        let span = RunSpan(run, hostname: nodename)
+        let isApps = run.known.rules.isPython && python?.pool.isInstrumented.load(ordering: .relaxed) == true
+        let span = RunSpan(run, hostname: nodename, isRecordedByApp: isApps)
         run.state.withLock { $0.span = span }
     }
 

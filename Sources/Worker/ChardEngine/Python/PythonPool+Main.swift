@@ -150,6 +150,7 @@ extension PythonPool {
         let (isCurrent, host) = state.withLock { ($0.main === main, $0.host) }
         switch name {
         case "ready":
+            if arguments["is_instrumented"]?.boolValue == true { isInstrumented.store(true, ordering: .relaxed) }
             main.state.withLock { $0.isReady = true }
             state.withLock { state in
                 for role in PythonRole.allCases where state.main === main { state[role].isHeld = false }

@@ -55,6 +55,8 @@ package final class PythonPool: Sendable {
     let settings: WorkerSettings
     let logger: Logger
     let state: Mutex<State>
+    /// Whether a process has reported that the app records its own span for each run.
+    let isInstrumented = Atomic<Bool>(false)
     private let lastJob = Atomic<UInt32>(0)
 
     /// Nil unless the worker runs a Python app.
@@ -156,7 +158,9 @@ package final class PythonPool: Sendable {
             return discard(id, role)
         }
         switch report {
-        case .ready: becameReady(id, role)
+        case .ready:
+            if number == 1 { isInstrumented.store(true, ordering: .relaxed) }
+            becameReady(id, role)
         case .finished: finished(id, role)
         case .signalled: signalled(id, during: number)
         case .end:

@@ -4,28 +4,36 @@ import Tracing
 /// The span `run/NAME` of one run of a task, with the attributes that OpenTelemetry's instrumentation of Celery gives it
 /// (`opentelemetry/instrumentation/celery/__init__.py`, `utils.py`).
 final class RunSpan: Sendable {
-    private let span: any Tracing.Span
+    /// Nil if the Python app records the span.
+    private let span: (any Tracing.Span)?
+    /// What the task calls and sends belongs to this.
+    let context: ServiceContext
 
     /// Begins it, as a child of the span that sent the message.
-    init(_ run: TaskRun, hostname: String) {
+    init(_ run: TaskRun, hostname: String, isRecordedByApp: Bool) {
         let message = run.message
         var parent = ServiceContext.topLevel
         InstrumentationSystem.instrument.extract(message, into: &parent, using: MessageExtractor())
-        span = InstrumentationSystem.tracer.startSpan("run/\(message.task)", context: parent, ofKind: .consumer)
+        guard !isRecordedByApp else {
+            span = nil
+            context = parent
+            return
+        }
+        let span = InstrumentationSystem.tracer.startSpan("run/\(message.task)", context: parent, ofKind: .consumer)
         if span.isRecording { span.attributes = Self.attributes(message, hostname: hostname) }
+        self.span = span
+        context = span.context
     }
-
-    /// What the task calls and sends belongs to this.
-    var context: ServiceContext { span.context }
 
     /// The trace's id as 32 digits; nil when it is not recorded, or the program's own tracer does not use W3C's headers.
     var traceID: String? {
-        guard span.isRecording else { return nil }
-        let parent = TraceHeaders(span.context).entries.first { $0.name == "traceparent" }?.value
-        return parent.flatMap { $0.utf8.count >= 55 ? String($0.dropFirst(3).prefix(32)) : nil }
+        guard let parent = TraceHeaders(context).entries.first(where: { $0.name == "traceparent" })?.value,
+            parent.utf8.count >= 55, span?.isRecording ?? parent.hasSuffix("-01")
+        else { return nil }
+        return String(parent.dropFirst(3).prefix(32))
     }
 
-    func end() { span.end() }
+    func end() { span?.end() }
 
     private static func attributes(_ message: TaskMessage, hostname: String) -> SpanAttributes {
         let info = message.deliveryInfo
@@ -52,7 +60,7 @@ final class RunSpan: Sendable {
     // MARK: The outcome
 
     func record(_ outcome: Outcome) {
-        guard span.isRecording else { return }
+        guard let span, span.isRecording else { return }
         switch outcome {
         case .succeeded: set("SUCCESS")
         case .failed(let exception, let traceback):
@@ -79,15 +87,15 @@ final class RunSpan: Sendable {
         }
     }
 
-    private func set(_ state: String) { span.attributes["celery.state"] = state }
+    private func set(_ state: String) { span?.attributes["celery.state"] = state }
 
-    private func fail(_ text: String) { span.setStatus(SpanStatus(code: .error, message: text)) }
+    private func fail(_ text: String) { span?.setStatus(SpanStatus(code: .error, message: text)) }
 
     private func record(_ exception: ExceptionRecord, _ traceback: String) {
         let attributes: SpanAttributes = [
             "exception.type": .string(exception.className), "exception.message": .string(exception.pythonString),
             "exception.stacktrace": .string(traceback),
         ]
-        span.addEvent(SpanEvent(name: "exception", attributes: attributes))
+        span?.addEvent(SpanEvent(name: "exception", attributes: attributes))
     }
 }

@@ -1,0 +1,48 @@
+import Foundation
+
+/// OpenTelemetry's variables that decide whether and how spans are exported
+/// (https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/).
+///
+/// They are meant for the app's own SDK too, so a value that Chard cannot follow is never an error.
+struct TelemetrySwitches {
+    private let context: SettingsContext
+
+    init(_ context: SettingsContext) { self.context = context }
+
+    var isOff: Bool {
+        choice("OTEL_SDK_DISABLED", among: ["true", "false"]) == "true" || exporters == ["none"]
+            || sampler == "always_off"
+    }
+
+    var samplesNoNewTraces: Bool { sampler == "parentbased_always_off" }
+
+    /// Why Chard cannot export as the variables ask. Nil if it can.
+    ///
+    /// - Parameter endpoint: Nil if the URL is from queues.yaml, to which the protocol variables do not apply.
+    func obstacle(endpoint: URL?) -> String? {
+        guard exporters.contains("otlp") || exporters.contains("otlp_proto_http") else {
+            return "OTEL_TRACES_EXPORTER does not name otlp, which is Chard's only exporter"
+        }
+        guard let endpoint else { return nil }
+        for name in ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"] {
+            guard let chosen = choice(name, among: ["http/protobuf", "http/json", "grpc"]) else { continue }
+            return chosen == "http/protobuf" ? nil : "\(name) is \(chosen), and Chard has only http/protobuf"
+        }
+        // Python's SDK uses gRPC if no protocol is set.
+        return endpoint.port == 4317 ? "port 4317 is for gRPC, and Chard has only http/protobuf" : nil
+    }
+
+    private var exporters: [String] { (value("OTEL_TRACES_EXPORTER") ?? "otlp").split(separator: ",").map(\.trimmed) }
+
+    private var sampler: String? { value("OTEL_TRACES_SAMPLER") }
+
+    private func value(_ name: String) -> String? { context.variable(name)?.trimmed.lowercased() }
+
+    /// An invalid value counts as unset.
+    private func choice(_ name: String, among known: [String]) -> String? {
+        guard let value = value(name) else { return nil }
+        if known.contains(value) { return value }
+        context.warning("\(name) is ignored, because it is not one of \(known.joined(separator: ", "))")
+        return nil
+    }
+}
