@@ -24,6 +24,8 @@ pytestmark = pytest.mark.chard
 PYTHONS = {"5.3": str(ROOT / ".run" / "celery-5.3-venv" / "bin" / "python"), "5.7": sys.executable}
 if "CHARD_TEST_PYTHON" in os.environ:
     PYTHONS = {"5.7": os.environ["CHARD_TEST_PYTHON"]}
+#: Has Sentry and OpenTelemetry, with the newest Celery.
+ADD_ONS_PYTHON = str(ROOT / ".run" / "apps-venv" / "bin" / "python")
 CASES = [case for name, (_, *axes) in SCENARIOS.items() for case in product([name], *axes, ["rabbitmq"])]
 CASES += [(name, pool, "5.7", "redis") for name, pool in ON_REDIS]
 
@@ -35,14 +37,14 @@ def rabbitmq(services):
 
 
 @pytest.fixture
-def runs(request, tmp_path, new_redis, pool, celery, broker):
+def runs(request, tmp_path, new_redis, scenario, pool, celery, broker):
     def servers():
         """The URLs of the broker and the backend. All workers of one Redis would share its `unacked`."""
         if broker == "redis":
             return [new_redis().url] * 2
         return request.getfixturevalue("rabbitmq"), request.getfixturevalue("backend_url")
 
-    python = PYTHONS[celery]
+    python = ADD_ONS_PYTHON if scenario == "add_ons" else PYTHONS[celery]
     environment = {**clean_environment(), "CHARD_PYTHON": python, "C_FORCE_ROOT": "1"}
     # The script, because HUP cannot restart `python -m celery`.
     commands = {"celery": [python, os.path.join(os.path.dirname(python), "celery")], "chard": [CHARD]}

@@ -29,7 +29,7 @@ def only_in_chard(*lines):
 PREFORK, WITHOUT_CHILDREN = ("prefork",), ("solo", "threads", "gevent")
 OLDEST, NEWEST = ("5.3",), ("5.7",)
 ENDINGS, COLD = ["endings"], ["cold_shutdown"]
-FORKING = [name for name in SCENARIOS if name not in ("import_fails", "setup_receiver_exits")]
+FORKING = [name for name in SCENARIOS if name not in ("import_fails", "setup_receiver_exits", "add_ons")]
 INVALID = ["undecodable", "disallowed content", "not a task"]
 
 FAILURE_HANDLERS = ["+ main on_failure", "+ main after_return"]
@@ -176,7 +176,7 @@ ROWS = {
         ),
     ],
     "HUP": [
-        Allowed(["own_handlers"], ["worker"], only_in_chard("import import_modules atexit")),
+        Allowed(["own_handlers"], ["worker"], only_in_chard("atexit")),
     ],
     "The exit status after a cold shutdown": [
         Allowed([*COLD, "soft_shutdown", "remapped_term"], ["worker"], ["final exit.status: 0 -> 1"]),

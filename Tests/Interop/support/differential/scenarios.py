@@ -3,9 +3,11 @@
 Starting a worker costs most, so a scenario has as many cases as can share one.
 """
 
+from contextlib import closing
 from datetime import UTC, datetime
 from signal import SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2
 
+from ..otlp import Collector
 from ..waiting import stays
 
 POOLS = ("prefork", "solo", "threads", "gevent")
@@ -235,6 +237,26 @@ def lost_connection(run):
     run.wait_for("ConsumerStep.start", count=2)
     run.control("shutdown", reply=False)
     run.finish()
+
+
+@scenario("prefork", celery=["5.7"])
+def add_ons(run):
+    """Compares only what Sentry, OpenTelemetry and the app's collector get. `endings` compares the rest."""
+    with closing(Collector()) as collector:
+        dsn = collector.url.replace("//", "//key@") + "/1"
+        start(run, "-I", "probe_add_ons", variables={"OTEL_EXPORTER_OTLP_ENDPOINT": collector.url, "PROBE_DSN": dsn})
+        run.send("success", "succeed", callbacks=[run.callback("callback")])
+        run.send("failure", "fail")
+        run.send("retry", "retry_once")
+        for name in "callback", "retry":
+            run.wait_for_state(name, "SUCCESS")
+        exceed_limit(run, "soft limit", "wait", {"prefork"}, soft_time_limit=TIME_LIMIT)
+        exceed_limit(run, "hard limit", "hang", {"prefork"}, time_limit=TIME_LIMIT)
+        lose_child(run, "crash", "crash", "early", "FAILURE")
+        stop(run)
+        run.observed = [{"event": f"exported {span.name}", "task": None, "details": {}} for span in collector.spans]
+    assert run.count("span", "success") and run.count("sentry ValueError", "failure")
+    run.ignored = {one["event"] for one in run.events() if not one["event"].startswith(("span", "sentry"))}
 
 
 # Signals
