@@ -54,6 +54,15 @@ def test_a_hard_limit_fails_the_task_once(scene, late):
     scene.assert_failed_once(TimeLimitExceeded)
 
 
+def test_a_hard_limit_is_logged_with_its_exception(scene: Scene, caplog: pytest.LogCaptureFixture) -> None:
+    scene.endings.hard_limit(scene.message, 5, False)
+    errors = [one for one in caplog.records if one.levelname == "ERROR"]
+    assert [(one.name, one.msg, one.exc_info and one.exc_info[0]) for one in errors] == [
+        ("celery.worker.request", "Task handler raised error: %r", TimeLimitExceeded),
+        ("celery.worker.request", "Hard time limit (%ss) exceeded for %s[%s]", None),
+    ]
+
+
 def test_a_hard_limit_is_logged_once_during_an_outage(scene, caplog, monkeypatch):
     with monkeypatch.context() as outage:
         outage.setattr(type(scene.app.backend), "store_result", Mock(side_effect=ConnectionError))
@@ -61,7 +70,7 @@ def test_a_hard_limit_is_logged_once_during_an_outage(scene, caplog, monkeypatch
             with pytest.raises(ConnectionError):
                 scene.endings.hard_limit(scene.message, 5, False)
     scene.endings.hard_limit(scene.message, 5, False)
-    assert caplog.text.count("Hard time limit") == 1
+    assert caplog.text.count("Hard time limit") == caplog.text.count("Task handler raised error") == 1
     scene.assert_failed_once(TimeLimitExceeded)
     # A later message with the same ID has its own line.
     scene.endings.hard_limit(scene.message, 5, False)

@@ -59,6 +59,9 @@ class Endings:
         request, error = recorded.request, TimeLimitExceeded(limit)
         text = f"Traceback (most recent call last):\n{stack}{''.join(traceback.format_exception_only(error))}"
         with _running(request, acks_late=late):
+            if pool_name(self._worker) == "prefork" and request.id not in self._unstored:
+                # Celery's prefork pool logs this in `on_failure`, which would also run the errbacks a second time.
+                logger.error("Task handler raised error: %r", error, exc_info=_info(error).exc_info)
             with _storing_traceback(request, text), _logging_limit_once(request.id, self._unstored):
                 request.on_timeout(False, limit)
             if stack:
