@@ -1,10 +1,9 @@
 """Finds out whether the app records its own spans, so that the worker adds no second ones."""
 
-import sys
+from celery import signals
 
 
 def is_instrumented() -> bool:
-    """Whether OpenTelemetry's instrumentation of Celery is turned on in this process."""
-    instrumentor = getattr(sys.modules.get("opentelemetry.instrumentation.celery"), "CeleryInstrumentor", None)
-    # Creating the singleton would run its `__init__` again.
-    return bool(getattr(getattr(instrumentor, "_instance", None), "is_instrumented_by_opentelemetry", False))
+    """Whether OpenTelemetry's instrumentation of Celery is turned on in this process. Its receivers are not weak."""
+    modules = (str(getattr(receiver, "__module__", "")) for _, receiver in signals.task_prerun.receivers)
+    return any(module.startswith("opentelemetry.instrumentation.celery") for module in modules)

@@ -1,7 +1,7 @@
 """Adds Sentry and OpenTelemetry to the probe app as their guides do, and records the events and spans that they get."""
 
+import logging
 import os
-import re
 from typing import Any
 
 import sentry_sdk
@@ -10,6 +10,7 @@ from opentelemetry import trace
 from opentelemetry.instrumentation.celery import CeleryInstrumentor
 from opentelemetry.sdk.trace import ReadableSpan, SpanProcessor, TracerProvider
 from probe import record
+from sentry_sdk.integrations.logging import LoggingIntegration
 
 #: These name a process or a time.
 VARYING = {"celery.hostname", "celery.origin", "celery.reply_to", "celery.eta"}
@@ -40,17 +41,18 @@ def start_tracing(**_: Any) -> None:
 
 def record_event(event: dict[str, Any], _: Any) -> None:
     exceptions = [one["type"] for one in event.get("exception", {}).get("values", [])]
-    message = re.sub(r"pid:\d+", "pid", event.get("logentry", {}).get("formatted", ""))
     record(
-        f"sentry {exceptions[-1] if exceptions else 'message'}",
+        f"sentry {exceptions[-1] if exceptions else event.get('logger')}",
         event.get("tags", {}).get("celery_task_id"),
         level=event["level"],
         logger=event.get("logger"),
-        message=message,
+        message=event.get("logentry", {}).get("formatted"),
         exceptions=exceptions,
         transaction=event.get("transaction"),
         job=event.get("extra", {}).get("celery-job"),
     )
 
 
-sentry_sdk.init(os.environ["PROBE_DSN"], before_send=record_event, send_default_pii=True)
+# The default before sentry-sdk 3: logged errors become events.
+logged_errors = LoggingIntegration(event_level=logging.ERROR)
+sentry_sdk.init(os.environ["PROBE_DSN"], before_send=record_event, integrations=[logged_errors])

@@ -178,6 +178,9 @@ ROWS = {
     "HUP": [
         Allowed(["own_handlers"], ["worker"], only_in_chard("atexit")),
     ],
+    "The log line about a child's exit": [
+        Allowed(["add_ons"], ["worker"], ["- main sentry multiprocessing"] * 2),
+    ],
     "The exit status after a cold shutdown": [
         Allowed([*COLD, "soft_shutdown", "remapped_term"], ["worker"], ["final exit.status: 0 -> 1"]),
     ],

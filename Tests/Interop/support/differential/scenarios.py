@@ -243,6 +243,7 @@ def lost_connection(run):
 def add_ons(run):
     """Compares only what Sentry, OpenTelemetry and the app's collector get. `endings` compares the rest."""
     with closing(Collector()) as collector:
+        collector.on("/api/1/envelope/", (200, b""))
         dsn = collector.url.replace("//", "//key@") + "/1"
         start(run, "-I", "probe_add_ons", variables={"OTEL_EXPORTER_OTLP_ENDPOINT": collector.url, "PROBE_DSN": dsn})
         run.send("success", "succeed", callbacks=[run.callback("callback")])
