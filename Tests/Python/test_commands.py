@@ -101,6 +101,23 @@ def test_limits_that_celery_ignores_are_named_at_startup(describe, arguments, so
     ]
 
 
+ASYNC_RECEIVERS = """
+from celery import signals
+async def audit(**_): ...
+class Cache:
+    async def warm(self, **_): ...
+cache = Cache()
+signals.task_prerun.connect(audit, weak=False)
+signals.worker_ready.connect(cache.warm)
+signals.task_postrun.connect(lambda **_: None, weak=False)
+"""
+
+
+def test_async_receivers_are_named_at_startup(describe):
+    first, second = (note for note in describe("worker", ASYNC_RECEIVERS)["notes"] if "never runs" in note)
+    assert "audit of task_prerun" in first and "Cache.warm of worker_ready" in second
+
+
 def test_sys_exit_during_the_import_keeps_its_status(tmp_path):
     loaded = Loaded(tmp_path, "check", "raise SystemExit(7)")
     assert (loaded.manifest, loaded.finish()) == ({"exits": True}, 7)

@@ -1,9 +1,12 @@
 """Finds the extensions of Celery's worker that need a part of it that Chard lacks."""
 
 import functools
+import inspect
+import weakref
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from celery import signals
 from celery.utils.imports import qualname, symbol_by_name
 from celery.worker.request import Request
 
@@ -66,11 +69,24 @@ def _problems(worker: Any) -> Iterator[str]:
 
 def notes(worker: Any, pool: str) -> Iterator[str]:
     yield from _enforced_limits(worker, pool)
+    yield from _async_receivers()
     # Hooks that are never called, although the rest of their class works.
     for kind in sorted({request_class(task) for task in worker.app.tasks.values()}, key=qualname):
         for method in ("execute_using_pool", "execute", "revoked", "terminate"):
             if getattr(kind, method) is not getattr(Request, method):
                 yield f"{qualname(kind)}.{method} is not called: Chard starts and stops tasks itself"
+
+
+def _async_receivers() -> Iterator[str]:
+    """Celery drops a receiver's coroutine. Python warns only when the signal is sent, and apps may filter that."""
+    for name, signal in vars(signals).items():
+        for _, connected in getattr(signal, "receivers", None) or ():
+            receiver = connected() if isinstance(connected, weakref.ref) else connected
+            if inspect.iscoroutinefunction(receiver):
+                yield (
+                    f"the receiver {qualname(receiver)} of {name} never runs, because Celery does not await it; "
+                    "make it an ordinary function, or use @lifespan or an async handler such as on_success"
+                )
 
 
 def _enforced_limits(worker: Any, pool: str) -> Iterator[str]:
