@@ -18,7 +18,6 @@ from chard_worker._runtime import (  # noqa: F401
     async_tasks,
     celery_worker,
     orm_connections,
-    sql_state,
     started_work,
     task_kinds,
 )
@@ -316,7 +315,7 @@ def test_a_task_class_can_run_the_coroutine_in_its_own_way(app, base):
 
 
 def test_no_connection_is_granted_beyond_djangos_pool(monkeypatch):
-    monkeypatch.setattr(orm_connections, "_install", lambda: None)
+    monkeypatch.setattr(orm_connections, "install", lambda: None)
     monkeypatch.setattr(orm_connections, "_STUCK_SECONDS", 0)
     warnings = queue.SimpleQueue()
     monkeypatch.setattr(orm_connections.logger, "warning", lambda text, *values: warnings.put(text % values))
@@ -331,10 +330,21 @@ def test_no_connection_is_granted_beyond_djangos_pool(monkeypatch):
     assert last.is_held
 
 
-STATELESS = ["SELECT 1;", "select count(*) from a where b in (1) and c @> %s", 'INSERT INTO shop."a" (b) VALUES (%s)']
-STATEFUL = ["SET a = 1", "select pg_advisory_lock (1)", "SELECT * FROM login(7)", "select 1; set a = 1", b"select 1"]
-STATEFUL += ["SELECT @a := 1", "SELECT 1 INTO TEMP a", 'select "set_config"(1)', "INSERT INTO a SELECT nextval('b')"]
+def test_a_task_lasts_until_the_call_that_its_own_timeout_has_left(app):
+    events = []
+    started = threading.Event()
+    release = threading.Event()
 
+    def work():
+        started.set()
+        events.append(release.wait(30))
 
-def test_only_plain_sql_counts_as_leaving_no_state():
-    assert [one for one in STATELESS + STATEFUL if sql_state.leaves_no_state(one)] == STATELESS
+    @app.task
+    async def job():
+        call = asyncio.get_running_loop().run_in_executor(None, work)
+        started.wait(30)
+        call.cancel()
+        asyncio.get_running_loop().call_later(0.05, release.set)
+        return 42
+
+    assert job.apply().get() == 42 and events == [True]

@@ -1,9 +1,12 @@
 """`apps/async_shop/suite.py` under each worker and in tests, and what only Chard's pool of async tasks promises."""
 
+import contextlib
 import re
 import signal
+import sqlite3
 import subprocess
 
+import psycopg
 import pytest
 import redis
 from billiard.exceptions import SoftTimeLimitExceeded, TimeLimitExceeded
@@ -91,9 +94,12 @@ import django
 from asgiref.sync import sync_to_async
 from django.conf import settings
 from django.db import connection, transaction
+from django.db.backends.signals import connection_created
+from django.db.migrations.recorder import MigrationRecorder
 
 settings.configure(DATABASES={{"default": {database!r}}})
 django.setup()
+connection_created.connect(lambda **_: note("connected"), weak=False)
 
 @sync_to_async
 def sql(*statements):
@@ -105,7 +111,7 @@ def sql(*statements):
 
 @app.task(name="sql")
 async def run(*statements, holds=None):
-    value = await sql(*statements)
+    value = await (sql(*statements) if statements else MigrationRecorder.Migration.objects.acount())
     note("queried", holds)
     while holds and not is_open(holds):
         await asyncio.sleep(0.02)
@@ -114,6 +120,22 @@ async def run(*statements, holds=None):
 @app.task(name="occupy")
 async def occupy():
     await sync_to_async(lambda: (connection.cursor(), note("occupied"), gate()))()
+
+@sync_to_async
+def write(number, holds):
+    with transaction.atomic():
+        connection.cursor().execute("INSERT INTO orders VALUES (%s)", [number])
+        note("writing", number)
+        gate(holds)
+        connection.cursor().execute("INSERT INTO orders VALUES (%s)", [number])
+
+@app.task(name="order")
+async def order():
+    try:
+        await write(1, "order")
+    finally:
+        note("cleaning")
+        await write(2, "cleanup")
 
 class Atomic(Task):
     def __call__(self, *args):
@@ -127,10 +149,30 @@ async def atomic(statement, fails):
 """
 
 
-def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(proj):
-    database = {"ENGINE": "django.db.backends.sqlite3", "NAME": str(proj.folder / "shop.db")}
-    proj.write(DJANGO.format(database=database)).start("-c", "1", CHARD_PYTHON=PYTHON)
+def sqlite(proj):
+    return {"ENGINE": "django.db.backends.sqlite3", "NAME": str(proj.folder / "shop.db")}
+
+
+def postgres(services):
+    login = conninfo_to_dict(services.url("postgres1"))
+    return {"ENGINE": "django.db.backends.postgresql", "NAME": login.pop("dbname"), "OPTIONS": login}
+
+
+def start_on_sqlite(proj, pool):
+    proj.write(DJANGO.format(database=sqlite(proj)))
+    worker = proj.start("-P", pool, "-c", "20" if pool == "gevent" else "1", CHARD_PYTHON=PYTHON)
     proj.call("sql", "CREATE TABLE orders (id)")
+    return worker
+
+
+def orders(proj):
+    with contextlib.closing(sqlite3.connect(proj.folder / "shop.db", timeout=WAIT)) as database:
+        return [number for (number,) in database.execute("SELECT id FROM orders")]
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(proj, pool):
+    start_on_sqlite(proj, pool)
     results = [proj.send("sql", "SELECT count(*) FROM orders", "INSERT INTO orders VALUES (1)") for _ in range(20)]
     assert [ended(one).state for one in results] == ["SUCCESS"] * 20
     states = [ended(proj.send("atomic", "INSERT INTO orders VALUES (2)", fails)).state for fails in (False, True)]
@@ -143,14 +185,63 @@ def test_concurrent_transactions_work_on_sqlite_and_so_does_one_around_the_task(
     assert waiting.get(WAIT) == 1, "waiting for another task's call uses no time"
 
 
-def test_only_a_changed_session_keeps_its_connection_and_waiting_for_one_uses_no_time(proj, services):
-    login = conninfo_to_dict(services.url("postgres1"))
-    database = {"ENGINE": "django.db.backends.postgresql", "NAME": login.pop("dbname"), "OPTIONS": login}
-    proj.write(DJANGO.format(database=database), chard_async_connections=1).start("-c", "1", CHARD_PYTHON=PYTHON)
-    proj.send("sql", "SELECT count(*) FROM pg_class", kwargs={"holds": "gate"})
+@pytest.mark.parametrize("pool", ["prefork", "threads", "gevent"])
+def test_a_terminated_tasks_transaction_and_its_long_cleanup_keep_their_writes(proj, pool):
+    start_on_sqlite(proj, pool)
+    stopped = proj.send("order")
+    proj.noted("writing")
+    stopped.revoke(terminate=True)
+    proj.noted("cleaning")
+    # Beyond the 10 s after which a child is replaced.
+    stays(lambda: orders(proj) == [], 12)
+    proj.open("order")
+    proj.open("cleanup")
+    eventually(lambda: orders(proj) == [1, 1, 2, 2])
+
+
+@pytest.mark.parametrize("pool", ["prefork", "gevent"])
+def test_a_terminated_tasks_call_that_never_ends_does_not_keep_sqlites_thread(proj, pool):
+    start_on_sqlite(proj, pool)
+    stopped = proj.send("occupy")
+    proj.noted("occupied")
+    waiting = proj.send("sql", "SELECT 1")
+    stays(lambda: waiting.state == "PENDING", 0.5)
+    stopped.revoke(terminate=True)
+    assert waiting.get(WAIT) == 1
+
+
+@pytest.mark.parametrize("engine", ["sqlite", "postgres", "postgres in a slot"])
+def test_a_connection_serves_as_many_tasks_as_celery_db_reuse_max(proj, services, engine):
+    source = DJANGO.format(database=sqlite(proj) if engine == "sqlite" else postgres(services))
+    if "slot" in engine:
+        source = source.replace('name="sql"', 'name="sql", chard={"async": False}')
+    proj.write(f"{source}\napp.conf.CELERY_DB_REUSE_MAX = 3").start("-c", "1", CHARD_PYTHON=PYTHON)
+    assert [proj.call("sql", "SELECT 1") for _ in range(7)] == [1] * 7
+    assert len(proj.notes("connected")) == 3
+
+
+def test_waiting_tasks_reuse_connections_and_a_broken_one_is_replaced(proj, services):
+    source = DJANGO.format(database=postgres(services)) + "app.conf.CELERY_DB_REUSE_MAX = 1000"
+    proj.write(source, chard_async_connections=2).start("-c", "1", CHARD_PYTHON=PYTHON)
+    results = [proj.send("sql", "SELECT pg_backend_pid()") for _ in range(30)]
+    sessions = {one.get(WAIT) for one in results}
+    assert len(sessions) <= 2
+    with psycopg.connect(services.url("postgres1")) as database:
+        for session in sessions:
+            database.execute("SELECT pg_terminate_backend(%s, 30000)", [session])
+    assert proj.call("sql", "SELECT pg_backend_pid()") not in sessions
+
+
+def test_only_a_task_with_its_own_sql_keeps_its_connection_and_waiting_for_one_uses_no_time(proj, services):
+    proj.write(DJANGO.format(database=postgres(services)), chard_async_connections=1)
+    worker = proj.start("-c", "1", CHARD_PYTHON=PYTHON)
+    with psycopg.connect(services.url("postgres1")) as database:
+        database.execute("CREATE TABLE IF NOT EXISTS django_migrations (id int)")
+    proj.send("sql", kwargs={"holds": "gate"})
     proj.noted("queried")
     proj.send("sql", "SELECT set_config('search_path', 'a', false)", kwargs={"holds": "session"})
     proj.noted("queried", 2)
+    assert "another one is opened" not in worker.log()
     waiting = proj.send("sql", "SHOW search_path", time_limit=2)
     stays(lambda: waiting.state == "PENDING", 2.5)
     proj.open("session")
@@ -162,8 +253,7 @@ def test_only_a_changed_session_keeps_its_connection_and_waiting_for_one_uses_no
 
 
 def test_a_task_has_the_tenant_that_a_receiver_has_chosen(proj, services):
-    login = conninfo_to_dict(services.url("postgres1"))
-    database = {"ENGINE": "django_tenants.postgresql_backend", "NAME": login.pop("dbname"), "OPTIONS": login}
+    database = {**postgres(services), "ENGINE": "django_tenants.postgresql_backend"}
     source = DJANGO.format(database=database).replace("DATABASES", "INSTALLED_APPS=APPS, DATABASES")
     receiver = "signals.task_prerun.connect(lambda task_id, **_: connection.set_schema(task_id), weak=False)"
     proj.write(f"APPS = ['django.contrib.contenttypes']\n{source}\n{receiver}").start("-c", "1", CHARD_PYTHON=PYTHON)
@@ -177,6 +267,7 @@ import subprocess
 def write(name):
     note("began", name, os.getpid())
     gate(name)
+    note("written", name)
 
 async def follow(name):
     while not is_open(name + " subtask"):
@@ -184,18 +275,18 @@ async def follow(name):
 
 @app.task(name="export", chard={"concurrency": 1})
 async def export(name):
-    if name != "soft_time_limit":
-        note("program", subprocess.Popen(["sleep", "600"]).pid)
+    note("program", subprocess.Popen(["sleep", "600"]).pid)
     subtask = asyncio.create_task(follow(name))
     await asyncio.to_thread(write, name)
 
-@app.task(name="in_slot", chard={"async": False})
-async def in_slot():
-    await asyncio.to_thread(write, "slot")
+async def upload(name):
+    try:
+        await asyncio.to_thread(write, name)
+    finally:
+        note("cancelled", name)
 
-@app.task(name="in_loop")
-async def in_loop(name):
-    await asyncio.to_thread(write, name)
+in_slot = app.task(name="in_slot", chard={"async": False})(upload)
+in_loop = app.task(name="in_loop")(upload)
 
 @app.task(name="neighbour")
 async def neighbour(name):
@@ -209,9 +300,11 @@ async def neighbour(name):
 def test_a_slot_stays_taken_until_the_work_of_a_stopped_task_has_ended(proj):
     proj.write(LEAVES_WORK).start("-c", "1")
     proj.open("open")
-    ways = {"time_limit": TimeLimitExceeded, "soft_time_limit": SoftTimeLimitExceeded, "terminate": None}
+    ways = {"time_limit": TimeLimitExceeded, "terminate": None}
     results = [proj.send("export", name, **({name: 3} if error else {})) for name, error in ways.items()]
-    for count in range(1, 4):
+    following = proj.send("export", "last")
+    proj.open("last")
+    for count in range(1, 3):
         name, child = proj.noted("began", count)[-1]
         result = results[list(ways).index(name)]
         if name == "terminate":
@@ -219,10 +312,10 @@ def test_a_slot_stays_taken_until_the_work_of_a_stopped_task_has_ended(proj):
         assert ended(result).state == "REVOKED" or isinstance(result.result, ways[name])
         eventually(lambda: not any(is_alive(pid) for (pid,) in proj.notes("program")))
         assert proj.call("neighbour", "open") == child, "the child takes other tasks meanwhile"
-        # After a soft limit, a subtask may go on.
-        for work in [name] if name == "soft_time_limit" else [name, f"{name} subtask"]:
+        for work in name, f"{name} subtask":
             stays(lambda count=count: len(proj.notes("began")) == count, 0.3)
             proj.open(work)
+    assert ended(following).state == "SUCCESS"
 
 
 def test_a_child_with_a_thread_that_never_ends_is_replaced_after_its_other_tasks(proj):
@@ -239,57 +332,72 @@ def test_a_child_with_a_thread_that_never_ends_is_replaced_after_its_other_tasks
     assert proj.notes("began")[1][1] != child and not is_alive(child)
 
 
+def exceed_soft_limit(proj, task, **options):
+    """Returns the result of a task whose thread is still running, and its process."""
+    result = proj.send(task, task, soft_time_limit=2, **options)
+    eventually(lambda: [task] in proj.notes("cancelled"))
+    return result, eventually(lambda: dict(proj.notes("began")).get(task))
+
+
+@pytest.mark.parametrize(
+    ("pool", "task"), [("prefork", "in_loop"), ("prefork", "in_slot"), ("threads", "in_loop"), ("gevent", "in_loop")]
+)
+def test_a_warm_shutdown_waits_for_a_thread_that_has_outlasted_a_soft_limit(proj, pool, task):
+    worker = proj.write(LEAVES_WORK).start("-c", "1", "-P", pool)
+    result, _ = exceed_soft_limit(proj, task)
+    worker.process.terminate()
+    worker.wait_for_log("waiting for 1 running tasks")
+    stays(lambda: worker.running and result.state == "PENDING", 1)
+    proj.open(task)
+    assert worker.wait() == 0 and proj.notes("written") == [[task]]
+    assert isinstance(ended(result).result, SoftTimeLimitExceeded)
+
+
 def test_a_soft_limit_alone_does_not_end_a_thread(proj):
-    worker = proj.write(LEAVES_WORK).start("-c", "1")
+    proj.write(LEAVES_WORK).start("-c", "1")
     proj.open("open")
-    assert isinstance(ended(proj.send("export", "soft_time_limit", soft_time_limit=2)).result, SoftTimeLimitExceeded)
-    # It waits for the same 10 s.
-    in_slot = proj.send("in_slot", soft_time_limit=2)
-    worker.wait_for_log("it keeps its slot until its threads end")
-    assert isinstance(ended(in_slot).result, SoftTimeLimitExceeded), "its outcome does not wait for its thread"
+    in_loop, child = exceed_soft_limit(proj, "in_loop")
+    in_slot, _ = exceed_soft_limit(proj, "in_slot")
     following = proj.send("add", 1, 2)
-    stays(lambda: following.state == "PENDING", 0.5)
+    # Beyond the 10 s after which the child of a stopped task is replaced.
+    stays(lambda: {one.state for one in (in_loop, in_slot, following)} == {"PENDING"}, 11)
     in_slot.revoke(terminate=True)
     assert following.get(WAIT) == 3, "a termination frees the slot"
-    assert proj.call("neighbour", "open") == proj.noted("began")[0][1]
-    proj.open("soft_time_limit")
+    assert proj.call("neighbour", "open") == child
+    proj.open("in_loop")
+    assert isinstance(ended(in_loop).result, SoftTimeLimitExceeded)
 
 
-def test_a_cold_shutdown_ends_a_thread_that_has_outlasted_a_soft_limit(proj):
-    worker = proj.write(LEAVES_WORK, task_acks_late=True).start("-c", "1")
-    ended(proj.send("in_slot", soft_time_limit=2))
+@pytest.mark.parametrize("task", ["in_loop", "in_slot"])
+def test_a_cold_shutdown_ends_a_thread_that_has_outlasted_a_soft_limit(proj, task):
+    worker = proj.write(LEAVES_WORK).start("-c", "1")
+    _, child = exceed_soft_limit(proj, task)
     worker.process.send_signal(signal.SIGQUIT)
     worker.wait()
-    assert "redeliver" not in worker.log()
+    eventually(lambda: not is_alive(child))
 
 
 def test_a_hard_limit_ends_a_thread_that_has_outlasted_a_soft_limit(proj):
     proj.write(LEAVES_WORK).start("-c", "1")
-    # A child of async tasks does not stay for such a thread if another task has reached its hard limit.
-    proj.send("in_loop", "spared", soft_time_limit=2, time_limit=600)
-    proj.send("in_loop", "stopped", time_limit=5)
-    proj.noted("began", 2)
-    in_slot = proj.send("in_slot", soft_time_limit=2, time_limit=24)
-    children = {pid for _, pid in proj.noted("began", 3)}
-    ended(in_slot)
-    eventually(lambda: not any(map(is_alive, children)), timeout=60, what="the end of both children")
+    tasks = [exceed_soft_limit(proj, task, time_limit=8) for task in ("in_loop", "in_slot")]
+    assert all(isinstance(ended(result).result, TimeLimitExceeded) for result, _ in tasks)
+    eventually(lambda: not any(is_alive(child) for _, child in tasks), timeout=60, what="the end of both children")
     assert proj.call("add", 1, 2) == 3
-    assert "SoftTimeLimitExceeded" in repr(proj.client.backend.get_task_meta(in_slot.id, cache=False)["result"])
 
 
-def test_a_recycled_child_stays_for_a_thread_within_its_hard_limit(proj):
+def test_a_recycled_child_stays_for_a_thread_that_has_outlasted_a_soft_limit(proj):
     proj.write(LEAVES_WORK).start("-c", "1", "--max-tasks-per-child", "1")
     proj.open("open")
-    ended(proj.send("export", "soft_time_limit", soft_time_limit=2, time_limit=600))
-    child = proj.noted("began")[0][1]
+    _, child = exceed_soft_limit(proj, "in_loop")
     eventually(lambda: proj.call("neighbour", "open") != child, what="the next child")
     stays(lambda: is_alive(child), 1)
-    proj.open("soft_time_limit")
+    proj.open("in_loop")
     eventually(lambda: not is_alive(child), what="the end of the recycled child")
 
 
-def test_a_subtask_is_cancelled_in_the_end_if_its_process_cannot_be_replaced(proj):
-    proj.write(LEAVES_WORK).start("-P", "threads")
+@pytest.mark.parametrize("pool", ["threads", "gevent"])
+def test_a_subtask_is_cancelled_in_the_end_if_its_process_cannot_be_replaced(proj, pool):
+    proj.write(LEAVES_WORK).start("-P", pool)
     stopped = proj.send("export", "first")
     proj.noted("began")
     stopped.revoke(terminate=True)

@@ -28,6 +28,16 @@ def close_broken() -> None:
     _call(close)
 
 
+def default_is_sqlite() -> bool:
+    db = _configured()
+    return bool(db and db.connections["default"].vendor == "sqlite")
+
+
+def read_default_at_once() -> None:
+    """For this thread. A cursor of SQLite that stayed open between two calls would keep others from writing."""
+    sys.modules["django.db"].connections["default"].features.can_use_chunked_reads = False
+
+
 def tenants() -> list[tuple[str, Any, bool]] | None:
     """What django-tenants has set on this thread's connections."""
     if "django_tenants.postgresql_backend.base" not in sys.modules:
@@ -41,9 +51,13 @@ def set_tenants(chosen: list[tuple[str, Any, bool]] | None) -> None:
         sys.modules["django.db"].connections[alias].set_tenant(tenant, includes_public)
 
 
+def _configured() -> Any:
+    conf = sys.modules.get("django.conf")
+    return sys.modules.get("django.db") if conf and conf.settings.configured else None
+
+
 def _call(function: Any) -> None:
-    db, conf = sys.modules.get("django.db"), sys.modules.get("django.conf")
-    if db is None or conf is None or not conf.settings.configured:
+    if (db := _configured()) is None:
         return
     try:
         function(db)

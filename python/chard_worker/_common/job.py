@@ -46,8 +46,6 @@ class Job:
     result = b""
     #: SOFT_LIMIT or STOP, once the worker has ordered it.
     interruption = 0
-    #: Whether that order was STOP, in a pool that runs several jobs at once.
-    is_stopped = False
     #: The signals that the worker has sent to its child for it.
     signals: frozenset[int] = frozenset()
     #: What the pool needs to interrupt the job: a thread's id or a greenlet.

@@ -2,27 +2,45 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from .._common.job import Job
+from .._common.job import Job, Stopped
 from . import lifespans, orm_threads, started_work
 from .started_work import StartedWork
 
+#: When the worker replaces the child of a task that was stopped and is still running. `exitLimit` in Swift.
+_STOP_SECONDS = 10.0
+
 
 class CoroutineRun:
-    """`orm` runs the calls of `sync_to_async`. Without it, they run where those of the caller would."""
+    """It lasts until the calls that it has left in threads have ended, unless it is stopped.
+
+    `orm` runs the calls of `sync_to_async`. Without it, they run where those of the caller would. `cancels_subtasks` is
+    for a process that is not replaced after a stop.
+    """
 
     __slots__ = (
-        "task", "work", "_job", "_orm", "_value", "_error", "_cancellations", "is_stopped", "_has_begun", "_has_ended",
+        "task", "work", "is_stopped", "_job", "_orm", "_cancels_subtasks", "_value", "_error", "_cancellations",
+        "_is_stopping", "_has_begun", "_has_ended",
     )  # fmt: skip
 
-    def __init__(self, job: Job | None, loop: asyncio.AbstractEventLoop, orm: orm_threads.ORMThread | None) -> None:
+    def __init__(
+        self,
+        job: Job | None,
+        loop: asyncio.AbstractEventLoop,
+        orm: orm_threads.ORMThread | None,
+        cancels_subtasks: bool = False,
+    ) -> None:
         #: Set while it runs.
         self.task: asyncio.Task[None] | None = None
         self.work = StartedWork(loop, job and job.task)
         self._job, self._orm = job, orm
+        self._cancels_subtasks = cancels_subtasks
+        #: Whether the stop has reached the loop.
+        self._is_stopping = False
         self._value: Any = None
         self._error: BaseException | None = None
         self._cancellations, self.is_stopped, self._has_begun, self._has_ended = 0, False, False, False
@@ -38,13 +56,13 @@ class CoroutineRun:
 
     @property
     def is_interrupted(self) -> bool:
-        """False if the coroutine has handled a soft limit and returned. What it has left running is then intended."""
+        """False if the coroutine has handled a soft limit and returned."""
         return self.is_stopped or self._cancellations > 0 and self._error is not None
 
     @property
     def has_left_work(self) -> bool:
-        """After a soft limit only calls in threads count, because the task's other work may be meant to go on."""
-        return self.is_interrupted and self.work.is_running(only_calls=not self.is_stopped)
+        """After a soft limit, the task's subtasks and subprocesses may be meant to go on."""
+        return self.is_stopped and self.work.is_running()
 
     def start(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
         """The body gets a copy of the caller's context variables. `on_end` is called on the loop.
@@ -59,7 +77,7 @@ class CoroutineRun:
         if self._has_ended:
             return
         self.is_stopped |= stops
-        self.work.loop.call_soon_threadsafe(self._cancel)
+        self.work.loop.call_soon_threadsafe(self._cancel, stops)
 
     def result(self, interruption: BaseException | None = None) -> Any:
         """Raises `interruption` in place of the `CancelledError` that it has caused."""
@@ -79,17 +97,28 @@ class CoroutineRun:
         self._has_begun, self._error = True, _NOT_STARTED
         self.work.loop.create_task(self._perform(body)).add_done_callback(on_end)
 
-    def _cancel(self) -> None:
+    def _cancel(self, stops: bool) -> None:
         self._cancellations += 1
-        if self._orm:
-            self._orm.interrupt()
         if inner := self.work.inner:
             inner.cancel(self.is_stopped)
-        if self.task:
+        # The worker repeats a stop. That must not withdraw the call with which the coroutine cleans up.
+        if self.task and not (self._is_stopping and self.work.calls()):
             self.task.cancel()
         # After the first one, the coroutine may still end them itself.
         if self.is_stopped and self._cancellations > 1:
             self.work.kill_subprocesses()
+        if stops and not self._is_stopping:
+            self._is_stopping = True
+            self.work.loop.call_later(_STOP_SECONDS, self._abandon)
+
+    def _abandon(self) -> None:
+        """Keeps the work of a stopped task from holding up other tasks for ever."""
+        if self._orm:
+            self._orm.abandon()
+        for subtask in self.work.subtasks() if self._cancels_subtasks else ():
+            subtask.cancel()
+        if self.task or self.has_left_work:
+            self.work.loop.call_later(_STOP_SECONDS, self._abandon)
 
     async def _perform(self, body: Awaitable[Any]) -> None:
         """Catches `SystemExit` too, which would stop the loop."""
@@ -109,12 +138,28 @@ class CoroutineRun:
                 body.close()
         if self._job and self._job.step_calls:
             await self._wait_for_steps(self._job)
+        if self._orm:
+            self._orm.end(self.work.subtasks())
+        # A signal raises `Stopped` in a coroutine that blocks.
+        if not isinstance(self._error, Stopped):
+            for call in self.work.calls():
+                await self._wait_for_call(call)
         self.task, self._has_ended = None, True
         if self.is_stopped:
             self.work.kill_subprocesses()
-        if self._orm:
-            await self._orm.end(self.work.subtasks())
         started_work.current.reset(token)
+
+    async def _wait_for_call(self, call: "concurrent.futures.Future[Any]") -> None:
+        ended = asyncio.Event()
+
+        def wake(_: object) -> None:
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
+                self.work.loop.call_soon_threadsafe(ended.set)
+
+        call.add_done_callback(wake)
+        while not (call.done() or self.is_stopped):
+            with contextlib.suppress(asyncio.CancelledError):
+                await ended.wait()
 
     async def _wait_for_steps(self, job: Job) -> None:
         """`gather` leaves its other steps running when one fails. A retry must not take them for interrupted."""

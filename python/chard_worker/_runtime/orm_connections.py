@@ -1,7 +1,7 @@
 """Limits how many async tasks of a process have Django's database connections open.
 
 A task that needs one beyond the limit waits. Another task's idle connection is then closed, if that task cannot notice:
-it has no transaction and no cursor, and none of its SQL can have changed the session. Its next query connects again.
+it has used only the ORM, and has no transaction and no cursor. Its next query connects again.
 """
 
 import contextlib
@@ -14,14 +14,13 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable
-from concurrent.futures import CancelledError, Executor
+from concurrent.futures import Executor
 from types import FrameType
 from typing import Any
 
-from .._common import django_connections, own_threads
+from .._common import own_threads
 from .._common.job import without_time_limits
-from .sql_state import leaves_no_state
-from .sqlite_lock import SQLiteUser
+from . import spare_connections
 
 logger = logging.getLogger("chard_worker")
 #: A task that makes one query after another keeps its connection.
@@ -60,7 +59,7 @@ class ConnectionLimit:
         self._idle: dict[Permit, float] = {}
         self._is_reclaiming = False
         self._last_release = 0.0
-        _install()
+        install()
 
     def acquire(self, permit: "Permit") -> None:
         with self._lock:
@@ -74,13 +73,6 @@ class ConnectionLimit:
                 self._is_reclaiming, self._last_release = True, time.monotonic()
         with without_time_limits():
             permit.turn.wait()
-        if not permit.is_held:
-            raise CancelledError("the task was cancelled while it waited for a database connection")
-
-    def withdraw(self, permit: "Permit") -> None:
-        with self._lock, contextlib.suppress(ValueError):
-            self._waiting.remove(permit)
-            permit.turn.set()
 
     def release(self, permit: "Permit") -> None:
         with self._lock:
@@ -134,7 +126,7 @@ class ConnectionLimit:
 
 
 class Permit:
-    """One task's right to have connections open. `executor` is the task's thread, and runs `run` and `close`."""
+    """One task's right to have connections open. `executor` is the task's thread, and runs `run` and `release`."""
 
     def __init__(self, limit: ConnectionLimit, executor: Executor) -> None:
         self.is_held = False
@@ -143,13 +135,9 @@ class Permit:
         self._connections: set[Any] = set()
         self._cursors: weakref.WeakSet[Any] = weakref.WeakSet()
         self._has_state = False
-        #: The app's own cursors that have run no statement that is known to be harmless.
-        self._unexplained = 0
-        self._sqlite = SQLiteUser()
 
-    def run(self, call: Callable[[], Any], is_cleanup: bool = False, abandoned: threading.Event | None = None) -> Any:
+    def run(self, call: Callable[[], Any]) -> Any:
         _thread.permit = self
-        self._sqlite.begin(is_cleanup, abandoned)
         if self._limit.end_idling(self) and self._is_replaceable():
             # The server may have restarted, or closed the idle connection.
             for connection in self._connections:
@@ -158,23 +146,15 @@ class Permit:
         try:
             return call()
         finally:
-            self._sqlite.release()
             if self.is_held and all(one.connection is None for one in self._connections):
-                self._release()
-            elif self.is_held and not (self._has_state or self._unexplained or self._is_in_transaction()):
+                self.release()
+            elif self.is_held and not (self._has_state or self._is_in_transaction()):
                 self._limit.begin_idling(self)
 
-    def close(self) -> None:
-        django_connections.close_all()
-        self._release()
-
-    def _release(self) -> None:
-        self._has_state, self._unexplained = False, 0
+    def release(self) -> None:
+        self._has_state = False
         if self.is_held:
             self._limit.release(self)
-
-    def stop_waiting(self) -> None:
-        self._limit.withdraw(self)
 
     def reclaim(self) -> None:
         with contextlib.suppress(RuntimeError):  # The task has ended.
@@ -184,7 +164,7 @@ class Permit:
         if connection.vendor == "sqlite":
             # A cursor that stayed open between calls would keep other tasks from writing.
             connection.features.can_use_chunked_reads = False
-            return self._sqlite.acquire(connection)
+            return
         if not self.is_held:
             self._limit.acquire(self)
         self._connections.add(connection)
@@ -192,27 +172,18 @@ class Permit:
         self._has_state = self._has_state or not _is_called_by(_STATELESS | {(_BASE, "_cursor")})
 
     def opens(self, connection: Any, cursor: Any) -> None:
-        if connection.vendor == "sqlite":
-            return self._sqlite.acquire(connection, cursor)
-        self._cursors.add(cursor)
-        if not _is_called_by(_STATELESS):
-            self._unexplained += 1
-            cursor._chard_statements = 0
-
-    def executes(self, cursor: Any, sql: object) -> None:
-        """For a cursor of the app's own."""
-        self._unexplained -= not cursor._chard_statements
-        cursor._chard_statements += 1
-        self._has_state = self._has_state or not leaves_no_state(sql)
+        if connection.vendor != "sqlite":
+            self._cursors.add(cursor)
+            self._has_state = self._has_state or not _is_called_by(_STATELESS)
 
     def _is_replaceable(self) -> bool:
-        return not (self._has_state or self._unexplained or self._cursors or self._is_in_transaction())
+        return not (self._has_state or self._cursors or self._is_in_transaction())
 
     def _close_if_unnoticed(self) -> None:
         if self.is_held and self._is_replaceable():
             for connection in self._connections:
                 _close(connection)
-            self._release()
+            self.release()
 
     def _is_in_transaction(self) -> bool:
         return any(one.connection and (one.in_atomic_block or not one.autocommit) for one in self._connections)
@@ -231,18 +202,17 @@ def _is_called_by(functions: set[tuple[str, str]]) -> bool:
 
 
 @functools.cache
-def _install() -> None:
+def install() -> None:
     from django.db.backends.base.base import BaseDatabaseWrapper
-    from django.db.backends.utils import CursorWrapper
 
-    execute = CursorWrapper._execute_with_wrappers
     connect, prepare_cursor = BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor
 
     @functools.wraps(connect)
     def connect_within_limit(self: Any) -> None:
         if permit := getattr(_thread, "permit", None):
             permit.connects(self)
-        connect(self)
+        if not spare_connections.adopt(self):
+            connect(self)
 
     @functools.wraps(prepare_cursor)
     def prepare_watched_cursor(self: Any, cursor: Any) -> Any:
@@ -251,11 +221,4 @@ def _install() -> None:
             permit.opens(self, wrapper)
         return wrapper
 
-    @functools.wraps(execute)
-    def execute_watched(self: Any, sql: object, *args: Any, **options: Any) -> Any:
-        if "_chard_statements" in vars(self) and (permit := getattr(_thread, "permit", None)):
-            permit.executes(self, sql)
-        return execute(self, sql, *args, **options)
-
-    CursorWrapper._execute_with_wrappers = execute_watched
     BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor = connect_within_limit, prepare_watched_cursor

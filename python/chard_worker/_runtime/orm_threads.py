@@ -6,12 +6,10 @@ each other's session settings and transactions.
 
 import asyncio
 import contextlib
-import contextvars
 import functools
 import queue
 import sys
 import threading
-import weakref
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future, ThreadPoolExecutor
 from typing import Any, Protocol
@@ -19,22 +17,28 @@ from typing import Any, Protocol
 from celery.exceptions import SoftTimeLimitExceeded
 
 from .._common import django_connections, own_threads
+from .._common.job import Job
+from . import orm_connections, spare_connections
 from .orm_connections import ConnectionLimit, Permit
-from .sqlite_lock import task_is_stopped
+from .sqlite_thread import SQLiteShare
 
 
 class ORMThread(Protocol):
     def submit(self, call: Callable[..., Any], /, *args: Any) -> "Future[Any]": ...
 
-    def interrupt(self) -> None:
-        """The task has been cancelled."""
+    def abandon(self) -> None:
+        """The task was stopped, and its call may never end."""
 
-    async def end(self, subtasks: list["asyncio.Task[Any]"]) -> None:
+    def end(self, subtasks: list["asyncio.Task[Any]"]) -> None:
         """The task's coroutine has ended. Its subtasks may still make calls."""
 
 
-def is_needed() -> bool:
-    return "asgiref.sync" in sys.modules
+def for_job(job: Job, limit: ConnectionLimit | None = None) -> ORMThread | None:
+    """None unless the app uses asgiref."""
+    if "asgiref.sync" not in sys.modules:
+        return None
+    reuse_max = job.task.app.conf.get("CELERY_DB_REUSE_MAX") or 0
+    return SQLiteShare(reuse_max) if django_connections.default_is_sqlite() else TaskThread(limit, reuse_max)
 
 
 def use(thread: ORMThread) -> None:
@@ -50,35 +54,31 @@ class TaskThread:
     It has the tenant of the thread that creates it, where `task_prerun` receivers choose one.
     """
 
-    __slots__ = ("_limit", "_executor", "_permit", "_last", "_has_ended", "_tenants")
+    __slots__ = ("_limit", "_reuse_max", "_executor", "_permit", "_has_ended", "_tenants")
 
-    def __init__(self, limit: ConnectionLimit | None, has_ended: bool = False) -> None:
+    def __init__(self, limit: ConnectionLimit | None = None, reuse_max: int = 0, has_ended: bool = False) -> None:
         self._limit = limit
+        self._reuse_max = reuse_max
         self._executor: ThreadPoolExecutor | None = None
         self._permit: Permit | None = None
-        self._last: Future[Any] | None = None
         self._has_ended = has_ended
         self._tenants = django_connections.tenants()
 
     def submit(self, call: Callable[..., Any], /, *args: Any) -> "Future[Any]":
         if self._executor is None:
-            self._executor = ThreadPoolExecutor(1, "chard-orm", django_connections.set_tenants, (self._tenants,))
+            if self._reuse_max and "django.db" in sys.modules:
+                orm_connections.install()
+            self._executor = ThreadPoolExecutor(1, "chard-orm", self._prepare)
             self._permit = Permit(self._limit, self._executor) if self._limit else None
         call = functools.partial(call, *args)
-        abandoned = threading.Event()
-        if self._permit:
-            call = functools.partial(self._permit.run, call, task_is_stopped(), abandoned)
-        last = self._last = self._executor.submit(call)
-        _set_on_cancel(last, abandoned)
+        future = self._executor.submit(self._permit.run, call) if self._permit else self._executor.submit(call)
         if self._has_ended:
             self._close()
-        return last
+        return future
 
-    def interrupt(self) -> None:
-        if self._permit:
-            self._permit.stop_waiting()
+    def abandon(self) -> None: ...
 
-    async def end(self, subtasks: list["asyncio.Task[Any]"]) -> None:
+    def end(self, subtasks: list["asyncio.Task[Any]"]) -> None:
         if subtasks:
             # Not `gather`, which would keep asyncio from logging their errors.
             def close_after_last(ended: "asyncio.Task[Any]") -> None:
@@ -88,34 +88,30 @@ class TaskThread:
 
             for subtask in (left := set(subtasks)):
                 subtask.add_done_callback(close_after_last)
-            return
-        # Such as after the task's own timeout. The call must not run after the task has ended.
-        self.interrupt()
-        is_idle = self._last and self._last.done()
-        if (closed := self._close()) and is_idle:
-            # So that the task's locks in the database are free when its result is stored.
-            await asyncio.wait([asyncio.wrap_future(closed)], timeout=5)
+        else:
+            self._close()
 
-    def _close(self) -> "Future[None] | None":
-        executor, permit = self._executor, self._permit
-        self._executor, self._permit, self._last, self._has_ended = None, None, None, True
-        if executor is None:
-            return None
-        closed = contextvars.Context().run(executor.submit, permit.close if permit else django_connections.close_all)
-        executor.shutdown(wait=False)
-        return closed
+    def _prepare(self) -> None:
+        django_connections.set_tenants(self._tenants)
+        spare_connections.enable(self._reuse_max)
+
+    def _close(self) -> None:
+        """The task waits for this call too, so its locks in the database are free when its result is stored."""
+        if self._executor:
+            self._executor.submit(_close_connections, self._permit)
+            self._executor.shutdown(wait=False)
+        self._executor = None
+        self._permit = None
+        self._has_ended = True
 
 
-def _set_on_cancel(future: "Future[Any]", event: threading.Event) -> None:
-    """asyncio calls `cancel` on a running call too, unless it is shielded. The future does not record that."""
-    # A cycle would keep the call's result until the next garbage collection.
-    reference = weakref.ref(future)
-
-    def cancel() -> bool:
-        event.set()
-        return (alive := reference()) is not None and Future.cancel(alive)
-
-    vars(future)["cancel"] = cancel
+def _close_connections(permit: Permit | None) -> None:
+    try:
+        spare_connections.keep()
+        django_connections.close_all()
+    finally:
+        if permit:
+            permit.release()
 
 
 class CallerThread:
@@ -145,7 +141,7 @@ class CallerThread:
     def __exit__(self, *_: object) -> None:
         with self._undo:
             with self._lock:
-                self._successor = TaskThread(None, has_ended=True)
+                self._successor = TaskThread(has_ended=True)
             while not self._calls.empty():
                 self.serve_one(0)
 
@@ -157,9 +153,9 @@ class CallerThread:
             self._calls.put((future, call, args))
             return future
 
-    def interrupt(self) -> None: ...
+    def abandon(self) -> None: ...
 
-    async def end(self, subtasks: list["asyncio.Task[Any]"]) -> None: ...
+    def end(self, subtasks: list["asyncio.Task[Any]"]) -> None: ...
 
     def finish(self, _: object) -> None:
         self.is_finished = True

@@ -23,8 +23,6 @@ from typing import Any
 
 #: Their frames may stand between the app's call and this module.
 _INSTRUMENTATION = {"chard_worker", "ddtrace", "opentelemetry", "sentry_sdk", "wrapt"}
-#: How long a stopped task's work may go on before it is ended by other means. `exitLimit` in Swift.
-STOP_SECONDS = 10.0
 
 
 class StartedWork:
@@ -47,8 +45,12 @@ class StartedWork:
     def subtasks(self) -> list[Any]:
         return [one for one in self._running() if asyncio.isfuture(one)]
 
-    def is_running(self, only_calls: bool) -> bool:
-        return any(not only_calls or isinstance(one, Future) for one in self._running())
+    def calls(self) -> list["Future[Any]"]:
+        """Those in threads, and those that wait for one."""
+        return [one for one in self._running() if isinstance(one, Future)]
+
+    def is_running(self) -> bool:
+        return bool(self._running())
 
     def kill_subprocesses(self) -> None:
         for item in self._running():
@@ -56,11 +58,6 @@ class StartedWork:
                 # Not `kill`, which would reap it before asyncio does.
                 with contextlib.suppress(OSError):
                     os.kill(item.pid, getattr(signal, "SIGKILL", signal.SIGTERM))
-
-    def cancel_subtasks(self) -> None:
-        """From any thread."""
-        for subtask in self.subtasks():
-            self.loop.call_soon_threadsafe(subtask.cancel)
 
     def _running(self) -> list[Any]:
         items = [reference() for reference in (self._items or set()).copy()]

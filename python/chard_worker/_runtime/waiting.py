@@ -3,8 +3,6 @@
 import asyncio
 import concurrent.futures
 import contextvars
-import math
-import time
 from collections.abc import Awaitable
 from typing import Any
 
@@ -14,7 +12,6 @@ from .._common import django_connections
 from .._common.job import Job
 from . import event_loop, nested_loop, orm_threads, started_work, startup_context, task_kinds
 from .coroutine_run import CoroutineRun
-from .started_work import STOP_SECONDS
 
 
 def wait(job: Job | None, body: Awaitable[Any]) -> Any:
@@ -23,13 +20,15 @@ def wait(job: Job | None, body: Awaitable[Any]) -> Any:
     if loop := asyncio._get_running_loop():
         return _wait_on(loop, job, body, outer) if nested_loop.is_possible(loop) else _wait_elsewhere(job, body)
     # A custom `__call__` may have begun a transaction, which only this thread's ORM calls are in.
-    if job and getattr(job.pool, "is_child", False) and not task_kinds.has_own_call(job.task):
+    has_orm_thread = job and hasattr(job.pool, "is_exclusive") and not task_kinds.has_own_call(job.task)
+    if job and has_orm_thread and getattr(job.pool, "is_child", False):
         return _wait_here(job, body)
     # A thread of a task uses that task's loop, which in a test may be the test's.
     loop = outer.loop if outer and outer.loop.is_running() else event_loop.running()
     try:
         with orm_threads.CallerThread() as thread:
-            return _complete(job, CoroutineRun(job, loop, thread), body, thread)
+            orm = orm_threads.for_job(job) if job and has_orm_thread else thread
+            return _complete(job, CoroutineRun(job, loop, orm, _holds_slot(job)), body, thread)
     finally:
         django_connections.close_broken()
 
@@ -38,7 +37,7 @@ def _wait_here(job: Job, body: Awaitable[Any]) -> Any:
     """In a child that runs one task at a time. On its main thread, a signal also interrupts code that blocks."""
     try:
         with event_loop.serving() as (loop, _):
-            run = CoroutineRun(job, loop, orm_threads.TaskThread(None))
+            run = CoroutineRun(job, loop, orm_threads.for_job(job))
             return _complete(job, run, body, _LoopRunner(loop))
     finally:
         # For what runs in the background, such as a lifespan's heartbeat.
@@ -74,22 +73,13 @@ def _complete(
     context.run(startup_context.apply)
     if job:
         job.run = run
-    # Otherwise the process exits after a stop. In a pool of threads or greenlets it goes on, and the slot stays taken.
-    holds_slot = job and not getattr(job.pool, "is_exclusive", True)
+    holds_slot = _holds_slot(job)
     interruption: BaseException | None = None
-    deadline = math.inf
     while True:
         try:
             # A signal can raise anywhere, so this includes the start and the jump to each next turn.
             context.run(run.start, body, waiter.finish)
-            while not waiter.is_finished or run.has_left_work and (holds_slot or not run.is_stopped):
-                if run.is_stopped or waiter.is_finished and not _excludes_others(job):
-                    deadline = min(deadline, time.monotonic() + STOP_SECONDS)
-                if time.monotonic() > deadline:
-                    if not (holds_slot and run.is_stopped):
-                        break
-                    run.work.cancel_subtasks()
-                    deadline = math.inf
+            while not waiter.is_finished or holds_slot and run.has_left_work:
                 waiter.serve_one(0.02 if waiter.is_finished else 0.25)
             break
         except BaseException as error:
@@ -105,10 +95,9 @@ def _complete(
     return run.result(interruption)
 
 
-def _excludes_others(job: Job | None) -> bool:
-    """After a soft limit, such a task's outcome and retry wait for its threads, which must stay within its limit."""
-    options = getattr(job.task, "chard", None) if job and hasattr(job.pool, "is_exclusive") else None
-    return any(name in (options or ()) for name in ("concurrency", "unique"))
+def _holds_slot(job: Job | None) -> bool:
+    """In a pool of threads or greenlets, the process goes on after a stop, and the slot stays taken."""
+    return bool(job and not getattr(job.pool, "is_exclusive", True))
 
 
 def _wait_on(

@@ -7,6 +7,7 @@ on the loop. Its tracer runs in a greenlet on one of a few other threads, and is
 import itertools
 import queue
 import threading
+import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -16,7 +17,6 @@ from ..._protocol.channel import STOP, Channel
 from ..._runtime import event_loop, lifespans, orm_threads, startup_context
 from ..._runtime.coroutine_run import CoroutineRun
 from ..._runtime.orm_connections import ConnectionLimit
-from ..._runtime.started_work import STOP_SECONDS
 from ..execution import Executor
 from .shared import SharedPool, exception_type
 
@@ -36,7 +36,7 @@ class EventLoopPool(SharedPool):
         self._connections = ConnectionLimit.of_django(connections)
         self._thread = threading.local()
         self._is_child = is_child
-        self._interrupted: dict[Job, CoroutineRun] = {}
+        self._stopped: dict[Job, CoroutineRun] = {}
 
     def serve(self) -> None:
         """Runs the loop on this thread."""
@@ -50,6 +50,9 @@ class EventLoopPool(SharedPool):
     def _read(self) -> None:
         try:
             super().serve()
+            # A stopped task may still be cleaning up. The worker kills a child that takes too long.
+            while self._is_child and any(map(_is_busy, list(self._jobs.values()))):
+                time.sleep(0.02)
         finally:
             lifespans.close_all()
             event_loop.pause()
@@ -71,9 +74,9 @@ class EventLoopPool(SharedPool):
         def run() -> None:
             startup_context.apply()
             end = self._executor.run(job)
-            if self._interrupted and (stopped := self._interrupted.pop(job, None)) and stopped.has_left_work:
+            if self._stopped and (stopped := self._stopped.pop(job, None)) and stopped.has_left_work:
                 self._channel.send_end(job.order.job, end, is_running=True)
-                self._suspend(self._loop.call_soon_threadsafe, self._when_stopped, stopped, self._loop.time())
+                self._suspend(self._loop.call_soon_threadsafe, self._when_stopped, stopped)
             # Its exception refers to the job.
             job.run = None
             self.finish(job, end)
@@ -96,14 +99,14 @@ class EventLoopPool(SharedPool):
 
     def wait(self, job: Job, body: Awaitable[Any], is_handler: bool = False) -> Any:
         """Runs a task's body or handler on the loop, with the tracer's context variables, and returns its value."""
-        thread = orm_threads.TaskThread(self._connections) if orm_threads.is_needed() else None
-        run = CoroutineRun(job, self._loop, thread)
+        thread = orm_threads.for_job(job, self._connections)
+        run = CoroutineRun(job, self._loop, thread, cancels_subtasks=not self._is_child)
         earlier, job.run = job.run, run
         if job.interruption and not is_handler:
             run.cancel(stops=job.interruption == STOP)
         self._suspend(run.start, body)
-        if run.is_interrupted:
-            self._interrupted[job] = run
+        if run.is_stopped:
+            self._stopped[job] = run
         elif is_handler:
             job.run = earlier
         return run.result(exception_type(job)() if run.is_interrupted else None)
@@ -119,11 +122,12 @@ class EventLoopPool(SharedPool):
             begin(*arguments, lambda _: done.set())
             done.wait()
 
-    def _when_stopped(self, run: CoroutineRun, since: float, resume: Callable[[object], None]) -> None:
-        if not run.has_left_work:
-            return resume(None)
-        # The worker replaces a child instead.
-        if not self._is_child and run.is_stopped and self._loop.time() > since + STOP_SECONDS:
-            run.work.cancel_subtasks()
-            since = self._loop.time()
-        self._loop.call_later(0.02, self._when_stopped, run, since, resume)
+    def _when_stopped(self, run: CoroutineRun, resume: Callable[[object], None]) -> None:
+        if run.has_left_work:
+            self._loop.call_later(0.02, self._when_stopped, run, resume)
+        else:
+            resume(None)
+
+
+def _is_busy(job: Job) -> bool:
+    return bool((run := job.run) and (run.task or run.work.calls()))

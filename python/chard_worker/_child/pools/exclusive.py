@@ -4,7 +4,6 @@ import contextlib
 import os
 import signal
 import threading
-import time
 from collections.abc import Iterator
 from types import FrameType
 from typing import Any
@@ -25,10 +24,9 @@ from ..._protocol.channel import (
     SIGNAL,
     SOFT_LIMIT,
     Channel,
-    End,
     Order,
 )
-from ..execution import Executor, exited
+from ..execution import Executor
 from ..usage import ProcessMeter, ThreadMeter
 
 #: Celery's children raise an exception for these, unless the task has a handler of its own.
@@ -85,9 +83,7 @@ class ExclusivePool:
         if order.kind == RUN:
             if is_measured := order.flags & EVENTS:
                 self._meter.start(len(order.body))
-            end = self._executor.run(job := Job(order, self))
-            if self.is_child and (run := job.run) and not run.is_stopped and run.has_left_work:
-                end = self._wait_for_threads(job, end)
+            end = self._executor.run(Job(order, self))
             self._channel.send_end(order.job, end, self._meter.stop(len(end.result)) if is_measured else b"")
             if end.kind == EXITED:
                 self.exit_code = int(end.text.rpartition(" ")[2])
@@ -95,23 +91,6 @@ class ExclusivePool:
             self.exit_code = self.exit_code or EX_RECYCLE
         # Anything else is late, and meant for a job that has ended.
         return True
-
-    def _wait_for_threads(self, job: Job, end: End) -> End:
-        """An async task's threads have outlasted its soft limit. Its hard limit ends them, but keeps its outcome."""
-        self._channel.send_end(job.order.job, end, is_running=True)
-        while True:
-            try:
-                try:
-                    self.enter(job)
-                    while job.run.has_left_work:
-                        time.sleep(0.02)
-                    return end
-                finally:
-                    self.leave(job)
-            except SoftTimeLimitExceeded:
-                continue
-            except SystemExit as stop:
-                return exited(stop)
 
     def remember_handlers(self) -> None:
         """Only a handler that is installed after this call counts as a task's own."""

@@ -8,7 +8,7 @@ from celery.exceptions import SoftTimeLimitExceeded
 
 from ..._common import own_threads
 from ..._common.job import Job, Stopped
-from ..._protocol.channel import INTERRUPT, REPLY, RUN, SOFT_LIMIT, STOP, Channel, End
+from ..._protocol.channel import INTERRUPT, REPLY, RUN, SOFT_LIMIT, Channel, End
 from ..execution import Executor
 
 
@@ -43,7 +43,7 @@ class SharedPool(abc.ABC):
                 self._jobs[order.job] = started = Job(order, self)
                 self.start(started)
             elif order.kind == INTERRUPT and (job := self._jobs.get(order.job)):
-                job.interruption, job.is_stopped = order.flags, order.flags == STOP
+                job.interruption = order.flags
                 self.interrupt(job)
             elif order.kind == REPLY and (waiting := self._replies.get((reply := order.value())["id"])):
                 waiting.put(reply)
