@@ -64,8 +64,8 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         signing.follow_celery()
         if is_daemon:
             _install_detach(arguments, loader)
-            if mode == "reload":
-                reloading.restart_if_address_is_taken(loader)
+            if serves and line.command == "worker" and "--reload" in line.rest:
+                reloading.install(loader, is_second_copy=mode == "reload")
             _load_daemon(line, loader, serves)
         elif mode in ("gateway", "send"):
             patches.verify(patches.GATEWAY)

@@ -1,36 +1,90 @@
-"""The app's part in a reload. `Sources/Worker/CeleryWorker/Python/WorkerCore+Reload.swift` is the other side."""
+"""Decides whether `--reload` may run the old and the new code side by side.
 
+It restarts the worker instead if the app has anything that could notice a second copy. `worker.overlap_reloads` asks for
+no such check. `Sources/Worker/CeleryWorker/Python/WorkerCore+Reload.swift` is the other side.
+"""
+
+import _socket
 import atexit
-import errno
+import contextlib
 import functools
 import json
-import socket
+import os
+import shutil
 import threading
 import weakref
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any, NoReturn
+
+from celery import signals
+from celery.apps.worker import Worker
 
 from .._protocol.channel import SUCCEEDED, End
 from .._protocol.exiting import exit_process
 from .._protocol.loader import Loader
 
+#: What these receive concerns the whole worker. A child's signals keep their order in any reload.
+_SIGNALS = ("celeryd_init", "worker_init", "celeryd_after_setup", "worker_ready", "worker_shutdown")
+#: The receivers, threads and exit handlers of these packages concern only their own process.
+_HARMLESS = {
+    *("celery", "kombu", "billiard", "chard_worker", "logging", "multiprocessing", "weakref"),
+    *("certifi", "colorama", "opentelemetry", "sentry_sdk"),
+}
+_SHARED_DEVICES = ("/dev/null", "/dev/zero", "/dev/random", "/dev/urandom", "/dev/tty", "/dev/pts/", "/dev/console")
+
+#: What the import alone has taken or started, and a second import would take or start again.
+_held_by_import: list[str] = []
+_is_installed = False
 _startup_threads: "weakref.WeakSet[threading.Thread]" = weakref.WeakSet()
 
 
-def restart_if_address_is_taken(loader: Loader) -> None:
-    """For a second copy of the app, which cannot start while the old code listens on its port."""
-    bind = socket.socket.bind
+def install(loader: Loader, is_second_copy: bool) -> None:
+    """Looks at the app after its import, before any of its startup code runs. A second copy may stop there."""
+    global _is_installed
+    _is_installed = True
+    begin, include = Worker.on_before_init, Worker.setup_includes
+    watching = contextlib.ExitStack()
+    for module, name in (shutil, "rmtree"), (os, "remove"):
+        watching.enter_context(_watching_deletion(module, name))
 
-    @functools.wraps(bind)
-    def bind_or_restart(self: socket.socket, address: Any) -> None:
-        try:
-            bind(self, address)
-        except OSError as error:
-            if error.errno != errno.EADDRINUSE or loader.has_reported:
-                raise
-            loader.report({"restart": f"the new code needs the address {address}, which is in use"})
+    def inspect_import(worker: Any) -> None:
+        _held_by_import.extend([*_resources(), *_threads(), *_subprocesses()])
+        if is_second_copy and (reason := next(iter([*_held_by_import, *_hooks(worker.app)]), None)):
+            loader.report({"restart": reason})
             abort(0)
 
-    socket.socket.bind = bind_or_restart  # type: ignore[method-assign,assignment]
+    @functools.wraps(begin)
+    def on_before_init(worker: Any, *args: Any, **kwargs: Any) -> None:
+        watching.close()
+        inspect_import(worker)
+        begin(worker, *args, **kwargs)
+
+    @functools.wraps(include)
+    def setup_includes(worker: Any, includes: Any) -> None:
+        include(worker, includes)
+        if includes:
+            inspect_import(worker)
+
+    Worker.on_before_init, Worker.setup_includes = on_before_init, setup_includes
+
+
+@contextlib.contextmanager
+def _watching_deletion(module: Any, name: str) -> Iterator[None]:
+    """An import that clears a folder would clear it again under the running tasks."""
+    delete, is_importing = getattr(module, name), True
+
+    @functools.wraps(delete)
+    def watched(*args: Any, **kwargs: Any) -> Any:
+        if is_importing:
+            _held_by_import.append("importing the app deletes files")
+        return delete(*args, **kwargs)
+
+    setattr(module, name, watched)
+    yield
+    is_importing = False
+    if getattr(module, name) is watched:
+        setattr(module, name, delete)
 
 
 def abort(status: int) -> NoReturn:
@@ -50,12 +104,91 @@ class Reloading:
         self._worker = worker
 
     def inspect_for_reload(self) -> End:
-        lasting = {one for one in _startup_threads if one.is_alive() and not one.daemon} - {threading.main_thread()}
-        reply = {"obstacle": self._obstacle(), "has_lasting_threads": bool(lasting)}
+        of_app = [*_held_by_import, *_hooks(self._worker.app), *_resources(), *_threads()] if _is_installed else []
+        obstacles = [*of_app, *self._files()]
+        lasting = [one for one in _startup_threads if one.is_alive() and not one.daemon]
+        reply = {
+            "obstacle": obstacles[0] if obstacles else None,
+            "allows_second_import": not _held_by_import,
+            "has_lasting_threads": bool(set(lasting) - {threading.main_thread()}),
+        }
         return End(SUCCEEDED, result=json.dumps(reply).encode())
 
-    def _obstacle(self) -> str | None:
-        """Only one process may open the files of these options."""
+    def _files(self) -> Iterator[str]:
         if self._worker.statedb:
-            return "the worker uses --statedb"
-        return "the worker runs Celery's beat" if getattr(self._worker.beat, "pid", None) else None
+            yield "the worker uses --statedb"
+        if getattr(self._worker.beat, "pid", None):
+            yield "the worker runs Celery's beat"
+
+
+def _is_harmless(code: Any) -> bool:
+    return str(getattr(code, "__module__", "")).partition(".")[0] in _HARMLESS
+
+
+def _hooks(app: Any) -> Iterator[str]:
+    for name in _SIGNALS:
+        for _, receiver in getattr(signals, name).receivers:
+            receiver = receiver() if isinstance(receiver, weakref.ref) else receiver
+            if receiver is not None and not _is_harmless(receiver):
+                yield f"the app has a receiver of {name}"
+    if app.steps["worker"] or app.steps["consumer"]:
+        yield "the app has bootsteps"
+    if not _is_harmless(type(app.loader)):
+        yield "the app has its own loader"
+    for handler in _exit_handlers():
+        if not _is_harmless(handler):
+            yield f"the app has the exit handler {getattr(handler, '__qualname__', type(handler).__name__)}"
+
+
+def _exit_handlers() -> list[Any]:
+    """`atexit` cannot list its handlers, but it compares each with the one to remove."""
+    found: list[Any] = []
+
+    class Collector:
+        def __call__(self) -> None: ...
+
+        def __eq__(self, handler: object) -> bool:
+            found.append(handler)
+            return False
+
+    atexit.unregister(Collector())
+    return found
+
+
+def _threads() -> Iterator[str]:
+    for thread in threading.enumerate():
+        target = getattr(thread, "_target", None)
+        if thread is not threading.main_thread() and not _is_harmless(target or type(thread)):
+            yield f"the app has the thread {thread.name}"
+
+
+def _subprocesses() -> Iterator[str]:
+    with contextlib.suppress(OSError):
+        if any(file.read_text() for file in Path("/proc/self/task").glob("*/children")):
+            yield "importing the app starts a process"
+
+
+def _resources() -> Iterator[str]:
+    for descriptor in map(int, os.listdir("/proc/self/fd")):
+        with contextlib.suppress(OSError):
+            path = os.readlink(f"/proc/self/fd/{descriptor}")
+            if path.startswith("socket:") and _listens(descriptor):
+                yield "the app listens on a socket"
+            elif path.startswith("/dev/") and not path.startswith((*_SHARED_DEVICES, "/dev/shm/")):
+                yield f"the app has opened {path}"
+            elif "\nlock:" in Path(f"/proc/self/fdinfo/{descriptor}").read_text():
+                yield f"the app has locked {path}"
+
+
+def _listens(descriptor: int) -> bool:
+    was_blocking = os.get_blocking(descriptor)
+    wrapped = _socket.socket(fileno=descriptor)
+    try:
+        if wrapped.type != _socket.SOCK_DGRAM:
+            return bool(wrapped.getsockopt(_socket.SOL_SOCKET, _socket.SO_ACCEPTCONN))
+        address = wrapped.getsockname()
+        return bool(address[1] if isinstance(address, tuple) else address)
+    finally:
+        wrapped.detach()
+        # With a default timeout, wrapping a socket makes it non-blocking.
+        os.set_blocking(descriptor, was_blocking)

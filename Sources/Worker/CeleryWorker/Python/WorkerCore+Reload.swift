@@ -33,16 +33,18 @@ extension WorkerCore {
         guard configuration.worker.overlapsReloads || pool.app.sources != nil else {
             return restart("worker.overlap_reloads is off")
         }
-        if let obstacle = old?["obstacle"]?.stringValue { return restart(obstacle) }
+        let obstacle = old?["obstacle"]?.stringValue
+        if let obstacle, old?["allows_second_import"]?.boolValue != true { return restart(obstacle) }
         do {
             logger.notice("reloading the app")
             let loader = try await PythonLoader.start(pool.app.program, .reload)
             pool.app.sources?.add(loader.sources)
             let isUnchanged = loader.manifest == pool.app.manifest && !settings.haveFilesChanged(configuration.file)
-            guard pool.kind.forks, isUnchanged else {
+            guard pool.kind.forks, isUnchanged, obstacle == nil else {
                 loader.server.kill()
                 try AppSettings.read(loader.manifest)
-                return restart(isUnchanged ? "only the prefork pool has children" : "tasks or settings have changed")
+                let others = isUnchanged ? "only the prefork pool has children" : "tasks or settings have changed"
+                return restart(obstacle ?? others)
             }
             await pool.adopt(loader)
             guard await waitDuringStartup(until: { pool.isReady }) else { return false }
