@@ -10,12 +10,6 @@ extension Settlement {
 
     /// Stops a run and settles it now, whatever its body does.
     package func end(_ run: TaskRun, _ stop: TaskRun.Stop, as outcome: Outcome) {
-        // A Python task that only waits for its threads has its outcome, and must not be redelivered.
-        let job = stop == .shutdown ? run.process as? PythonJob : nil
-        end(run, stop, with: (job?.role == .tasks ? job?.earlyReport : nil) ?? RunReport(outcome))
-    }
-
-    private func end(_ run: TaskRun, _ stop: TaskRun.Stop, with report: RunReport) {
         // Claim it first, or a body that returns as soon as it is stopped would settle it with another outcome.
         guard run.claimSettlement() else {
             // A Python task that has had a signal may still be running.
@@ -25,7 +19,7 @@ extension Settlement {
         }
         runs.stop(run, stop)
         Task(executorPreference: pool.runners) { [self] in
-            await runs.inTrace(of: run) { await self.carryOut(report, of: run, isCodeRunning: true) }
+            await runs.inTrace(of: run) { await self.carryOut(RunReport(outcome), of: run, isCodeRunning: true) }
             outbox.flush()
             await runs.waitForCode(of: run)
             runs.finish(run)
@@ -43,24 +37,10 @@ extension Settlement {
         if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
             exceedHardLimit(run, hard)
         } else if let soft = run.softTimeLimit, elapsed > soft.nanoseconds {
-            guard run.state.withLock({ $0.stop == nil }) else {
-                // A task with a child to itself counts as running until its threads end, so it can be terminated.
-                let isOnLoop = (run.process as? PythonJob)?.role == .asyncTasks
-                if !(isOnLoop && endAfterSoftLimit(run)) { exceedLimit(ofStopped: run, isHard: false) }
-                return
-            }
+            guard run.state.withLock({ $0.stop == nil }) else { return exceedLimit(ofStopped: run, isHard: false) }
             logger.warning("Soft time limit (\(soft.secondsText)s) exceeded for \(run.message.label)")
             run.stop(.softTimeLimit)
         }
-    }
-
-    /// Settles an async Python task that has ended at its soft limit, while work that it has started goes on.
-    private func endAfterSoftLimit(_ run: TaskRun) -> Bool {
-        guard !run.state.withLock(\.isSettled), let report = (run.process as? PythonJob)?.earlyReport else {
-            return false
-        }
-        end(run, .softTimeLimit, with: report)
-        return true
     }
 
     private func exceedLimit(ofStopped run: TaskRun, isHard: Bool) {
@@ -69,7 +49,6 @@ extension Settlement {
 
     private func exceedHardLimit(_ run: TaskRun, _ limit: Duration) {
         guard run.state.withLock({ !$0.isSettled }) else { return exceedLimit(ofStopped: run, isHard: true) }
-        guard !endAfterSoftLimit(run) else { return logger.warning("\(PythonPool.threadsAtLimit(of: run))") }
         let hint =
             run.known.rules.pool == .processes
             ? "" : "; the task was cancelled, but its thread stays busy until it returns"

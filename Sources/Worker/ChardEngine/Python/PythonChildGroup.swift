@@ -109,12 +109,7 @@ struct PythonChildGroup {
     mutating func takeFinished() -> [Child] {
         var finished: [Child] = []
         for position in children.indices where children[position].isRetiring && !children[position].isClosed {
-            let jobs = children[position].jobs.values
-            // A hard limit or a termination does not wait for the threads of tasks that have already ended.
-            let mustStop = jobs.contains { $0.state.withLock { $0.isAbandoned && $0.signal != nil } }
-            guard jobs.allSatisfy({ $0.state.withLock { $0.isAbandoned && (mustStop || !$0.isSpared) } }) else {
-                continue
-            }
+            guard children[position].jobs.values.allSatisfy({ $0.state.withLock(\.isAbandoned) }) else { continue }
             children[position].isClosed = true
             finished.append(children[position])
         }

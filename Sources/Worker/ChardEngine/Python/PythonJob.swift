@@ -45,8 +45,6 @@ final class PythonJob: Sendable {
         var signal: Int32?
         /// Whether the child need not be kept for it, because its outcome no longer counts.
         var isAbandoned = false
-        /// Whether the child is kept anyway, for threads that may go on until the task's hard limit.
-        var isSpared = false
         /// Whether its soft time limit has been raised.
         var hasExceededSoftLimit = false
         /// Whether its child has sent a call for it since this was last cleared.
@@ -81,11 +79,6 @@ final class PythonJob: Sendable {
     }
 
     var fork: Fork? { state.withLock(\.fork) }
-
-    /// The outcome that Python has stored after a soft limit, while work that the task has started is still running.
-    var earlyReport: RunReport? {
-        state.withLock(\.outcome).flatMap { $0.kind == .exited || $0.kind == .unstored ? nil : $0.report }
-    }
 
     /// Kills its child. What earlier tasks have left running there goes on, as under Celery.
     func killChild() {
@@ -128,8 +121,6 @@ extension PythonJob: RunProcess {
     func kill(_ run: TaskRun) {
         if run.state.withLock(\.stop) == .shutdown {
             pool.abandon(self, signal: SignalName.kill)
-        } else if run.state.withLock(\.stop) == .softTimeLimit, role == .asyncTasks, earlyReport != nil {
-            pool.leave(self, for: run.hardTimeLimit.map { $0 - .nanoseconds(run.elapsed(at: .now)) })
         } else {
             // The run's event may be sent before the child has reported or died.
             if role == .tasks, pool.kind.runsOneTaskPerChild, let fork,

@@ -54,24 +54,6 @@ extension PythonPool {
         }
     }
 
-    /// Lets the threads of an async task that has ended at its soft limit go on, until its hard limit if it has one.
-    func leave(_ job: PythonJob, for time: Duration?) {
-        job.state.withLock { ($0.isAbandoned, $0.isSpared) = (true, time != nil) }
-        maintain()
-        Task { [self] in
-            try? await Task.sleep(for: time ?? Self.exitLimit)
-            guard isRunning(job) else { return }
-            job.state.withLock { $0.isSpared = false }
-            guard time == nil else {
-                if let run = job.run { logger.warning("\(Self.threadsAtLimit(of: run))") }
-                return abandon(job, signal: SIGKILL)
-            }
-            logger.warning(
-                "\(Self.stillRunning(job)); it keeps its slot until its threads end, so give it a time_limit"
-            )
-        }
-    }
-
     /// Kills a job at its hard time limit. As under Celery, a prefork child first gets a moment for its `finally` blocks.
     func kill(_ job: PythonJob) {
         let fork = state.withLock { state -> Fork? in
@@ -150,10 +132,6 @@ extension PythonPool {
     }
 
     private func isRunning(_ job: PythonJob) -> Bool { state.withLock { $0[job.role].position(of: job) != nil } }
-
-    static func threadsAtLimit(of run: TaskRun) -> String {
-        "Task \(run.message.label) has ended, but its threads have reached its hard time limit"
-    }
 
     private static func stillRunning(_ job: PythonJob) -> String {
         "Task \(job.run?.message.label ?? "") is still running \(exitLimit.secondsText) s after it was stopped"
