@@ -5,6 +5,7 @@ import ChardChildProcesses
 import ChardCommit
 import ChardPython
 import Foundation
+import UnixSignals
 
 /// The `chard` executable. Its subcommands stand in Commands/.
 @main
@@ -79,6 +80,23 @@ struct Chard: AsyncParsableCommand {
         return commit.isEmpty ? ChardVersion.current : "\(ChardVersion.current) (\(commit))"
     }
 
+    /// Ctrl-C would otherwise kill the app's process before its exit handlers. A second one does.
+    private static func finishAppOnInterrupt() async {
+        guard PythonApp.current?.accompaniesCommand == true else { return }
+        let signals = await UnixSignalsSequence(trapping: .sigint)
+        Task {
+            var isFinishing = false
+            for await _ in signals {
+                if isFinishing { Foundation.exit(128 + SIGINT) }
+                isFinishing = true
+                Task {
+                    await PythonApp.current?.finishCommand()
+                    Foundation.exit(128 + SIGINT)
+                }
+            }
+        }
+    }
+
     static func main() async {
         OwnProcess.actAsInitIfFirst()
         ProcessImage.rememberPath()
@@ -91,6 +109,7 @@ struct Chard: AsyncParsableCommand {
             let words = try PythonApp.resolve(try ImplicitApp(arguments: given, variables: variables).completed())
             let arguments = ResultWait.completed(try CeleryArguments.adapted(words, commands: commands))
             var command = try await asyncParseAsRoot(arguments)
+            await finishAppOnInterrupt()
             if let options = command as? WorkerCommand {
                 try await BuiltinWorker.run(options)
             } else if var command = command as? any AsyncParsableCommand {

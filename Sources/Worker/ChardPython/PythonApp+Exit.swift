@@ -4,6 +4,9 @@ import ChardSettings
 import Synchronization
 
 extension PythonApp {
+    /// Whether the app's process lasts as long as a command that has no handler of its own for Ctrl-C.
+    package var accompaniesCommand: Bool { loader.stays && manifest.arguments.first != "beat" }
+
     /// Lets the processes that have imported the app for a command run their exit handlers, which may have traces or
     /// metrics to send. They would otherwise be killed with this process.
     package func finishCommand() async {

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import signal
 import socket
 import subprocess
 from typing import Any
@@ -139,6 +140,15 @@ def test_a_command_waits_for_the_cleanup_of_the_app(proj: PythonApp) -> None:
     assert [len(proj.notes(name)) for name in ("published", "thread", "atexit")] == [1, 1, 1]
     assert "TypeError" in proj.run("call", "ship").stderr
     assert len(proj.notes("atexit")) == 2
+
+
+def test_ctrl_c_lets_a_command_run_the_exit_handlers_of_the_app(proj: PythonApp) -> None:
+    proj.write(CLEANUP).start("-c", "1")
+    events = spawn(proj, "events", "--dump")
+    events.wait_for_log("heartbeat")
+    events.process.send_signal(signal.SIGINT)
+    events.wait()
+    assert len(proj.notes("atexit")) == 1
 
 
 def test_no_message_is_reported_as_published_without_a_broker(proj: PythonApp) -> None:
