@@ -55,8 +55,13 @@ final class History {
 
     private var isQuiet: Bool {
         events.isEmpty && operations.value.load(ordering: .relaxed) == 0
-            && world.servers.broker { $0.delayed.isEmpty && $0.ready.allSatisfy { $0.queue.hasSuffix(".dead") } }
+            && world.servers.broker { $0.delayed.isEmpty && $0.ready.allSatisfy { !Self.holdsTasks($0.queue) } }
             && workers.allSatisfy { $0.isGone || $0.isIdle }
+    }
+
+    /// A count of starts from an outage of Redis stays until it expires, if the next start is counted in Redis again.
+    private static func holdsTasks(_ queue: String) -> Bool {
+        !queue.hasSuffix(".dead") && !queue.hasPrefix("chard.starts.")
     }
 
     /// Interleaves jobs, workers, connections and events at random until only time can make progress.
