@@ -32,6 +32,7 @@ class Worker:
         def publish(producer, body, **options):
             if type(producer) is not Producer:
                 return plain(producer, body, **options)
+            self.options = options
             self.direct.append(producer.connection.transport_options.get("confirm_publish", False))
 
         Producer.publish = publish
@@ -66,7 +67,7 @@ def test_the_worker_gets_the_message_after_routers_and_signals(scheme):
     worker.send(task_id="own", retries=2, priority=6)
     (call,) = worker.calls
     properties, body = call["attachments"]
-    assert (call["exchange"], call["routing_key"], call["retries"], call["continues"]) == ("", "orders", 2, True)
+    assert (call["exchange"], call["routing_key"], call["retries"]) == ("", "orders", 2)
     assert worker.declared_queues() == [["orders"]] and json.loads(body)[0] == [1]
     if scheme == "redis":
         fields = json.loads(properties)
@@ -78,15 +79,14 @@ def test_the_worker_gets_the_message_after_routers_and_signals(scheme):
     assert (headers["trace"], priority) == ("t", 6)
 
 
-@pytest.mark.parametrize(
-    ("broker", "retry", "through_worker"),
-    [("amqp://a.invalid;amqp://b.invalid", True, 0), ("redis://a.invalid", True, 0), (URLS, True, 1), (URLS, False, 0)],
-)
-def test_another_task_goes_through_the_worker_only_for_a_failover_of_redis(broker, retry, through_worker):
-    worker = Worker(broker)
-    worker.send(retry=retry)
-    assert (len(worker.calls), len(worker.direct)) == (through_worker, 1 - through_worker)
-    assert not any(call["continues"] for call in worker.calls)
+@pytest.mark.parametrize("broker", ["amqp://a.invalid;amqp://b.invalid", "redis://a.invalid", URLS])
+@pytest.mark.parametrize("retry", [True, False])
+def test_kombu_sends_another_task_by_the_apps_policy(broker: str, retry: bool) -> None:
+    worker = Worker(broker, task_publish_retry=retry, task_publish_retry_policy={"max_retries": 7})
+    worker.send()
+    assert (worker.calls, worker.direct) == ([], [False])
+    assert worker.options["retry"] is retry
+    assert worker.options["retry_policy"]["max_retries"] == 7
 
 
 @pytest.mark.parametrize("ending", ["returns", "raises", "replaces"])
@@ -115,12 +115,13 @@ def test_a_message_for_another_broker_is_confirmed_by_that_broker():
 
 def test_an_app_with_another_key_prefix_sends_by_itself():
     worker = Worker(URLS)
-    Celery(broker=URLS, broker_transport_options={"global_keyprefix": "other:"}).send_task("job")
+    Celery(broker=URLS, broker_transport_options={"global_keyprefix": "other:"}).send_task("job", task_id="own")
     assert (worker.calls, len(worker.direct)) == ([], 1)
 
 
-def test_what_may_outlive_the_task_or_interrupt_a_call_sends_by_itself():
-    worker = Worker(URLS)
+def test_what_may_outlive_the_task_or_interrupt_a_call_sends_by_itself(monkeypatch):
+    monkeypatch.setattr(publishing, "_is_sent_by_celery", lambda: True)
+    worker = Worker(URLS, has_next_step=True)
     thread = threading.Thread(target=contextvars.copy_context().run, args=[worker.send])
     thread.start()
     thread.join()

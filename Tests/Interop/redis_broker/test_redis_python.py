@@ -10,7 +10,8 @@ import pytest
 from kombu import Exchange, Queue
 from support.authority import Authority
 from support.ports import own_port
-from support.python_apps import PYTHON, WAIT
+from support.private_redis import PrivateRedis
+from support.python_apps import PYTHON, WAIT, PythonApp
 from support.services import ROOT
 from support.signers import Signer
 from support.waiting import eventually
@@ -161,8 +162,6 @@ def first(self, name):
     gate()
     if name == "retry" and not self.request.retries:
         raise self.retry(countdown=0)
-    if name == "send":
-        last.delay(name)
     return name
 
 @app.task(name="last")
@@ -174,14 +173,13 @@ def last(name):
 def start_senders(proj, names):
     """Each is in a child of its own, and sends a message when the gate opens."""
     for name in names:
-        step = proj.s("first", name)
-        (step if name == "send" else step | proj.s("last")).delay()
+        (proj.s("first", name) | proj.s("last")).delay()
     proj.noted("first", len(names))
 
 
 @pytest.mark.faults
 @pytest.mark.parametrize("is_connected", [False, True])
-def test_tasks_send_to_the_next_url_when_their_server_becomes_a_replica(
+def test_retries_and_next_steps_go_to_the_next_url_when_their_server_becomes_a_replica(
     redis_proj, redis_broker, new_redis, is_connected
 ):
     replica = new_redis(f"replicaof 127.0.0.1 {redis_broker.port}")
@@ -197,8 +195,8 @@ def connect(**_):
             producer.connection.connect()
 """
     proj = redis_proj.write(SENDERS + connect, backend=None)
-    proj.start("-c", "3")
-    names = ["chain", "retry", "send"]
+    proj.start("-c", "2")
+    names = ["chain", "retry"]
     start_senders(proj, names)
     eventually(lambda: redis_broker.client.info().get("slave0", {}).get("state") == "online", what="the replica")
     redis_broker.client.execute_command("FAILOVER")
@@ -209,18 +207,63 @@ def connect(**_):
 
 
 @pytest.mark.faults
-def test_tasks_leave_a_frozen_primary(redis_proj, redis_broker, new_redis):
+def test_retries_and_next_steps_leave_a_frozen_primary(redis_proj, redis_broker, new_redis):
     replica = new_redis(f"replicaof 127.0.0.1 {redis_broker.port}")
     redis_proj.broker = f"{redis_broker.url};{replica.url}"
     proj = redis_proj.write(SENDERS, backend=None)
-    proj.start("-c", "3")
-    names = ["chain", "retry", "send"]
+    proj.start("-c", "2")
+    names = ["chain", "retry"]
     start_senders(proj, names)
     eventually(lambda: replica.client.info()["master_link_status"] == "up", what="the replica")
     redis_broker.freeze()
     replica.client.replicaof("no", "one")
     proj.open()
     eventually(lambda: sorted(name for (name,) in proj.notes("last")) == names, 2 * WAIT, what="each task's message")
+
+
+OWN_SEND = """
+app.conf.task_publish_retry_policy.update(interval_start=0.1, errback=lambda *_: note("attempt"))
+
+@app.task(name="first")
+def first():
+    note("first")
+    gate()
+    try:
+        last.delay("own")
+    except Exception as error:
+        note("failed", type(error).__name__)
+
+@app.task(name="last")
+def last(name):
+    note("last", name)
+"""
+
+
+@pytest.mark.faults
+@pytest.mark.parametrize(("retry", "max_retries"), [(True, None), (True, 1), (False, None)])
+def test_delay_in_a_task_follows_the_apps_retry_policy_with_several_urls(
+    redis_proj: PythonApp, redis_broker: PrivateRedis, retry: bool, max_retries: int | None
+) -> None:
+    # Nothing listens at the second URL.
+    redis_proj.broker = f"{redis_broker.url};redis://127.0.0.1:{own_port()}/0"
+    policy = {"max_retries": max_retries}
+    proj = redis_proj.write(OWN_SEND, backend=None, task_publish_retry=retry, task_publish_retry_policy=policy)
+    proj.start("-c", "1")
+    proj.send("first")
+    proj.noted("first")
+    redis_broker.stop()
+    proj.open()
+    outlasts_outage = retry and max_retries is None
+    proj.noted("attempt" if outlasts_outage else "failed")
+    assert bool(proj.notes("attempt")) == retry
+    redis_broker.start()
+    # There is one child, so the first task has ended when this one starts.
+    proj.send("held")
+    proj.noted("held")
+    proj.send("last", "marker")
+    eventually(lambda: ["marker"] in proj.notes("last"), WAIT, what="the marker")
+    assert proj.notes("last") == [["own"]] * outlasts_outage + [["marker"]]
+    assert proj.notes("failed") == [["OperationalError"]] * (not outlasts_outage)
 
 
 def test_an_environment_on_a_unix_socket_with_rpc_results(redis_proj, new_redis, tmp_path_factory):

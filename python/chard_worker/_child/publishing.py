@@ -4,8 +4,7 @@ The worker waits for the broker's confirm, outlasts an outage, and gives each me
 runs its task once. `PythonPublisher.swift` is the other side.
 
 This applies to what continues the task: its retry, its replacement and its workflow. What the task's own code sends is
-left to kombu and the app's settings, because a confirm for each message would make a large fan-out much slower. The
-exception is a list of Redis URLs, where kombu would stay with a frozen server or a replica.
+left to kombu and the app's settings.
 """
 
 import contextlib
@@ -47,17 +46,16 @@ def install(app: Any) -> None:
         # A process that the task has forked shares its socket to the worker.
         if job is None or not headers or "task" not in headers or job.has_ended or os.getpid() != pid:
             return original(producer, *args, **options)
-        connection, continues = producer.connection, _continues_task(job, headers)
+        connection = producer.connection
         driver = connection.transport.driver_type if connection else None
         is_redis = driver == "redis"
-        may_fail_over = is_redis and len(connection.alt) > 1 and options.get("retry")
-        if not (may_fail_over or continues and driver in ("redis", "amqp")):
+        if driver not in ("redis", "amqp") or not _continues_task(job, headers):
             return original(producer, *args, **options)
         if _place(connection) == own_broker() and _may_call(job, headers):
             recorder = _Recorder(producer, is_redis)
             original(recorder, *args, **{**options, "retry": False})
             with contextlib.suppress(_Undeclarable):
-                return _send(job, recorder, options.get("exchange"), continues)
+                return _send(job, recorder, options.get("exchange"))
         if is_redis:
             return original(producer, *args, **options)
         confirms = {**connection.transport_options, "confirm_publish": True}
@@ -143,7 +141,7 @@ def _may_call(job: Job, headers: dict[str, Any]) -> bool:
     return False
 
 
-def _send(job: Job, message: _Recorder, exchange: Any, continues: bool) -> None:
+def _send(job: Job, message: _Recorder, exchange: Any) -> None:
     (name, key), headers = message.route, message.headers
     queues = job.task.app.amqp.queues.values() if name else ()
     # A retry names only its exchange and routing key.
@@ -157,7 +155,7 @@ def _send(job: Job, message: _Recorder, exchange: Any, continues: bool) -> None:
             described = json.dumps(declarations.describe(entities))
         except ValueError:
             raise _Undeclarable from None
-        fields = {"task": headers["task"], "task_id": str(headers.get("id")), "continues": continues}
+        fields = {"task": headers["task"], "task_id": str(headers.get("id")), "continues": True}
         retries = headers.get("retries")
         reply = job.pool.call(
             job,
@@ -187,7 +185,7 @@ def _send(job: Job, message: _Recorder, exchange: Any, continues: bool) -> None:
     is_retry = headers.get("id") == job.request["id"]
     has_queue = any(one.name == name for queue in message.declared for one in _exchanges_of(queue))
     # Celery drops all of these. A topic may have no subscriber on purpose.
-    if continues and (is_retry or has_queue or kind in (None, "direct")):
+    if is_retry or has_queue or kind in (None, "direct"):
         raise OperationalError(f"cannot send {headers['task']}: {problem}; check the route, or start its worker")
     logger.warning("Task %s[%s] was dropped: %s", headers["task"], headers.get("id"), problem)
 
