@@ -2,11 +2,13 @@
 
 import itertools
 import math
+from collections.abc import Iterable
 from dataclasses import asdict, replace
+from typing import Any
 
 import pytest
 from support.combinations.record import Ledger
-from support.fleet import rules, runner, table
+from support.fleet import observer, rules, runner, table
 from support.fleet.fleet import Fleet
 from support.fleet.generator import generate
 from support.fleet.history import BROKERS, HELD, Accident, App, Batch, History, Options, Step, task_id
@@ -25,7 +27,7 @@ def test_a_seed_always_gives_the_same_history():
 
 
 def test_200_histories_have_every_value_of_the_table(histories):
-    for part, values in ("app", table.APP), ("options", table.OPTIONS):
+    for part, values in ("app", table.APP | table.LATE_APP), ("options", table.OPTIONS):
         for name, choices in values.items():
             assert {getattr(getattr(one, part), name) for one in histories} == set(choices)
     assert {task.batch.kind for one in histories for task in one.tasks.values()} == {*table.WORK, "last"}
@@ -82,6 +84,21 @@ SITUATIONS = {
         suffers(one, "slow_link", 60)
         and any(task.batch.size and not one.has("begin", after=task.step) for task in one.tasks.values())
     ),
+    "`celery purge` meets a backlog behind rate-limited tasks": lambda one: (
+        not one.accident
+        and one.has("purge")
+        and one.app.purge_command == "celery"
+        and sum(batch.count for batch in sent_before(one, "purge") if batch.limited) > one.options.capacity
+    ),
+    "a backlog has several priorities in queues with a strict order": lambda one: (
+        not one.accident
+        and one.app.queue_order != "round_robin"
+        and any(
+            task.batch.kind == "backlog" and task.batch.length and task.priority and task.queue
+            for task in one.tasks.values()
+        )
+        and not one.options.rate_limit
+    ),
 }
 
 
@@ -89,6 +106,12 @@ SITUATIONS = {
 def test_the_fixed_histories_contain(situation):
     """After a change to the generator, choose other seeds for which this holds."""
     assert any(SITUATIONS[situation](generate(seed)) for seed, broker in runner.FIXED if broker == "redis")
+
+
+def test_a_fixed_history_on_rabbitmq_has_a_deploy_during_a_countdown() -> None:
+    histories = (generate(seed) for seed, broker in runner.FIXED if broker == "rabbitmq")
+    deploys = (one for one in histories if one.has("deploy") and one.app.results and not one.accident)
+    assert any(batch.countdown > 10 for one in deploys for batch in sent_before(one, "deploy"))
 
 
 def test_the_fixed_histories_use_both_brokers():
@@ -183,6 +206,11 @@ def test_a_flush_may_delete_only_what_no_worker_has_received(queued, rule):
     assert broken(history_of(ONE), [run("0.0", 5)], [event("flushed", 2, queued=queued)]) == {rule} - {None}
 
 
+def test_a_flush_may_not_delete_a_prefetched_task_that_waits_for_its_rate_limit() -> None:
+    history = history_of(replace(ONE, limited=True), rate_limit=1)
+    assert broken(history, [run("0.0", 5)], [event("flushed", 2, queued=[])]) == {"lost"}
+
+
 @pytest.mark.parametrize(("count", "rule"), [(1, None), (2, "late")])
 def test_a_busy_worker_may_keep_only_its_prefetch_window_from_an_idle_one(count, rule):
     history = history_of(Batch(0, "long", 1, length=HELD), Batch(1, "short", count))
@@ -211,22 +239,22 @@ def test_countdowns_may_fill_only_the_prefetch_window_of_celery(worker, rule):
     assert broken(history, control, chard, workers=[worker]) == {rule} - {None}
 
 
-@pytest.mark.parametrize(
-    ("worker", "is_older", "multiplier", "pause", "rule"),
-    [
-        ("celery1", True, 1, 0, None),
-        ("chard0", True, 1, 0, "late"),
-        ("celery1", False, 1, 0, "late"),
-        ("celery1", True, 32, 0, "late"),
-        ("celery1", True, 1, 15, "late"),
-    ],
-)
-def test_only_an_older_moving_backlog_may_fill_the_prefetch_window_of_celery(worker, is_older, multiplier, pause, rule):
-    batches = Batch(0, "backlog", 20, limited=True), Batch(1, "short", 1)
-    history = history_of(*batches[:: 1 if is_older else -1], rate_limit=1, prefetch_multiplier=multiplier)
-    backlog = [run(f"0.{n}", 1 + pause + n, worker=worker) for n in range(20)]
-    control, chard = ([*backlog, run("1.0", at, worker=worker)] for at in (1.5, 21 + pause))
-    assert broken(history, control, chard, workers=[worker]) == {rule} - {None}
+@pytest.mark.parametrize("worker", ["chard0", "celery1"])
+def test_a_rate_limited_backlog_delays_other_tasks_no_longer_than_under_celery(worker: str) -> None:
+    history = history_of(Batch(0, "backlog", 20, limited=True), Batch(1, "short", 1), rate_limit=1)
+    backlog = [run(f"0.{n}", 1 + n, worker=worker) for n in range(20)]
+    early = [*backlog, run("1.0", 1.5, worker=worker)]
+    late = [*backlog, run("1.0", 21, worker=worker)]
+    assert broken(history, early, late, workers=[worker]) == {"late"}
+    assert not broken(history, late, late, workers=[worker])
+
+
+@pytest.mark.parametrize(("queue", "rule"), [(0, "late"), (1, None)])
+def test_later_tasks_of_its_queue_may_not_use_up_a_tasks_rate_limit(queue: int, rule: str | None) -> None:
+    backlog = Batch(1, "backlog", 20, limited=True, queues=(queue,))
+    history = history_of(replace(ONE, limited=True), backlog, rate_limit=1)
+    others = [run(f"1.{n}", 1 + n) for n in range(20)]
+    assert broken(history, [run("0.0", 0), *others], [*others, run("0.0", 21)]) == {rule} - {None}
 
 
 def test_a_task_that_expires_beside_a_free_worker_is_late():
@@ -257,3 +285,138 @@ def test_an_expired_task_does_not_run():
 def test_only_the_prefetch_window_survives_a_purge(survivors, rule):
     history, purged = history_of(Batch(0, "backlog", 5), replace(ONE, number=1)), event("purged", 1.5)
     assert broken(history, [purged], [purged, *(run(f"0.{n}", 10) for n in range(survivors))]) == {rule} - {None}
+
+
+# The observer
+
+Lines = list[dict[str, Any]]
+BACKLOG = Batch(0, "backlog", 10)
+#: The whole backlog waits until second 20.
+WAITING = [event("accepted", 0.5, batch=0), *(run(f"0.{n}", 20 + n) for n in range(10))]
+
+
+def looks(*lengths: int, times: Iterable[int] = (4, 6, 8, 10), workers: str = "a", **lists: list[str]) -> Lines:
+    """`lists` are the replies of worker "a". Without any, no worker has replied."""
+    replies = {name: {**dict.fromkeys(workers, []), "a": lists.get(name, [])} for name in observer.COMMANDS}
+    fields = {"lengths": list(lengths), "lists": replies if lists else None}
+    return [line for at in times for line in event("look", at, since=at - 0.1, **fields)]
+
+
+@pytest.mark.parametrize(
+    ("length", "workers", "rule"),
+    [(10, "a", None), (8, "a", None), (7, "a", "miscounted"), (6, "ab", None), (11, "a", "miscounted")],
+)
+def test_a_queue_has_its_waiting_tasks_except_the_prefetched_ones(length: int, workers: str, rule: str | None) -> None:
+    history = history_of(BACKLOG)
+    assert broken(history, [*WAITING, looks(9)], [*WAITING, looks(length)], workers=workers) == {rule} - {None}
+
+
+@pytest.mark.parametrize(("batch", "rule"), [({"limited": True}, "miscounted"), ({"countdown": 20}, None)])
+def test_only_countdowns_may_wait_outside_their_queue(batch: dict[str, Any], rule: str | None) -> None:
+    history = history_of(replace(BACKLOG, **batch), rate_limit=1)
+    assert broken(history, [*WAITING, looks(9)], [*WAITING, looks(0)]) == {rule} - {None}
+
+
+@pytest.mark.parametrize(("broker", "rule"), [("redis", "miscounted"), ("rabbitmq", None)])
+def test_only_rabbitmq_has_a_window_for_each_queue(broker: str, rule: str | None) -> None:
+    history = history_of(replace(BACKLOG, queues=(0, 1)))
+    assert broken(history, [*WAITING, looks(5, 4)], [*WAITING, looks(3, 3)], broker) == {rule} - {None}
+
+
+def test_a_worker_that_has_stopped_holds_nothing() -> None:
+    chard = [*WAITING, event("stopped", 2, worker="b"), looks(6)]
+    assert broken(history_of(BACKLOG), [*WAITING, looks(9)], chard, workers="ab") == {"miscounted"}
+
+
+def test_a_wrong_look_counts_only_if_it_lasts_and_celery_has_none() -> None:
+    history = history_of(BACKLOG)
+    passing = [looks(0, times=(4, 6)), looks(9, times=(8,)), looks(0, times=(10, 12))]
+    assert not broken(history, [*WAITING, looks(9)], [*WAITING, *passing])
+    assert not broken(history, [*WAITING, looks(0)], [*WAITING, looks(0)])
+
+
+@pytest.mark.parametrize(
+    ("lists", "rule"),
+    [
+        ({}, None),
+        ({"active": ["1.0"], "reserved": ["0.0", "0.1"]}, None),
+        ({"active": []}, "mislisted"),
+        ({"active": ["1.0", "1.1"]}, "mislisted"),
+        ({"active": ["1.0"], "reserved": ["0.0", "0.1", "0.2"]}, "mislisted"),
+    ],
+)
+def test_inspect_lists_the_running_tasks_and_one_window(lists: dict[str, list[str]], rule: str | None) -> None:
+    history = history_of(BACKLOG, Batch(1, "long", 2, length=HELD))
+    runs = [*WAITING, run("1.1", 1, 2), run("1.0", 2, 20)]
+    assert broken(history, [*runs, looks(9, active=["1.0"])], [*runs, looks(9, **lists)]) == {rule} - {None}
+
+
+@pytest.mark.parametrize(
+    ("length", "scheduled", "broker", "results", "rule"),
+    [
+        (0, ["0.0"], "redis", False, None),
+        (1, [], "redis", False, None),
+        (0, [], "redis", False, "mislisted"),
+        (0, [], "rabbitmq", True, "mislisted"),
+        (0, [], "rabbitmq", False, None),
+    ],
+)
+def test_a_delayed_task_is_listed_after_a_deploy_if_there_is_a_redis(
+    length: int, scheduled: list[str], broker: str, results: bool, rule: str | None
+) -> None:
+    history = history_of(replace(ONE, countdown=20))
+    history = replace(history, app=replace(history.app, results=results))
+    lines = [event("accepted", 0.5, batch=0), event("leave", 1, worker="b"), event("stopped", 2, worker="b")]
+    control = [*lines, run("0.0", 20), looks(0, scheduled=["0.0"])]
+    chard = [*lines, run("0.0", 20), looks(length, scheduled=scheduled)]
+    assert broken(history, control, chard, broker, workers="ab") == {rule} - {None}
+
+
+def starts(tags: str, worker: str = "a") -> list[Lines]:
+    return [run(tag, 3 + number / 5, worker=worker) for number, tag in enumerate(tags.split())]
+
+
+@pytest.mark.parametrize(
+    ("broker", "queue_order", "queues", "priorities", "rule"),
+    [
+        ("redis", "round_robin", (0, 1), (0, 9), "misordered"),
+        ("redis", "round_robin", (0, 1), (0, 2), None),
+        ("redis", "round_robin", (0, 0), (9, 0), None),
+        ("redis", "sorted", (0, 1), (0, 0), "misordered"),
+        ("redis", "sorted", (1, 0), (0, 9), "misordered"),
+        ("redis", "sorted", (1, 0), (0, 0), None),
+        ("redis", "priority", (1, 0), (0, 0), "misordered"),
+        ("rabbitmq", "sorted", (0, 0), (9, 0), "misordered"),
+        ("rabbitmq", "sorted", (0, 1), (9, 0), None),
+    ],
+)
+def test_a_task_does_not_pass_an_older_and_more_urgent_one(
+    broker: str, queue_order: str, queues: tuple[int, ...], priorities: tuple[int, ...], rule: str | None
+) -> None:
+    history = history_of(Batch(0, "priorities", 2, queues=queues, priorities=priorities))
+    history = replace(history, app=replace(history.app, queue_order=queue_order))
+    assert broken(history, starts("0.0 0.1"), starts("0.1 0.0"), broker) == {rule} - {None}
+
+
+@pytest.mark.parametrize(
+    ("batch", "options", "workers"),
+    [({"limited": True}, {}, "a"), ({"countdown": 1}, {}, "a"), ({}, {"concurrency": 2}, "a"), ({}, {}, "ab")],
+)
+def test_an_urgent_task_may_be_held_back_or_be_in_another_slot_or_worker(
+    batch: dict[str, Any], options: dict[str, Any], workers: str
+) -> None:
+    history = history_of(replace(ONE, **batch), Batch(1, "priorities", 1, priorities=(9,)), **options)
+    assert not broken(history, starts("0.0 1.0"), starts("1.0 0.0"), workers=workers)
+
+
+@pytest.mark.parametrize(("chard", "rule"), [("0.0 0.1 0.2 1.0 0.3", None), ("0.0 0.1 0.2 0.3 1.0", "misordered")])
+def test_only_prefetched_tasks_start_before_a_newer_urgent_one(chard: str, rule: str | None) -> None:
+    history = history_of(Batch(0, "backlog", 4, priorities=(9,)), Batch(1, "short", 1))
+    accepted = event("accepted", 1.5, batch=1)
+    assert broken(history, [accepted, *starts("0.0 1.0 0.1 0.2 0.3")], [accepted, *starts(chard)]) == {rule} - {None}
+
+
+def test_the_order_is_not_compared_after_an_accident() -> None:
+    history = history_of(Batch(0, "priorities", 2, priorities=(0, 9)), Accident("cut", 1))
+    cut = [event("begin", 1, workers=["a"]), event("recovered", 2)]
+    assert not broken(history, [*cut, *starts("0.0 0.1")], [*cut, *starts("0.1 0.0")])

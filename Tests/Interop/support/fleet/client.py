@@ -21,14 +21,16 @@ class Client:
             "broker_url": broker,
             "result_backend": backend,
             "task_default_queue": self.queues[0],
-            "task_queues": {name: {"exchange": name, "routing_key": name} for name in self.queues},
+            # In reverse, so that the strategies "priority" and "sorted" differ.
+            "task_queues": {name: {"exchange": name, "routing_key": name} for name in reversed(self.queues)},
             "broker_heartbeat": HEARTBEAT,
             "broker_connection_retry_on_startup": True,
         }
         if prefix:
             self.conf["result_backend_transport_options"] = {"global_keyprefix": prefix}
-        if prefix and is_redis(broker):
-            self.conf["broker_transport_options"] = {"global_keyprefix": prefix}
+        if is_redis(broker):
+            options = {"global_keyprefix": prefix, "queue_order_strategy": history.app.queue_order}
+            self.conf["broker_transport_options"] = options
         if not is_redis(broker) and any(task.priority is not None for task in history.tasks.values()):
             self.conf["task_queue_max_priority"] = 9
         self.app = Celery(set_as_current=False)
@@ -65,9 +67,12 @@ class Client:
         replies = self.app.control.revoke(list(map(task_id, tags)), reply=True, limit=workers, timeout=5)
         return [name.partition("@")[0] for reply in replies for name in reply]
 
+    def bare(self) -> Bare | RedisBare:
+        return RedisBare(self.broker, self.prefix) if is_redis(self.broker) else Bare(self.broker)
+
     def queued(self):
         """The number of messages that an autoscaler sees."""
-        with closing(RedisBare(self.broker, self.prefix) if is_redis(self.broker) else Bare(self.broker)) as bare:
+        with closing(self.bare()) as bare:
             return sum(bare.ready(queue) or 0 for queue in self.queues)
 
     def flush(self, server):

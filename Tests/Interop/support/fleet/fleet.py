@@ -12,8 +12,10 @@ from ..private_redis import PrivateRedis
 from . import table
 from .client import Client
 from .generator import generate
+from .history import Accident
 from .launcher import CELERY, Launched
 from .network import Network
+from .observer import Observer
 from .record import Record
 
 #: Seconds for a worker to start or to stop.
@@ -47,6 +49,7 @@ class Fleet:
         #: Every process that was started, and the names of the first app's workers that should be running.
         self.processes, self.workers = {}, []
         self.batches = []
+        self.observer = Observer(history, self.new_client(0, virtual_hosts), self.survey_workers, self.note)
 
     def new_client(self, number, virtual_hosts):
         has_prefix = self.history.app.second_app == "prefix"
@@ -59,11 +62,16 @@ class Fleet:
         if self.second_client:
             self.start_second_app()
         self.start_workers(self.history.app.workers)
+        self.observer.start()
         for number, step in enumerate(self.history.steps):
+            if isinstance(step.subject, Accident):
+                # From now on, the two workers keep and lose tasks in different ways.
+                self.observer.stop()
             self.note("step", step=number, action=step.action)
             getattr(self, step.action)(*([step.subject] if step.subject else []))
             time.sleep(step.pause)
         self.wait_for_tasks()
+        self.observer.stop()
         self.note("finish", stored=self.client.with_final_state(list(self.history.tasks)))
 
     # The ledger
@@ -89,8 +97,9 @@ class Fleet:
 
     # Workers
 
-    def launch(self, name, words, client, folder, has_links=False):
+    def launch(self, name, words, client, folder, has_links=False, kind=None):
         options = self.options
+        kind = kind or self.kind
         conf = {**client.conf, "task_acks_late": options.acks_late}
         conf["worker_prefetch_multiplier"] = options.prefetch_multiplier
         for server, setting in ("broker", "broker_url"), ("results", "result_backend"):
@@ -102,9 +111,9 @@ class Fleet:
             "CELERY_WORKER_REVOKE_EXPIRES": str(self.history.app.revocation_lifetime),
         }
         # gevent must patch the standard library before Celery is imported.
-        how = "exec" if self.kind == "chard" or "gevent" in words else "celery"
-        command = [self.chard if self.kind == "chard" else CELERY, "-A", "support.fleet.app", *words]
-        self.processes[name] = Launched(self.launcher, how, command, folder / f"{name}.log", variables, self.kind)
+        how = "exec" if kind == "chard" or "gevent" in words else "celery"
+        command = [self.chard if kind == "chard" else CELERY, "-A", "support.fleet.app", *words]
+        self.processes[name] = Launched(self.launcher, how, command, folder / f"{name}.log", variables, kind)
 
     def launch_worker(self, name, *arguments, **options):
         words = ["worker", "-n", f"{name}@fleet", "-P", self.options.pool, "-c", str(self.options.concurrency)]
@@ -127,6 +136,15 @@ class Fleet:
                 return self.record().is_ready(name, time.time()) or self.has_held_task(name)
 
             self.expect(is_ready, "become ready", name)
+
+    def survey_workers(self) -> list[str]:
+        """Notes those that have stopped, and returns those that are ready."""
+        # The observer's thread calls it too, and must not share `self.ledger`.
+        record = Record(self.history, Ledger().read(self.folder).lines)
+        for name in record.holders(time.time(), time.time()):
+            if name in self.processes and not self.processes[name].running:
+                self.note("stopped", worker=name)
+        return [name for name in record.workers if record.is_ready(name, time.time())]
 
     def start_second_app(self):
         folder = self.folder / "second"
@@ -152,6 +170,7 @@ class Fleet:
                 return not self.processes[name].running or not release and self.has_held_task(name)
 
             self.expect(has_stopped, "stop", name)
+        self.survey_workers()
 
     def has_held_task(self, worker):
         return any(self.history.tasks[run.tag].is_held for run in self.record().running(worker, time.time()))
@@ -163,6 +182,7 @@ class Fleet:
         self.batches.append(batch)
         for client in filter(None, (self.client, self.second_client)):
             client.send(batch)
+        self.note("accepted", batch=batch.number)
 
     def release(self):
         for folder in [self.folder, *([self.folder / "second"] if self.second_client else [])]:
@@ -212,7 +232,8 @@ class Fleet:
 
     def run_purge(self, client):
         name = f"purge{len(self.processes)}"
-        self.launch(name, ["purge", "-f"], client, self.folder)
+        kind = "celery" if self.history.app.purge_command == "celery" else self.kind
+        self.launch(name, ["purge", "-f"], client, self.folder, kind=kind)
         self.expect(lambda: not self.processes[name].running, "end", name)
 
     # Accidents

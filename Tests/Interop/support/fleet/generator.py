@@ -51,7 +51,13 @@ class Generator:
         # One last task for each queue shows that the workers still consume.
         self.add("release", pause=0)
         self.add("send", Batch(len(self.batches), "last", self.app.queues, queues=tuple(range(self.app.queues))), 0)
-        return History(self.seed, self.app, self.options, tuple(self.steps))
+        app = replace(self.app, **self.draw(table.LATE_APP))
+        return History(self.seed, app, self.options, tuple(map(self.with_priorities, self.steps)))
+
+    def with_priorities(self, step: Step) -> Step:
+        if step.action != "send" or step.subject.kind != "backlog":
+            return step
+        return replace(step, subject=replace(step.subject, priorities=self.random.choice(table.BACKLOG_PRIORITIES)))
 
     def send(self, kind=None):
         kind = kind or self.random.choice(self.work)

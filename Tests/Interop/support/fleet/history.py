@@ -42,6 +42,11 @@ class Options:
         """The number of unacknowledged messages that Celery's worker may hold."""
         return self.concurrency * self.prefetch_multiplier
 
+    @property
+    def capacity(self) -> int:
+        """The number of unstarted tasks that a worker may have, with those that its slots are about to start."""
+        return self.window + self.slots
+
 
 @dataclass(frozen=True)
 class App:
@@ -52,6 +57,10 @@ class App:
     second_app: str | None
     #: Seconds for which a worker remembers a revocation. A few seconds stand for a task that waits for hours.
     revocation_lifetime: int
+    #: Its `queue_order_strategy` on Redis.
+    queue_order: str = "round_robin"
+    #: Whose `purge` command the operator uses: "celery", or "own" for that of the fleet's workers.
+    purge_command: str = "celery"
 
 
 @dataclass(frozen=True)

@@ -45,11 +45,7 @@ class Lateness:
         for worker, options in self.chard.workers.items():
             running, is_ready = self.chard.running(worker, moment), self.chard.is_ready(worker, moment)
             ahead = [run for run in running if not self.has_overtaken(run, task)]
-            is_held_up = (
-                (task.batch.limited and self.is_throttled(worker, moment))
-                or self.is_full_of_countdowns(worker, moment)
-                or self.is_full_of_backlog(worker, task, moment)
-            )
+            is_held_up = self.is_throttled(worker, task, moment) or self.is_full_of_countdowns(worker, moment)
             if is_ready and len(ahead) < options.slots and not is_held_up:
                 has_free_worker = True
             elif is_ready or running:
@@ -70,20 +66,10 @@ class Lateness:
         delayed = [task for task in tasks if task.countdown and chard.sent(task) <= moment < chard.due(task)]
         return len(delayed) >= chard.workers[worker].window
 
-    def is_full_of_backlog(self, worker, task, moment):
-        """After a rollback. Celery's own worker fetches nothing while older rate-limited tasks fill its window.
-
-        The lateness of that backlog is measured on its own tasks.
-        """
-        if not worker.startswith("celery") or not self.is_throttled(worker, moment):
-            return False
-        older = (one for one in self.history.tasks.values() if one.batch.limited and one.step < task.step)
-        waiting = [one for one in older if self.chard.due(one) <= moment < self.end_of_wait(one)]
-        return len(waiting) >= self.chard.workers[worker].window
-
-    def is_throttled(self, worker, moment):
+    def is_throttled(self, worker, task, moment):
+        """Whether its rate limit is used up by a task that may go first."""
         rate = self.chard.workers[worker].rate_limit
-        if not rate:
+        if not rate or not task.batch.limited:
             return False
-        starts = (run.start for run in self.chard.runs_on(worker) if self.history.tasks[run.tag].batch.limited)
-        return any(0 <= moment - start < 1.2 / rate for start in starts)
+        runs = (run for run in self.chard.runs_on(worker) if self.history.tasks[run.tag].batch.limited)
+        return any(0 <= moment - run.start < 1.2 / rate and not self.has_overtaken(run, task) for run in runs)

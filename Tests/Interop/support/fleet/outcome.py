@@ -25,7 +25,7 @@ class Outcome:
     def judge(self):
         for kind in KINDS:
             self.records[kind] = record = Record(self.history, Ledger().read(self.folder / kind).lines)
-            if not record.last("finish"):
+            if not record.last("finish") or record.last("observer_failed"):
                 log = (self.folder / kind / "driver.log").read_text()[-1500:]
                 self.findings.append(rules.Finding("incomplete", f"the {kind} fleet did not finish: {log}"))
         if not self.findings and not self.records["celery"].all("ready"):
@@ -74,6 +74,10 @@ def summary(outcomes):
         f"{sum(bool(one.confirmed_rules) for one in outcomes)} failed; "
         f"Celery ran {compared} of their {len(tasks)} tasks exactly once"
     )
+    for kind in KINDS:
+        looks = [look for one in outcomes for look in one.records[kind].all("look")]
+        answered = sum(bool(look.lists) for look in looks)
+        yield f"looks at {kind.title()}'s fleets: {len(looks)}, and all workers replied in {answered}"
     for title, keys in (
         ("failed", lambda one: one.confirmed_rules),
         ("not confirmed by a replay", lambda one: one.broken_rules - one.confirmed_rules),

@@ -5,7 +5,9 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 
-from .history import Options
+from .history import Options, Task
+
+NOT_IN_TIMELINE = ("launch", "accepted", "look", "finish")
 
 
 @dataclass
@@ -47,6 +49,14 @@ class Record:
 
     # Workers
 
+    def launched(self, worker: str) -> float:
+        return next(line.at for line in self.all("launch") if line.worker == worker)
+
+    def holders(self, begin: float, end: float) -> list[str]:
+        """The workers that may have held tasks between these times."""
+        gone = {line.worker for line in self.all("stopped") if line.at < begin}
+        return [name for name in self.workers if self.launched(name) <= end and name not in gone]
+
     def last_ready(self, worker, moment):
         return max(
             (one.at for one in self.all("ready") if one.worker == worker and one.at <= moment), default=-math.inf
@@ -86,6 +96,15 @@ class Record:
         """The earliest time at which its message can have been sent."""
         return min(map(self.start, task.after), default=self.steps[task.step])
 
+    def accepted(self, task: Task) -> float:
+        """The time from which the broker certainly had it. Infinite if another task sends it."""
+        lines = (line for line in self.all("accepted") if line.batch == task.batch.number and not task.after)
+        return next((line.at for line in lines), math.inf)
+
+    def left(self, task: Task) -> float:
+        """The earliest time at which it can have stopped waiting."""
+        return min(self.start(task.tag), self.discarded(task), self.expiry(task))
+
     def due(self, task):
         """The time from which it could run."""
         ends = (tag in self.runs and self.runs[tag][0].end or math.inf for tag in task.after)
@@ -99,7 +118,7 @@ class Record:
         lines = [one for one in self.all("revoked") if not {task.tag, *task.after}.isdisjoint(one.tags)]
         lines += [one for one in self.all("purged") if self.sent(task) < one.at]
         # Only the server has a task that is queued or waits for its time, and only the server has a chord's count.
-        waits = task.countdown or task.batch.limited or len(task.after) > 1
+        waits = task.countdown or len(task.after) > 1
         lines += [one for one in self.all("flushed") if task.id in one.queued or waits and self.sent(task) < one.at]
         return min((self.steps[self.step_at(line.at)] for line in lines), default=math.inf)
 
@@ -117,7 +136,7 @@ class Record:
     def timeline(self, tags):
         """The lines about these tasks and about the whole fleet, with seconds since the first step."""
         for line in self.lines:
-            if getattr(line, "tag", None) in (None, *tags) and line.event not in ("launch", "finish"):
+            if getattr(line, "tag", None) in (None, *tags) and line.event not in NOT_IN_TIMELINE:
                 fields = {name: value for name, value in vars(line).items() if name not in ("number", "at", "event")}
                 details = " ".join(f"{name}={value}" for name, value in fields.items() if name != "run")
                 yield f"{line.at - self.steps[0]:6.1f} {line.event} {details}"[:160]

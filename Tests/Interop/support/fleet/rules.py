@@ -1,10 +1,13 @@
 """Compares the records of the two fleets. Tests/README.md lists the rules and what they allow."""
 
 import math
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .history import Task
 from .lateness import Lateness
+from .looks import Looks
+from .order import Order
 
 #: Seconds by which a task may be late, and by which it may be late if it then expires.
 LATE, LATE_AND_EXPIRED = 12, 6
@@ -45,6 +48,13 @@ class Comparison:
         discarded = [task for task in tasks if task.tag not in self.control.runs and task.tag in self.chard.runs]
         for rule in self.revoked, self.expired, self.purged:
             yield from (Finding(rule.__name__, detail, task) for task, detail in rule(discarded))
+        yield from self.observed()
+
+    def observed(self) -> Iterator[Finding]:
+        """What others see. A rule counts only if Celery's fleet has kept it in this history."""
+        for checks, rule in (Looks, Looks.miscounted), (Looks, Looks.mislisted), (Order, Order.misordered):
+            if not any(rule(checks(self.control, self.broker))):
+                yield from (Finding(rule.__name__, detail) for detail in rule(checks(self.chard, self.broker)))
 
     # Tasks that Celery ran once and to their end
 

@@ -13,6 +13,12 @@ APP = {
     "revocation_lifetime": (10_800, 2),
 }
 
+#: More fields of the app. They are drawn last, so a change here leaves the rest of each history as it is.
+LATE_APP = {
+    "queue_order": ("round_robin", "round_robin", "priority", "sorted"),
+    "purge_command": ("celery", "celery", "own"),
+}
+
 OPTIONS = {
     "acks_late": (False, True),
     "prefetch_multiplier": (1, 4),
@@ -35,6 +41,8 @@ WORK = {
     "subtasks": {"count": (1, 3), "length": (0, 1, HELD), "shape": ("subtasks",)},
     "large": {"count": (1,), "size": (400_000,)},
 }
+#: Also drawn last. With these two priorities and four queues, each queue has only one priority.
+BACKLOG_PRIORITIES = ((None,), (None,), (9, 0))
 #: Most faults need a task that waits, so these kinds are drawn more often.
 COMMON_WORK = ("backlog", "long", "short", "countdown")
 
