@@ -90,9 +90,8 @@ SITUATIONS = {
         and one.app.purge_command == "celery"
         and sum(batch.count for batch in sent_before(one, "purge") if batch.limited) > one.options.capacity
     ),
-    "a backlog has several priorities in queues with a strict order": lambda one: (
+    "the queues of a backlog have different priorities": lambda one: (
         not one.accident
-        and one.app.queue_order != "round_robin"
         and any(
             task.batch.kind == "backlog" and task.batch.length and task.priority and task.queue
             for task in one.tasks.values()
