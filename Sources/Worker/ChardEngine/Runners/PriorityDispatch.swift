@@ -8,7 +8,7 @@ import Synchronization
 /// Each queue is a lane with slots of its own, so that ten training tasks never take the slot of an inference task.
 /// Among the lanes that have both a delivery and a free slot the one with the highest priority is served; but a priority
 /// that has waited for `patience` starts of others goes first, so that the lowest is slow and never starved. In kombu's
-/// order, the priorities of the waiting tasks count before those of their lanes.
+/// order, messages start in the order of their fetches, and in one fetch their own priorities count before their lanes'.
 package struct PriorityDispatch {
     /// A delivery in its batch, or the call of a line.
     package struct Entry: Sendable {
@@ -42,6 +42,8 @@ package struct PriorityDispatch {
         var isAnnounced = false
         /// Whether it waited already when somebody looked.
         var wasSeen = false
+        /// Whether its lane takes only what it can start. Behind other lanes' messages, it would be given away again and again.
+        var isForFreeSlot = false
         var passed = GateRecord()
         /// What it was given when it was taken out; see `RunnerPool.issueTickets`.
         var ticket: Int?
@@ -102,9 +104,9 @@ package struct PriorityDispatch {
     private struct Lane {
         var priority: Int
         var slots: Int
-        /// Lowers its priority while its tasks are not of the most urgent step. Only in kombu's order.
+        /// In kombu's order: the priority step of its next task, and whether another lane has an earlier fetch.
         var step = 0
-        var steps = WaitingSteps()
+        var isBehind = false
         var waiting: Deque<Entry> = []
         var due: Deque<Entry> = []
         var calls: Deque<Entry> = []
@@ -133,13 +135,23 @@ package struct PriorityDispatch {
 
         var callCount: Int { calls.count + fairCalls.count }
         var rank: Int { priority - 256 * step }
+        var canStart: Bool { count > 0 && running < slots }
+
+        /// When the oldest of its messages was fetched, or its line was called.
+        var firstArrival: MonotonicTime {
+            let message = min(waiting.first?.receivedAt ?? .distantFuture, due.first?.receivedAt ?? .distantFuture)
+            return min(message, (calls.first ?? fairCalls.first)?.turn?.time ?? .distantFuture)
+        }
+
+        /// Whether its next task need not wait for earlier fetches.
+        var mayPass: Bool { !due.isEmpty || callCount > 0 || waiting.first?.isForFreeSlot == true }
 
         /// Celery starts a due task whatever its priority.
-        var mostUrgentStep: Int {
+        func nextStep(_ settings: RedisBrokerSettings) -> Int {
             guard due.isEmpty else { return 0 }
-            let ofMessages = waiting.first.flatMap { steps.mostUrgent(from: $0.number) }
+            let ofMessage = waiting.first.map { settings.step(of: $0.priority) }
             let ofCall = (calls.first ?? fairCalls.first).map { -($0.share?.rank ?? 0) }
-            return min(ofMessages ?? ofCall ?? 0, ofCall ?? .max)
+            return min(ofMessage ?? .max, ofCall ?? .max)
         }
 
         /// Due messages go first. Calls alternate with queued messages of their priority, so that neither starves the other.
@@ -255,9 +267,6 @@ package struct PriorityDispatch {
         lanes[lane].count += 1
         lanes[lane].added += 1
         entry.number = lanes[lane].added
-        if lanes.count > 1, entry.rank == .queued, let step = kombuOrder?.step(of: entry.priority) {
-            lanes[lane].steps.add(step: step, number: entry.number)
-        }
         switch entry.rank {
         case .queued: lanes[lane].waiting.append(entry)
         case .due: lanes[lane].due.append(entry)
@@ -305,9 +314,7 @@ package struct PriorityDispatch {
     /// Takes the delivery that is to start now, and a slot of its lane.
     mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
         guard waitingCount > 0, runningCount < totalSlots else { return nil }
-        if lanes.count > 1, kombuOrder != nil {
-            for lane in lanes.indices where lanes[lane].count > 0 { lanes[lane].step = lanes[lane].mostUrgentStep }
-        }
+        if lanes.count > 1, let kombuOrder { rankLanes(by: kombuOrder) }
         guard let lane = choose() else { return nil }
         for other in lanes.indices {
             let step = lanes[other].count > 0 ? 1 : 0
@@ -451,6 +458,14 @@ package struct PriorityDispatch {
     /// For a lane whose messages must leave it in their order.
     mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
 
+    private mutating func rankLanes(by settings: RedisBrokerSettings) {
+        let oldest = lanes.lazy.filter(\.canStart).map(\.firstArrival).min()
+        for lane in lanes.indices where lanes[lane].canStart {
+            lanes[lane].step = lanes[lane].nextStep(settings)
+            lanes[lane].isBehind = lanes[lane].firstArrival != oldest && !lanes[lane].mayPass
+        }
+    }
+
     /// Lanes of the same priority take turns, and have one patience together.
     private func passes(_ lane: Int, _ earlier: Int) -> Bool {
         if lanes[lane].rank == lanes[earlier].rank { return lanes[lane].passedOver > lanes[earlier].passedOver }
@@ -463,7 +478,7 @@ package struct PriorityDispatch {
 
     private func choose() -> Int? {
         var best: Int?
-        for lane in order where lanes[lane].count > 0 && lanes[lane].running < lanes[lane].slots {
+        for lane in order where lanes[lane].canStart && !lanes[lane].isBehind {
             if best.map({ passes(lane, $0) }) ?? true { best = lane }
         }
         return best

@@ -106,6 +106,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
                 guard without.isEmpty || !without.contains(lane) else { continue }
                 let epoch = lanes[lane].epoch.load(ordering: .relaxed)
                 var entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: time)
+                entry.isForFreeSlot = lanes[lane].narrowWindow.load(ordering: .relaxed) > 0
                 if lanes[lane].isDue(batch, index), !state.dispatch.isContested(lane: lane) { entry.rank = .due }
                 state.dispatch.add(entry, lane: lane)
             }

@@ -1,26 +1,37 @@
 import CeleryProtocol
 import ChardAMQP
+import ChardIO
 import Testing
 
 @testable import ChardEngine
 
-/// On Redis under `-A`, the priorities of prefetched tasks count before those of their queues.
+/// On Redis under `-A`, prefetched tasks start in the order in which Celery would have fetched them.
 struct KombuOrderTests {
-    /// The lanes in the order of their starts. Each lane has its priority, and the priorities of its messages.
-    private func starts(_ lanes: (priority: Int, messages: [UInt8])..., isKombuOrder: Bool = true) throws -> [Int] {
-        var dispatch = PriorityDispatch(
-            lanes: lanes.map { ($0.priority, 1000) },
-            kombuOrder: isKombuOrder ? RedisBrokerSettings() : nil
-        )
-        for (index, lane) in lanes.enumerated() {
-            for priority in lane.messages { dispatch.add(try entry(priority: priority), lane: index) }
-        }
-        return lanes.flatMap(\.messages).compactMap { _ in dispatch.next()?.lane }
+    private struct Message {
+        var lane: Int
+        var priority: UInt8 = 0
+        var fetch: Int64 = 1
+        var isForFreeSlot = false
     }
 
-    private func entry(priority: UInt8) throws -> PriorityDispatch.Entry {
+    /// The places of the messages, in the order of their starts.
+    private func starts(_ messages: Message..., lanes: [Int] = [5, 5], isKombuOrder: Bool = true) throws -> [Int] {
+        var dispatch = PriorityDispatch(
+            lanes: lanes.map { ($0, 1000) },
+            kombuOrder: isKombuOrder ? RedisBrokerSettings() : nil
+        )
+        for (place, message) in messages.enumerated() {
+            var entry = PriorityDispatch.Entry(batch: try batch(of: message), index: 0, epoch: place)
+            entry.receivedAt = MonotonicTime(nanoseconds: message.fetch)
+            entry.isForFreeSlot = message.isForFreeSlot
+            dispatch.add(entry, lane: message.lane)
+        }
+        return messages.compactMap { _ in dispatch.next()?.entry.epoch }
+    }
+
+    private func batch(of message: Message) throws -> DeliveryBatch {
         var properties = BasicProperties()
-        properties.priority = priority
+        properties.priority = message.priority
         let bytes = try properties.encoded()
         let delivery = BrokerDelivery(
             channel: 0,
@@ -31,25 +42,33 @@ struct KombuOrderTests {
             properties: bytes.indices,
             body: 0..<0
         )
-        return PriorityDispatch.Entry(batch: DeliveryBatch(bytes: bytes, deliveries: [delivery]), index: 0, epoch: 0)
+        return DeliveryBatch(bytes: bytes, deliveries: [delivery])
     }
 
-    @Test func theMostUrgentTaskGoesFirstWhateverItsQueue() throws {
-        #expect(try starts((9, [9, 9]), (5, [0, 0, 3])) == [1, 1, 1, 0, 0])
-        #expect(try starts((9, [9, 9]), (5, [0, 0, 3]), isKombuOrder: false) == [0, 0, 1, 1, 1])
+    @Test func inOneFetchTheMostUrgentTaskGoesFirstWhateverItsQueue() throws {
+        let bulk = Message(lane: 0, priority: 9)
+        let urgent = Message(lane: 1)
+        #expect(try starts(bulk, bulk, urgent, urgent, lanes: [9, 5]) == [2, 3, 0, 1])
+        #expect(try starts(bulk, bulk, urgent, urgent, lanes: [9, 5], isKombuOrder: false) == [0, 1, 2, 3])
     }
 
-    @Test func prioritiesOfOneStepAreEqual() throws {
-        #expect(try starts((5, [2, 2]), (5, [0, 0])) == [0, 1, 0, 1])
-        #expect(try starts((5, [0, 0]), (6, [2, 2])) == [1, 1, 0, 0])
+    @Test func inOneStepTheStrategyDecides() throws {
+        let first = Message(lane: 0)
+        let second = Message(lane: 1, priority: 2)
+        #expect(try starts(first, first, second, second) == [0, 2, 1, 3])
+        #expect(try starts(first, first, second, second, lanes: [5, 6]) == [2, 3, 0, 1])
     }
 
-    @Test func anUrgentTaskIsNotHiddenByThoseBeforeIt() throws {
-        #expect(try starts((5, [9, 9, 0, 9]), (5, [6, 6])) == [0, 0, 0, 1, 1, 0])
+    @Test func noTaskPassesThoseOfAnEarlierFetch() throws {
+        let bulk = Message(lane: 0, priority: 9)
+        let urgent = Message(lane: 1, fetch: 2)
+        #expect(try starts(bulk, bulk, urgent, lanes: [5, 9]) == [0, 1, 2])
     }
 
-    @Test func aPrefetchedTaskIsNotStarved() throws {
-        let order = try starts((5, Array(repeating: 0, count: 100)), (5, [9]))
-        #expect(order.firstIndex(of: 1) == PriorityDispatch.patience)
+    @Test func aTaskThatWasFetchedForAFreeSlotPassesOnlyThoseThatAreNoMoreUrgent() throws {
+        let early = Message(lane: 0, priority: 3)
+        #expect(try starts(early, early, Message(lane: 1, priority: 0, fetch: 2, isForFreeSlot: true)) == [2, 0, 1])
+        #expect(try starts(early, early, Message(lane: 1, priority: 3, fetch: 2, isForFreeSlot: true)) == [0, 2, 1])
+        #expect(try starts(early, early, Message(lane: 1, priority: 9, fetch: 2, isForFreeSlot: true)) == [0, 1, 2])
     }
 }
