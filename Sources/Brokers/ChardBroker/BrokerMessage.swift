@@ -5,13 +5,13 @@ package struct BrokerMessage: Sendable {
         case sender
         /// A task's retry, next step or dead letter.
         case task
-        /// The same two for Python, which sends one message at a time. As under Celery, they wait for no replica of Redis.
-        case pythonSender, pythonTask
+        /// The same for Python, which sends one message at a time. As under Celery, it waits for no replica of Redis.
+        case pythonTask
         /// It replaces a delivery. The broker removes that in the same step, and publishes nothing if it is gone.
         /// The caller still acknowledges it.
         case move(BrokerDelivery.Receipt)
 
-        package var isSender: Bool { self == .sender || self == .pythonSender }
+        package var isSender: Bool { self == .sender }
     }
 
     /// Empty for the default exchange, where the routing key is the name of a queue.

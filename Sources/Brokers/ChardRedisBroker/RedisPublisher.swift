@@ -80,7 +80,7 @@ final class RedisPublisher {
             }
         }
         let awaitsReplica =
-            awaitsReplica && !items.allSatisfy { [.pythonSender, .pythonTask].contains($0.message.cause) }
+            awaitsReplica && !items.allSatisfy { $0.message.cause == .pythonTask }
         if awaitsReplica { try checkReplicas() }
         for (index, item) in items.enumerated() {
             switch routes[index] {

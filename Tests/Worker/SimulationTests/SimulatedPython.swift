@@ -96,7 +96,7 @@ final class SimulatedPython: PythonHost, PythonExecutor {
         let publication = try celery.publication(of: draft, routingKey: queue, now: now)
         let call: CeleryValue = [
             "task_id": .string(draft.id), "task": .string(draft.task), "retries": .int(draft.retries),
-            "continues": true, "declarations": "", "is_json": false, "exchange": "", "routing_key": .string(queue),
+            "declarations": "", "is_json": false, "exchange": "", "routing_key": .string(queue),
             "mandatory": true,
         ]
         let message = try PythonPublisher.Message(CallFields(call), [publication.properties, publication.body])

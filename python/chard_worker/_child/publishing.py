@@ -155,7 +155,7 @@ def _send(job: Job, message: _Recorder, exchange: Any) -> None:
             described = json.dumps(declarations.describe(entities))
         except ValueError:
             raise _Undeclarable from None
-        fields = {"task": headers["task"], "task_id": str(headers.get("id")), "continues": True}
+        fields = {"task": headers["task"], "task_id": str(headers.get("id"))}
         retries = headers.get("retries")
         reply = job.pool.call(
             job,

@@ -98,10 +98,9 @@ final class PythonCalls: Sendable {
         if let elapsed = state.withLock({ $0.elapsed.take() }) { context.run.resume(elapsed: elapsed) }
     }
 
-    /// An outage does not count against time limits if the message continues the task.
+    /// An outage does not count against time limits.
     private func publish(_ message: PythonPublisher.Message) async throws -> CeleryValue {
         let run = context.run
-        guard message.continuesTask else { return try await publisher.publish(message, of: run) }
         pauseTimeLimits()
         defer { resumeTimeLimits() }
         // What an earlier run has sent under this ID may have ended, and this run has replaced its state.

@@ -4,14 +4,12 @@ import ChardStores
 import Logging
 import Synchronization
 
-/// Publishes the messages that a Python task has routed and serialized. `_child/publishing.py` sends them.
+/// Publishes a Python task's retry, its replacement and its next steps. `_child/publishing.py` routes and serializes them.
 final class PythonPublisher: EngineComponent {
     struct Message: Sendable {
         let id: String
         let task: String
         let retries: Int
-        /// Whether it is the task's retry, its replacement or a part of its workflow.
-        let continuesTask: Bool
         let message: BrokerMessage
         /// What Celery declares before it sends the message, as JSON.
         let declarations: String
@@ -21,7 +19,7 @@ final class PythonPublisher: EngineComponent {
             guard attachments.count == 2 else { throw CallFields.Invalid(description: "the call has no message") }
             (id, task) = (try call.text("task_id"), try call.text("task"))
             retries = try call.optional("retries") { $0.intValue } ?? 0
-            (continuesTask, declarations) = (try call.flag("continues"), try call.text("declarations"))
+            declarations = try call.text("declarations")
             var properties = attachments[0]
             if try call.flag("is_json") {
                 var (reader, bytes) = (KombuReader(), [UInt8]())
@@ -35,29 +33,26 @@ final class PythonPublisher: EngineComponent {
                 properties: properties,
                 body: attachments[1]
             )
-            message.cause = continuesTask ? .pythonTask : .pythonSender
+            message.cause = .pythonTask
             self.message = message
         }
     }
 
     /// A full queue may be one that only this worker can empty, so a task waits for it only briefly.
     private static let attemptsAfterNack = 4
-    /// For a message that does not continue its task. It is enough to leave a frozen server for the next URL.
-    private static let senderTimeout = Duration.seconds(15)
 
     let resources: EngineResources
     private let declared = Mutex<Set<String>>([])
 
     init(_ resources: EngineResources) { self.resources = resources }
 
-    /// A message that continues its task waits for the end of an outage, and fails only if a repeat would not help.
+    /// It waits for the end of an outage, and fails only if a repeat would not help.
     ///
     /// - Returns: Whether a queue has received the message.
     func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
         var (message, nacks) = (sent.message, 0)
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
         var isDeclared = false
-        let deadline = clock.now.advanced(by: Self.senderTimeout)
         message.request(token)
         let warning = clock.spawn { [self] in
             guard (try? await clock.sleep(for: .seconds(2))) != nil else { return }
@@ -65,11 +60,9 @@ final class PythonPublisher: EngineComponent {
         }
         defer { warning.cancel() }
         while true {
-            var isSent = false
             do throws(BrokerError) {
                 try await declare(sent.declarations, again: isDeclared)
-                isSent = true
-                try await celery.publish([message], timeout: sent.continuesTask ? nil : Self.senderTimeout)
+                try await celery.publish([message])
                 return true
             } catch {
                 if error.kind == .unroutable || error.isMissingExchange {
@@ -78,13 +71,7 @@ final class PythonPublisher: EngineComponent {
                     continue
                 }
                 if error.kind == .rejected { nacks += 1 }
-                // The server may just have become a replica, and the next attempt goes to the next URL.
-                if !sent.continuesTask, !isSent, error.kind == .unavailable, clock.now < deadline {
-                    await delays.sleep(clock)
-                    try Task.checkCancellation()
-                    continue
-                }
-                guard sent.continuesTask, !error.isRefusal, nacks < Self.attemptsAfterNack else { throw error }
+                guard !error.isRefusal, nacks < Self.attemptsAfterNack else { throw error }
                 troubles.note("sending a task's message", error)
             }
             message = message.repeated
