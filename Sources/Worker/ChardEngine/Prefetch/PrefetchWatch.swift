@@ -145,11 +145,13 @@ package final class PrefetchWatch: EngineComponent {
 
     private func widenIfQuick(_ lane: Lane, _ load: PriorityDispatch.LaneLoad, _ state: LaneState) {
         let isQuick = load.starts - state.startsAtStall > Self.quickStarts + 2 * load.running
-        if isQuick, load.starts >= state.widensAt { widen(lane) }
+        if isQuick, load.starts >= state.widensAt { widen(lane, load) }
     }
 
-    private func widen(_ lane: Lane) {
-        if lane.narrowWindow.load(ordering: .relaxed) > 0, !lane.isFullOfRateLimited { subscribe(lane, window: 0) }
+    /// A new consumer gets a whole window, so the messages of an earlier wide one must have started.
+    private func widen(_ lane: Lane, _ load: PriorityDispatch.LaneLoad) {
+        let window = lane.narrowWindow.load(ordering: .relaxed)
+        if window > 0, load.waiting <= window, !lane.isFullOfRateLimited { subscribe(lane, window: 0) }
     }
 
     private func subscribe(_ lane: Lane, window: Int) {
@@ -190,7 +192,7 @@ package final class PrefetchWatch: EngineComponent {
         let isStalledForLong = state.since <= clock.now.advanced(by: .zero - Self.longStall)
         let hasBacklog = lane.prefetch > 0 && status.messages > Int(lane.prefetch) * status.consumers
         guard status.consumers > 1, status.messages == 0 || isStalledForLong, try await !hasCelery(lane, status) else {
-            if hasBacklog, load.starts >= state.widensAt { widen(lane) }
+            if hasBacklog, load.starts >= state.widensAt { widen(lane, load) }
             return Self.quietInterval
         }
         guard pool.runners.load(lane: lane.index).freeSlots == 0 else { return .zero }
