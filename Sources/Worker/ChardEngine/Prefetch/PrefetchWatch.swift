@@ -191,7 +191,9 @@ package final class PrefetchWatch: EngineComponent {
         let (state, load) = (states.withLock { $0[lane.index] } ?? LaneState(), pool.runners.load(lane: lane.index))
         let isStalledForLong = state.since <= clock.now.advanced(by: .zero - Self.longStall)
         let hasBacklog = lane.prefetch > 0 && status.messages > Int(lane.prefetch) * status.consumers
-        guard status.consumers > 1, status.messages == 0 || isStalledForLong, try await !hasCelery(lane, status) else {
+        // Each return after a yield brings one more message, so a lane that is over its prefetch keeps its consumer.
+        let leavesDueTasks = isStalledForLong && (lane.prefetch == 0 || load.waiting <= lane.prefetch)
+        guard status.consumers > 1, status.messages == 0 || leavesDueTasks, try await !hasCelery(lane, status) else {
             if hasBacklog, load.starts >= state.widensAt { widen(lane, load) }
             return Self.quietInterval
         }
