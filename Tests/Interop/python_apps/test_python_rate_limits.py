@@ -61,6 +61,19 @@ def test_a_worker_that_has_yielded_keeps_room_for_other_tasks(proj):
 
 
 @pytest.mark.both_brokers
+def test_a_backlog_in_one_queue_does_not_keep_the_limit_from_another(proj):
+    proj.write(TASKS).start("-c", "1", "-Q", "a,b", "--prefetch-multiplier", "20", RATE="10/s")
+    send_limited(proj, 15, queue="a")
+    for label in "first", "second":
+        proj.send("limited", label, queue="b")
+    eventually(lambda: proj.bare.ready("b") == 0, what="the prefetch")
+    for number in range(15, 45):
+        proj.send("limited", number, queue="a")
+    order = [label for (label,) in proj.noted("limited", 47)]
+    assert order.index("second") < order.index(20), order
+
+
+@pytest.mark.both_brokers
 def test_due_tasks_over_the_limit_block_no_other_countdown(proj):
     """Celery holds every task with a countdown in memory, so each starts on time."""
     proj.write(TASKS).start("-c", "1")

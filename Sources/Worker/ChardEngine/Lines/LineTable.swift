@@ -51,6 +51,18 @@ final class LineTable: Sendable {
         return value
     }
 
+    /// Whether the same task has waited for longer in another lane's window. Celery has one line for all its queues.
+    func hasOlderMessage(than key: LineKey) -> Bool {
+        let arrival = { (lane: Int) in
+            self.read(LineKey(lane: lane, line: key.line)) { $0.held.first?.delivery.receivedAt } ?? nil
+        }
+        guard let own = arrival(key.lane) else { return false }
+        return pool.lanes.all.contains { lane in
+            lane.rateLimitedCount.load(ordering: .relaxed) > 0 && arrival(lane.index) ?? own < own
+                && pool.runners.running(lane: lane.index) < lane.slots
+        }
+    }
+
     private func countHeld(_ change: Int, in key: LineKey) {
         let lane = pool.lanes[key.lane]
         pool.heldCount.add(change, ordering: .relaxed)

@@ -35,6 +35,11 @@ struct Permits: Sendable {
         case .rate(let task, let isDue):
             let due = LineKey(lane: lane.index, line: .rate(task: task, isDue: true))
             if !isDue, table.read(due, \.hasMessages) == true { return .blocked(nil) }
+            if lane.waitsInWindow(turn.key.line), let limit = rate(of: task, in: lane),
+                table.hasOlderMessage(than: turn.key)
+            {
+                return .blocked(.nanoseconds(limit.rate.interval / 2))
+            }
             return await takeToken(of: task, turn, lane, since)
         case .keyed(let line):
             let cost = line.throttle == nil ? nil : table.read(turn.key) { $0.head?.cost } ?? nil
