@@ -220,6 +220,35 @@ def test_a_connection_serves_as_many_tasks_as_celery_db_reuse_max(proj, services
     assert len(proj.notes("connected")) == 3
 
 
+POOLED = """
+import django
+from django.db.migrations.recorder import MigrationRecorder
+from django.db import connection
+
+django.setup()
+
+@app.task(name="count")
+async def count():
+    await asyncio.sleep(0.05)
+    return await MigrationRecorder.Migration.objects.acount() >= 0
+
+if os.environ["RECEIVER"]:
+    signals.task_postrun.connect(lambda **_: connection.cursor().close(), weak=False)
+"""
+
+
+@pytest.mark.parametrize("receiver", ["", "uses the ORM"])
+def test_no_task_closes_the_connection_pool_of_django_under_the_others(proj, services, receiver):
+    settings = postgres(services)
+    settings["OPTIONS"]["pool"] = {"min_size": 1, "max_size": 10}
+    (proj.folder / "settings.py").write_text(f"DATABASES = {{'default': {settings!r}}}")
+    with psycopg.connect(services.url("postgres1")) as database:
+        database.execute("CREATE TABLE IF NOT EXISTS django_migrations (id int)")
+    proj.write(POOLED).start("-c", "1", CHARD_PYTHON=PYTHON, DJANGO_SETTINGS_MODULE="settings", RECEIVER=receiver)
+    results = [proj.send("count") for _ in range(50)]
+    assert all(one.get(WAIT) for one in results)
+
+
 def test_waiting_tasks_reuse_connections_and_a_broken_one_is_replaced(proj, services):
     source = DJANGO.format(database=postgres(services)) + "app.conf.CELERY_DB_REUSE_MAX = 1000"
     proj.write(source, chard_async_connections=2).start("-c", "1", CHARD_PYTHON=PYTHON)

@@ -28,9 +28,18 @@ def close_broken() -> None:
     _call(close)
 
 
+def keep_pools_open() -> None:
+    """For a child of async tasks. Celery closes a prefork child's pool around each task, while others use it."""
+    if fixups := sys.modules.get("celery.fixups.django"):
+        fixups.DjangoWorkerFixup._is_prefork = lambda _: False
+
+
 def default_is_sqlite() -> bool:
-    db = _configured()
-    return bool(db and db.connections["default"].vendor == "sqlite")
+    """It makes no connection object for this thread, because Celery would then close the pool around each task."""
+    if (db := _configured()) is None:
+        return False
+    backend = db.utils.load_backend(db.connections.settings["default"]["ENGINE"])
+    return bool(backend.DatabaseWrapper.vendor == "sqlite")
 
 
 def read_default_at_once() -> None:

@@ -107,6 +107,7 @@ _SETTINGS = (
 )
 
 _CHILDREN = (
+    Entry("celery.fixups.django:DjangoWorkerFixup._is_prefork", "share Django's pool", "self", since=(5, 7)),
     Entry("celery.canvas:Signature.__call__", "run async errbacks", uses="type"),
     Entry(
         "celery.concurrency.prefork:process_initializer", "prepare a child process", "app hostname", uses="__trace__"

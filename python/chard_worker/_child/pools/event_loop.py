@@ -11,7 +11,7 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from ..._common import own_threads
+from ..._common import django_connections, own_threads
 from ..._common.job import Job
 from ..._protocol.channel import STOP, Channel
 from ..._runtime import event_loop, lifespans, orm_threads, startup_context
@@ -40,6 +40,7 @@ class EventLoopPool(SharedPool):
 
     def serve(self) -> None:
         """Runs the loop on this thread."""
+        django_connections.keep_pools_open()
         with event_loop.serving() as (self._loop, run):
             self._opening = self._loop.create_task(lifespans.open_at_startup())
             self._all_inboxes = [self._start_thread() for _ in range(_TRACER_THREADS if greenlet else 0)]
