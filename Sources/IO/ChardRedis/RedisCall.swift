@@ -5,4 +5,6 @@ struct RedisCall: Sendable {
     let bytes: [UInt8]
     let replies: Int
     let waiter: RedisWaiter
+    /// If so, it does not wait while the connection is down.
+    var hasFallback = false
 }

@@ -1,5 +1,4 @@
 import ChardIO
-import Synchronization
 
 /// A Redis client for any task: calls from everywhere share one connection and are pipelined.
 ///
@@ -12,16 +11,8 @@ package final class RedisClient: Sendable {
     private let options: RedisClientOptions
     private let inbox: RedisInbox<RedisCall>
     private let reactor: Reactor?
-    private let status = Status()
 
-    /// What the reactor's thread reports to the others.
-    final class Status: Sendable {
-        let outage = Mutex<RedisError?>(nil)
-    }
-
-    /// Why the connection is down; nil if it is up, or is still making its first attempt. A caller that has a fallback
-    /// need not wait for a timeout.
-    package var outage: RedisError? { status.outage.withLock { $0 } }
+    @TaskLocal private static var hasFallback = false
 
     /// A client with a thread of its own. It connects at once; nothing is thrown when the server is away.
     package init(url: RedisURL, options: RedisClientOptions = .init()) {
@@ -29,8 +20,8 @@ package final class RedisClient: Sendable {
         self.url = url
         self.options = options
         self.inbox = inbox
-        reactor = Reactor(name: "chard-redis") { [status] waker in
-            [RedisClientSource(url: url, options: options, inbox: inbox, status: status, waker: waker)]
+        reactor = Reactor(name: "chard-redis") { waker in
+            [RedisClientSource(url: url, options: options, inbox: inbox, waker: waker)]
         }
     }
 
@@ -47,13 +38,20 @@ package final class RedisClient: Sendable {
 
     /// Makes the connection of an unattached client. To be called once, on the reactor's thread.
     package func makeSource(waker: Waker) -> any ReactorSource {
-        RedisClientSource(url: url, options: options, inbox: inbox, status: status, waker: waker)
+        RedisClientSource(url: url, options: options, inbox: inbox, waker: waker)
     }
 
     /// Ends the connection; waiting and later calls throw `closed`. Returns at once.
     package func close() {
         inbox.close()
         reactor?.stop()
+    }
+
+    /// For a caller that has a fallback. Its calls fail as soon as the connection is down, instead of waiting for the next.
+    package static func failingDuringOutage<Value>(
+        _ body: nonisolated(nonsending) () async throws -> Value
+    ) async rethrows -> Value {
+        try await $hasFallback.withValue(true) { try await body() }
     }
 
     /// Sends one command.
@@ -137,8 +135,9 @@ package final class RedisClient: Sendable {
         timeout: Duration?
     ) async throws(RedisError) -> [RedisValue] {
         let waiter = RedisWaiter(limit: timeout ?? options.timeout)
+        let call = RedisCall(name: name, bytes: bytes, replies: replies, waiter: waiter, hasFallback: Self.hasFallback)
         return try await waiter.wait {
-            switch inbox.put(RedisCall(name: name, bytes: bytes, replies: replies, waiter: waiter)) {
+            switch inbox.put(call) {
             case nil: break
             case .closed: waiter.finish(.failure(.closed))
             case .full: waiter.finish(.failure(.tooManyCalls(limit: options.maxWaitingCalls)))

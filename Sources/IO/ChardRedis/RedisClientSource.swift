@@ -1,5 +1,4 @@
 import ChardIO
-import Synchronization
 
 /// The part of a `RedisClient` that lives on the reactor's thread.
 final class RedisClientSource: ReactorSource {
@@ -17,18 +16,10 @@ final class RedisClientSource: ReactorSource {
     private var isClosed = false
     /// A link connects when it gets its first turn.
     private var isStarted: Bool
-    private let status: RedisClient.Status
 
-    init(
-        url: RedisURL,
-        options: RedisClientOptions,
-        inbox: RedisInbox<RedisCall>,
-        status: RedisClient.Status,
-        waker: Waker
-    ) {
+    init(url: RedisURL, options: RedisClientOptions, inbox: RedisInbox<RedisCall>, waker: Waker) {
         link = url.link(options: options.connection, waker: waker)
         isStarted = !options.connectsOnFirstCall
-        self.status = status
         self.inbox = inbox
         onStateChange = options.onStateChange
         onDenial = options.onDenial
@@ -62,11 +53,18 @@ final class RedisClientSource: ReactorSource {
     }
 
     private func accept(_ call: RedisCall) {
-        if case .down(let error) = link.state, case .authenticationRefused = error {
-            return call.waiter.finish(.failure(error))
-        }
+        guard !failIfItCannotWait(call) else { return }
         waiting.append(call)
         deadlines.add(call.waiter)
+    }
+
+    /// Returns whether it has ended the call.
+    private func failIfItCannotWait(_ call: RedisCall) -> Bool {
+        guard case .down(let reason) = link.state, let error = connectionError else { return false }
+        var mayWait = !call.hasFallback
+        if case .authenticationRefused = reason { mayWait = false }
+        if !mayWait { call.waiter.finish(.failure(error)) }
+        return !mayWait
     }
 
     private func sendWaiting() {
@@ -109,7 +107,7 @@ final class RedisClientSource: ReactorSource {
 
     private func takeBackReturned() {
         guard !returned.isEmpty else { return }
-        waiting.insert(contentsOf: returned, at: 0)
+        waiting.insert(contentsOf: returned.filter { !failIfItCannotWait($0) }, at: 0)
         returned = []
     }
 
@@ -121,12 +119,7 @@ final class RedisClientSource: ReactorSource {
     }
 
     private func stateChanged(to state: RedisConnectionState) {
-        if case .down(let error) = state, case .authenticationRefused = error {
-            for call in waiting { call.waiter.finish(.failure(error)) }
-            waiting = []
-        }
-        let outage = state == .starting ? nil : connectionError
-        status.outage.withLock { $0 = outage }
+        waiting.removeAll(where: failIfItCannotWait)
         onStateChange?(state)
     }
 

@@ -245,7 +245,7 @@ public final class Worker: Service {
             await core.settlement.abandonRuns()
             _ = await waitUntil(.seconds(5)) { !core.runs.running.all.contains { $0.delivery.hold?.isHeld == true } }
         }
-        _ = await waitUntil(.seconds(2)) { core.broker.movingCount.load(ordering: .acquiring) == 0 }
+        _ = await waitUntil(.seconds(2)) { !core.broker.hasWorkWithoutSlot }
         _ = await waitUntil(.seconds(10)) { core.outbox.isEmpty && core.broker.isSettled.load(ordering: .acquiring) }
         _ = await waitUntil(Receipt.confirmationTime) { core.broker.hasCleanedUp }
         _ = await waitUntil(.seconds(1)) { core.celery.results?.echoes.isEmpty ?? true }

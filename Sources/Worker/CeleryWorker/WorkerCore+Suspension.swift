@@ -40,7 +40,7 @@ extension WorkerCore {
         guard suspension.withLock({ $0.isConfirmed }) else { return false }
         let counts = pool.runners.counts
         return counts.running + counts.waiting + runs.running.count == 0
-            && broker.movingCount.load(ordering: .acquiring) == 0 && partitions?.servedPartitions.isEmpty ?? true
+            && !broker.hasWorkWithoutSlot && partitions?.servedPartitions.isEmpty ?? true
     }
 
     /// Suspends the worker for a limited time, so that it resumes if the autoscaler dies. Another call restarts the time.

@@ -226,7 +226,7 @@ package final class Engine: Sendable {
     package var isIdle: Bool {
         let counts = core.pool.runners.counts
         return counts.running == 0 && counts.waiting == 0 && counts.jobs == 0
-            && core.broker.movingCount.load(ordering: .acquiring) == 0
+            && !core.broker.hasWorkWithoutSlot
             && core.pool.heldCount.load(ordering: .relaxed) == 0
     }
 

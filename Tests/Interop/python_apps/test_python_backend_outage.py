@@ -27,7 +27,8 @@ def backend(tmp_path):
     server.kill()
 
 
-def test_a_worker_that_restarts_during_the_outage_runs_its_backlog_and_counts_crashes(proj, backend):
+def leave_prefetched_tasks(proj, backend):
+    """Ten tasks wait, and the first four are marked as redelivered."""
     proj.write(TASKS, backend=backend.url, task_ignore_result=True)
     first = proj.start("-c", "1")
     proj.send("held", ignore_result=True)
@@ -39,8 +40,11 @@ def test_a_worker_that_restarts_during_the_outage_runs_its_backlog_and_counts_cr
     eventually(lambda: proj.bare.ready("celery") == 10, what="the requeued tasks")
     proj.open()
     first.stop(30)
-    backend.kill()
 
+
+def test_a_worker_that_restarts_during_the_outage_runs_its_backlog_and_counts_crashes(proj, backend):
+    leave_prefetched_tasks(proj, backend)
+    backend.kill()
     proj.start("-c", "1")
     assert proj.noted("mail", 10) == [[number, number < 4] for number in range(10)]
 
@@ -48,3 +52,13 @@ def test_a_worker_that_restarts_during_the_outage_runs_its_backlog_and_counts_cr
     proj.noted("poison", 5)
     backend.start()
     eventually(lambda: proj.bare.ready("celery.dead") == 1, what="the dead letter")
+
+
+def test_a_backend_that_hangs_delays_neither_the_tasks_nor_the_shutdown(proj, backend):
+    """Celery's default timeout for Redis is 120 s, which is longer than this test waits."""
+    leave_prefetched_tasks(proj, backend)
+    backend.freeze()
+    worker = proj.start("-c", "1")
+    proj.send("mail", 10, countdown=3, ignore_result=True)
+    assert sorted(number for number, _ in proj.noted("mail", 11)) == list(range(11))
+    worker.stop(60)

@@ -44,7 +44,6 @@ package struct ScheduledTaskStore: Sendable {
 
     /// The tasks that are not due yet. Of all callers with the same ticket, only the first gets those of a queue.
     package func entries(of queues: [String], ticket: String) async throws -> [Entry] {
-        if let outage = results.client.outage { throw outage }
         let claims = queues.map { RedisCommand("SET", key: "\(key(of: $0)).\(ticket)", "", "NX", "EX", 60) }
         let claimed = zip(queues, try await send(claims)).filter { !$1.isNull }.map(\.0)
         let now = String(WallClock.seconds)

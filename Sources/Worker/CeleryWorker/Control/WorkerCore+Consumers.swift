@@ -24,7 +24,7 @@ extension WorkerCore {
             }
             await broker.waitForRequests()
             // Messages that are being parked now would arrive in their holding queues afterwards, and stay there.
-            _ = await waitUntil(.seconds(10)) { broker.movingCount.load(ordering: .acquiring) == 0 }
+            _ = await waitUntil(.seconds(10)) { !broker.hasWorkWithoutSlot }
             await flow.waitingTasks.run(in: [lane])
         }
     }

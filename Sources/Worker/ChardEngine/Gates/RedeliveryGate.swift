@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardIO
+import ChardRedis
 import Logging
 import Synchronization
 
@@ -102,9 +103,11 @@ struct RedeliveryGate: EngineComponent, Gate {
 
     /// The number of this start. While the store is unavailable, the broker counts, and a task that has ended may run again.
     private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int {
-        if let results = starts.availableStore {
+        if let results = celery.resultStore {
             do {
-                return try await countStart(run, in: results, isOrphan: isOrphan)
+                return try await RedisClient.failingDuringOutage {
+                    try await countStart(run, in: results, isOrphan: isOrphan)
+                }
             } catch {
                 troubles.note("counting task starts", error, isBypassed: true)
             }

@@ -49,6 +49,7 @@ package final class ConsumerHandle: Sendable {
     package let isConfirming = Atomic<Bool>(false)
     /// Messages on their way to another queue: they have no slot any more, and are not acknowledged yet.
     package let movingCount = Atomic<Int>(0)
+    private let backgroundCount = Atomic<Int>(0)
     /// Messages that were requeued without starting since the shutdown began.
     package let returnedCount = Atomic<Int>(0)
     package let fetches = Fetches()
@@ -78,16 +79,19 @@ package final class ConsumerHandle: Sendable {
     }
 
     /// Whether nothing is left in the stores of messages that were acknowledged.
-    package var hasCleanedUp: Bool {
-        !isConfirming.load(ordering: .acquiring) && movingCount.load(ordering: .acquiring) == 0
+    package var hasCleanedUp: Bool { !isConfirming.load(ordering: .acquiring) && !hasWorkWithoutSlot }
+
+    /// Whether messages are being moved, or work from `inBackground` is under way.
+    package var hasWorkWithoutSlot: Bool {
+        backgroundCount.load(ordering: .acquiring) > 0 || movingCount.load(ordering: .acquiring) > 0
     }
 
-    /// Starts work that a shutdown waits for.
+    /// Starts work that a shutdown waits for, but only briefly, because it may need a server that is unavailable.
     package func inBackground(_ clock: any EngineClock, _ work: @escaping @Sendable () async -> Void) {
-        movingCount.add(1, ordering: .relaxed)
+        backgroundCount.add(1, ordering: .relaxed)
         clock.spawn {
             await work()
-            self.movingCount.subtract(1, ordering: .releasing)
+            self.backgroundCount.subtract(1, ordering: .releasing)
         }
     }
 

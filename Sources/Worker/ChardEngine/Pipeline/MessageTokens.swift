@@ -89,7 +89,7 @@ final class MessageTokens: WorkerComponent {
             }
         }
         guard !names.isEmpty else { return }
-        await withStore {
+        await withStore { [names] in
             try await $0.assign(names)
         } or: {
             $0.assign(names, now: now)
@@ -125,15 +125,16 @@ final class MessageTokens: WorkerComponent {
     private var now: Int { Int(clock.wallTime / 1000) }
 
     private func withStore<Value: Sendable>(
-        _ request: (any TokenStore) async throws -> Value,
+        _ request: @Sendable (any TokenStore) async throws -> Value,
         or fallback: (inout TokenTable) -> Value
     ) async -> Value {
-        let isPaused = clock.now.nanoseconds < sharedAgainAt.load(ordering: .relaxed)
-        if let shared, !isPaused, celery.results?.client.outage == nil {
+        if let shared, clock.now.nanoseconds >= sharedAgainAt.load(ordering: .relaxed) {
             do {
-                return try await request(shared)
+                return try await RedisClient.failingDuringOutage { try await request(shared) }
             } catch {
                 celery.troubles.note("checking for duplicate messages", error, isBypassed: true)
+                // Without a connection, the next request fails at once too.
+                if case RedisError.notConnected = error { return local.withLock { fallback(&$0) } }
                 sharedAgainAt.store(clock.now.advanced(by: Self.pause).nanoseconds, ordering: .relaxed)
             }
         }

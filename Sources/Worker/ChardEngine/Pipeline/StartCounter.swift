@@ -21,9 +21,6 @@ struct StartQueue: Sendable {
 struct StartCounter: WorkerComponent {
     let context: WorkerContext
 
-    /// Nil during an outage too, because a task must not wait for its end.
-    var availableStore: (any ResultStore)? { celery.results?.client.outage == nil ? celery.resultStore : nil }
-
     /// The number of this start of a redelivered message.
     func countAtBroker(_ run: TaskRun) async -> Int {
         let queue = StartQueue(run.identity)
@@ -42,9 +39,9 @@ struct StartCounter: WorkerComponent {
 
     /// Notes that an attempt has sent its successor, so that a copy of it does not send another.
     func markRetried(_ run: TaskRun) async {
-        guard let results = availableStore else { return }
+        guard let results = celery.resultStore else { return }
         do {
-            try await results.markRetried(run.identity)
+            try await RedisClient.failingDuringOutage { try await results.markRetried(run.identity) }
         } catch {
             celery.troubles.note("recording that a task was retried", error, isBypassed: true)
         }
