@@ -77,8 +77,12 @@ package protocol QueueRestoring {
 
 /// The `QueueAccess` of a broker that can read delayed messages without taking them.
 package protocol DelayListing {
-    /// The messages that are due next. Of all callers with the same ticket, only the first gets them.
-    func delayed(of queue: String, limit: Int, ticket: String) throws(BrokerError) -> DeliveryBatch
+    /// Whether the queue has delayed messages, and the caller is the first to ask with this ticket.
+    func claimDelayed(of queue: String, ticket: String) throws(BrokerError) -> Bool
+
+    /// Some of the messages, by their due time, and the cursor for the next ones. Start with an empty cursor. It is nil at
+    /// the end.
+    func delayed(of queue: String, after cursor: String) throws(BrokerError) -> (batch: DeliveryBatch, cursor: String?)
 }
 
 package struct QueueStatus: Sendable, Hashable {

@@ -202,14 +202,20 @@ extension RedisQueues: QueueRestoring {
 }
 
 extension RedisQueues: DelayListing {
-    func delayed(of queue: String, limit: Int, ticket: String) throws(BrokerError) -> DeliveryBatch {
+    func claimDelayed(of queue: String, ticket: String) throws(BrokerError) -> Bool {
+        try call("claimDelayed", queue, "listing the delayed tasks of", ticket).integer == 1
+    }
+
+    func delayed(of queue: String, after cursor: String) throws(BrokerError) -> (batch: DeliveryBatch, cursor: String?)
+    {
+        let reply = try call("listDelayed", queue, "listing the delayed tasks of", cursor).array ?? []
         var bytes: [UInt8] = []
         var deliveries: [BrokerDelivery] = []
-        for message in try call("listDelayed", queue, "listing the delayed tasks of", ticket, limit).array ?? [] {
+        for message in reply.dropFirst() {
             let parts = reader.append(message.bytes ?? [], from: queue, to: &bytes)
             deliveries.append(BrokerDelivery(parts, channel: 0, tag: 0))
         }
-        return DeliveryBatch(bytes: bytes, deliveries: deliveries)
+        return (DeliveryBatch(bytes: bytes, deliveries: deliveries), reply.first?.text)
     }
 }
 

@@ -32,7 +32,8 @@ def test_reminders_are_listed_once_after_a_deploy_until_they_are_purged(proj):
     assert orders(scheduled(proj, old, first, second)) == [0, 1, 2]
     old.kill()
     after = scheduled(proj, first, second)
-    assert [(one["eta"], one["request"]["id"]) for one in after] == [(one["eta"], one["request"]["id"]) for one in before]
+    assert [one["request"]["id"] for one in after] == ids
+    assert [one["eta"] for one in after] == [one["eta"] for one in before]
     assert orders(scheduled(proj, second)) == [0, 1, 2]
     assert scheduled(proj, first, second, own=True) == []
 
@@ -45,6 +46,14 @@ def test_a_task_that_has_run_is_not_listed(proj):
     worker = proj.write().start("-c", "1")
     assert proj.call("add", 1, 2, countdown=3) == 3
     assert scheduled(proj, worker) == []
+
+
+@pytest.mark.any_broker
+def test_large_tasks_are_listed_page_by_page(proj):
+    worker = proj.write().start("-c", "1")
+    ids = {proj.send("add", "x" * 700_000, "", countdown=1800).id for _ in range(30)}
+    eventually(lambda: {entry["request"]["id"] for entry in scheduled(proj, worker)} == ids, what="all tasks")
+    assert len(scheduled(proj, worker)) == 30
 
 
 def test_without_redis_a_worker_lists_what_it_has_delayed(proj):

@@ -104,17 +104,24 @@ extension RedisScripts {
           return {count, math.min(done, 1)}
         end
 
-        -- Arguments: a ticket, and the most messages. Only the first call with a ticket gets them.
+        -- Argument: a ticket.
+        if action == 'claimDelayed' then
+          local claim = own .. 'listed:' .. ARGV[3] .. ':' .. queue
+          return call('EXISTS', delayed) == 1 and call('SET', claim, '', 'NX', 'EX', '60') and 1 or 0
+        end
+
+        -- Returns the last receipt that it has read, and the messages after the receipt in ARGV[3]. If that one has
+        -- fallen due, so have all before it.
         if action == 'listDelayed' then
-          local out, bytes, claim = {}, 0, own .. 'listed:' .. ARGV[3] .. ':' .. queue
-          if call('EXISTS', delayed) == 0 or not call('SET', claim, '', 'NX', 'EX', '60') then return out end
-          for _, receipt in ipairs(call('ZRANGE', delayed, '0', text(ARGV[4] - 1))) do
+          local out, bytes, first = {}, 0, (call('ZRANK', delayed, ARGV[3]) or -1) + 1
+          for _, receipt in ipairs(call('ZRANGE', delayed, text(first), text(first + 999))) do
             local record = call('HGET', (keysOf(string.match(receipt, '^(.*):%d+$'))), receipt)
+            out[1] = receipt
             if record then
               out[#out + 1] = messageOf(record)
               bytes = bytes + #record
             end
-            if bytes >= 4 * batchBytes then break end
+            if bytes >= batchBytes then break end
           end
           return out
         end

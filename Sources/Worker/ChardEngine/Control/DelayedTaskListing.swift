@@ -8,6 +8,8 @@ import Logging
 package struct DelayedTaskListing: EngineComponent {
     package typealias Entry = ScheduledTaskStore.Entry
 
+    private static let timeout = Duration.seconds(5)
+
     package let resources: EngineResources
 
     init(_ resources: EngineResources) { self.resources = resources }
@@ -27,14 +29,32 @@ package struct DelayedTaskListing: EngineComponent {
     }
 
     private func entriesInBroker(_ lanes: [Lane], _ ticket: String) async throws -> [Entry]? {
-        let batches = try await celery.publisher.perform(timeout: .seconds(5)) { (queues) throws(BrokerError) in
-            try (queues as? any DelayListing).map { (listing) throws(BrokerError) in
-                try lanes.map { (lane) throws(BrokerError) in
-                    try listing.delayed(of: lane.queue.name, limit: ScheduledTaskStore.limit, ticket: ticket)
-                }
+        let claimed = try await celery.publisher.perform(timeout: Self.timeout) { (queues) throws(BrokerError) in
+            guard let listing = queues as? any DelayListing else { return [Lane]?.none }
+            var claimed: [Lane] = []
+            for lane in lanes where try listing.claimDelayed(of: lane.queue.name, ticket: ticket) {
+                claimed.append(lane)
             }
+            return claimed
         }
-        return batches.map { zip($0, lanes).flatMap(entries) }
+        guard let claimed else { return nil }
+        var all: [Entry] = []
+        for lane in claimed { all += try await entriesInBroker(of: lane) }
+        return all
+    }
+
+    /// In pages, so that large messages block neither Redis nor this worker's retries.
+    private func entriesInBroker(of lane: Lane) async throws -> [Entry] {
+        var found: [Entry] = []
+        var next: String? = ""
+        while let cursor = next, found.count < ScheduledTaskStore.limit {
+            let page = try await celery.publisher.perform(timeout: Self.timeout) { (queues) throws(BrokerError) in
+                try (queues as? any DelayListing)?.delayed(of: lane.queue.name, after: cursor)
+            }
+            if let page { found += entries(in: page.batch, of: lane) }
+            next = page?.cursor
+        }
+        return Array(found.prefix(ScheduledTaskStore.limit))
     }
 
     /// Messages without an ETA wait for one of Chard's rules.
