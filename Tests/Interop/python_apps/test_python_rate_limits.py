@@ -11,6 +11,7 @@ OPTIONS = json.loads(os.environ.get("OPTIONS", "{}"))
 @app.task(name="limited", rate_limit=os.environ.get("RATE", "1/h"), chard=OPTIONS)
 def limited(label):
     note("limited", label)
+    note("worker", os.getppid())
 """
 WARNING = "fill the prefetch window"
 
@@ -45,7 +46,7 @@ def test_other_tasks_pass_while_the_window_has_room(proj):
 
 @pytest.mark.both_brokers
 def test_a_worker_that_has_yielded_keeps_room_for_other_tasks(proj):
-    """After a long task, a worker takes only one message for each free slot. A waiting one must not use that place up."""
+    """After a long task, a worker takes only one message for each free slot. A waiting one must not keep that place."""
     proj.write(TASKS)
     for _ in range(2):
         proj.start("-c", "1")
@@ -58,6 +59,24 @@ def test_a_worker_that_has_yielded_keeps_room_for_other_tasks(proj):
     send_limited(proj, 3)
     results = [proj.send("add", 1, number) for number in range(3)]
     assert [result.get(timeout=30) for result in results] == [1, 2, 3]
+
+
+@pytest.mark.both_brokers
+def test_a_worker_that_was_busy_gets_a_share_of_a_burst(proj):
+    """Under Celery, it has prefetched its share. Each worker's limit lets only one task start here."""
+    proj.write(TASKS)
+    for _ in range(2):
+        proj.start("-c", "1", "--prefetch-multiplier", "10")
+    for number, name in enumerate(("first", "gate")):
+        proj.send("held", name)
+        proj.noted("held", number + 1)
+    proj.open("first")
+    eventually(lambda: proj.bare.consumers("celery") == 1, what="a worker that yields")
+    send_limited(proj, 6)
+    proj.noted("limited")
+    stays(lambda: len(proj.notes("limited")) == 1, 1.5, what="the first worker's limit")
+    proj.open()
+    assert len({pid for (pid,) in proj.noted("worker", 2)}) == 2
 
 
 @pytest.mark.both_brokers
@@ -102,11 +121,14 @@ def test_a_rule_of_chard_parks_the_backlog(proj, options, settings):
 
 
 @pytest.mark.both_brokers
-def test_tasks_that_were_parked_before_an_upgrade_run_once(proj):
+def test_tasks_that_were_parked_before_an_upgrade_run_once_beside_a_backlog(proj):
     earlier = proj.write(TASKS).start("-c", "1", OPTIONS='{"rate_limit_scope": "worker"}')
-    send_limited(proj, 20)
-    eventually(lambda: " 19 " in proj.run("flow").stdout, what="19 parked tasks")
-    proj.start("-c", "1", RATE="100/s")
-    earlier.stop(30)
-    assert sorted(proj.noted("limited", 20)) == [[number] for number in range(20)]
-    assert proj.call("add", 1, 2) == 3 and len(proj.notes("limited")) == 20
+    send_limited(proj, 10)
+    eventually(lambda: " 9 " in proj.run("flow").stdout, what="9 parked tasks")
+    # A graceful stop would return them to the queue.
+    earlier.kill_all()
+    for number in range(10, 110):
+        proj.send("limited", number)
+    proj.start("-c", "1", RATE="20/s")
+    order = [label for (label,) in proj.noted("limited", 110)]
+    assert sorted(order) == list(range(110)) and order.index(9) < order.index(109)

@@ -60,7 +60,7 @@ def test_a_priority_in_the_settings_gives_the_lowest_queue_a_share(redis_proj):
 def test_workers_that_have_yielded_keep_the_order_and_do_not_poll(redis_proj, redis_broker):
     """A busy worker cancels its consumer of the first queue, and later takes only one of its messages at a time."""
     proj = redis_proj.write(TASKS, broker_transport_options=STRICT)
-    for number in range(2):
+    for _ in range(2):
         proj.start("-c", "1", "-Q", "a,b")
     for number, gate in enumerate(("first", "gate")):
         send(proj, "a", 1, gate=gate)

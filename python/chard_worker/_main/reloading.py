@@ -1,7 +1,7 @@
 """Decides whether `--reload` may run the old and the new code side by side.
 
-It restarts the worker instead if the app has anything that could notice a second copy. `worker.overlap_reloads` asks for
-no such check. `Sources/Worker/CeleryWorker/Python/WorkerCore+Reload.swift` is the other side.
+It restarts the worker instead if the app has anything that could notice a second copy. `worker.overlap_reloads` asks
+for no such check. `Sources/Worker/CeleryWorker/Python/WorkerCore+Reload.swift` is the other side.
 """
 
 import _socket

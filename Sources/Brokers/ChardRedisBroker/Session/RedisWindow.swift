@@ -39,7 +39,9 @@ final class RedisWindow {
     func noteEmptyFetch(of fetches: [RedisSessionConnection.Fetch]) {
         guard keepsKombuOrder else { return }
         let shared = fetches.filter { $0.consumer.window != nil && $0.consumer.wantsFetch }
-        guard shared.contains(where: { $0.wanted == 0 }), !fetches.contains(where: \.consumer.isCancelled) else { return }
+        guard shared.contains(where: { $0.wanted == 0 }), !fetches.contains(where: \.consumer.isCancelled) else {
+            return
+        }
         for fetch in shared { fetch.consumer.isHeldBack = fetch.wanted > 0 }
     }
 

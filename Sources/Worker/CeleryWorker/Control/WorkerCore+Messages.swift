@@ -28,7 +28,10 @@ extension WorkerCore {
     /// The tasks with a future ETA that this worker holds or has delayed, the earliest first.
     ///
     /// - Parameter withListed: Whether to include those that `DelayedTaskListing` has.
-    func scheduledTasks(early: [TaskMessage], withListed: Bool = true) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
+    func scheduledTasks(
+        early: [TaskMessage],
+        withListed: Bool = true
+    ) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
         let waiting = zip(early, infos.all(early.map { ($0, nil) })).compactMap { message, info in
             message.eta.map { (message.id, $0, info) }
         }

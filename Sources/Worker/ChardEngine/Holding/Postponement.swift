@@ -49,7 +49,13 @@ package final class Postponement: EngineComponent {
         if isMoved {
             let hop = isSoon ? wait : celery.hop(of: wait)
             let isListed = wasListed || !isSoon || celery.broker.capabilities.contains(.exactDelays)
-            held.putOff(message.id, eta: eta, info: info, for: hop, isListed: isListed && delivery.lane.queue.broadcast == nil)
+            held.putOff(
+                message.id,
+                eta: eta,
+                info: info,
+                for: hop,
+                isListed: isListed && delivery.lane.queue.broadcast == nil
+            )
         }
     }
 

@@ -20,6 +20,8 @@ struct WaitingLine {
     var expectsMessages = false
     /// Set while it may have parked messages.
     var holdingQueue: Int?
+    /// Whether the last call has taken a message from memory.
+    var tookHeld = false
     /// The messages on their way there, and the number of batches that have arrived.
     var parkingCount = 0
     var arrivals = 0

@@ -99,7 +99,11 @@ extension WaitingLines {
         let (held, holdingQueue, arrivals) = table.update(key) { line in
             (line.isCalled, line.misses, line.head) = (false, 0, nil)
             if !line.isAmongWaiters { line.place = nil }
-            return (line.held.popFirst(), line.holdingQueue, line.arrivals)
+            // A window keeps filling from its queue, so its messages alternate with those that another worker has parked.
+            let isParkedNext = line.tookHeld && line.holdingQueue != nil && lane.waitsInWindow(key.line)
+            let held = isParkedNext ? nil : line.held.popFirst()
+            line.tookHeld = held != nil
+            return (held, line.holdingQueue, line.arrivals)
         }
         if let held { return PriorityDispatch.Entry(held) }
         if let entry = takeAhead(for: turn) { return entry }

@@ -62,8 +62,8 @@ package final class WaitingLines: EngineComponent {
 
     private func noteWaitInWindow(of run: TaskRun) {
         let lane = run.delivery.lane
-        // `PrefetchWatch` makes room for other tasks.
-        if lane.narrowWindow.load(ordering: .relaxed) > 0 { broker.waker.wake() }
+        // `PrefetchWatch` makes room for other tasks, and shares these with other workers.
+        broker.waker.wake()
         guard lane.prefetch > 0, !hasWarnedOfFullWindow.load(ordering: .relaxed) else { return }
         let sharing = pool.sharesPrefetch(lane) ? pool.lanes.all.filter(pool.sharesPrefetch) : [lane]
         let count = sharing.reduce(0) { $0 + $1.rateLimitedCount.load(ordering: .relaxed) }
@@ -150,6 +150,17 @@ package final class WaitingLines: EngineComponent {
     // MARK: Messages in memory
 
     package var heldMessages: [TaskMessage] { table.keys.flatMap { table.read($0) { $0.held.map(\.message) } ?? [] } }
+
+    /// Takes the newest messages out of each line that waits in the lane's window.
+    func removeRateLimited(in lane: Lane, keeping part: Double) -> [PriorityDispatch.Entry] {
+        table.keys.filter { $0.lane == lane.index && lane.waitsInWindow($0.line) }.flatMap { key in
+            table.update(key) { line in
+                let leaving = line.held.dropFirst(Int((Double(line.held.count) * part).rounded(.up)))
+                line.held.removeLast(leaving.count)
+                return leaving.map(PriorityDispatch.Entry.init)
+            }
+        }
+    }
 
     /// Takes out the messages of one lane or of all, which the caller requeues.
     func removeHeld(lane: Int?) -> [Delivery] {

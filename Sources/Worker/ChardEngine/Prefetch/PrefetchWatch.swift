@@ -41,11 +41,16 @@ package final class PrefetchWatch: EngineComponent {
 
     package let resources: EngineResources
     private let intake: Intake
+    private let sharing: RateLimitSharing
     private let states = Mutex<[Int: LaneState]>([:])
     private let nextLook = Atomic<Int64>(.min)
     private let isAnyYielding = Atomic(false)
 
-    init(_ resources: EngineResources, _ intake: Intake) { (self.resources, self.intake) = (resources, intake) }
+    init(_ resources: EngineResources, _ intake: Intake) {
+        self.resources = resources
+        self.intake = intake
+        sharing = RateLimitSharing(resources, interval: Self.quietInterval)
+    }
 
     /// Whether a lane that shares its prefetch has yielded. The others would then fetch past its more urgent messages.
     package var isSharedLaneYielding: Bool {
@@ -75,6 +80,7 @@ package final class PrefetchWatch: EngineComponent {
                 states[lane.index] = state
             }
             if state.isChecking, !wasChecking { clock.spawn { await self.check(lane) } }
+            sharing.watch(lane, share: shareRateLimited)
         }
         isAnyYielding.store(yields, ordering: .relaxed)
         if next != .distantFuture { nextLook.store(now.advanced(by: Self.interval).nanoseconds, ordering: .relaxed) }
@@ -198,13 +204,17 @@ package final class PrefetchWatch: EngineComponent {
             return Self.quietInterval
         }
         guard pool.runners.load(lane: lane.index).freeSlots == 0 else { return .zero }
+        await yield(lane)
+        if status.messages == 0 { try await giveAwayWaiting(lane) }
+        // For messages that were on their way, and for two workers that have yielded to each other.
+        return Self.interval * 2
+    }
+
+    private func yield(_ lane: Lane) async {
         lane.isYielding.store(true, ordering: .relaxed)
         isAnyYielding.store(true, ordering: .relaxed)
         broker.submit(.resubscribe(lane))
         await broker.waitForRequests()
-        if status.messages == 0 { try await giveAwayWaiting(lane) }
-        // For messages that were on their way, and for two workers that have yielded to each other.
-        return Self.interval * 2
     }
 
     /// A Celery worker takes messages while its slots are busy, and never returns them.
@@ -219,17 +229,7 @@ package final class PrefetchWatch: EngineComponent {
 
     private func giveAwayWaiting(_ lane: Lane) async throws(BrokerError) {
         guard pool.runners.load(lane: lane.index).waiting > 0 else { return }
-        // A message that is being moved cannot start. So first see that the broker accepts messages, and from this user.
-        if !celery.broker.capabilities.contains(.deduplication) {
-            let probe = BrokerMessage(
-                exchange: "",
-                routingKey: "chard.nowhere",
-                mandatory: false,
-                properties: [0, 0],
-                body: []
-            )
-            try await celery.publisher.publish([probe], timeout: .seconds(2))
-        }
+        try await checkBrokerAccepts()
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
         let (entries, starts) = (
@@ -240,5 +240,30 @@ package final class PrefetchWatch: EngineComponent {
             states[lane.index]?.widensAt = first + entries.count
         }
         await intake.giveAway(entries.map(\.entry), lane: lane.index)
+    }
+
+    @Sendable
+    private func shareRateLimited(_ lane: Lane, _ status: QueueStatus, keeping part: Double) async throws(BrokerError) {
+        guard try await !hasCelery(lane, status) else { return }
+        try await checkBrokerAccepts()
+        // With a wide window, it would get most of them back.
+        await yield(lane)
+        broker.movingCount.add(1, ordering: .relaxed)
+        defer { broker.movingCount.subtract(1, ordering: .releasing) }
+        await intake.giveAway(intake.parts.lines.removeRateLimited(in: lane, keeping: part), lane: lane.index)
+    }
+
+    /// A message that is being moved cannot start. So first see that the broker accepts messages, and from this user.
+    private func checkBrokerAccepts() async throws(BrokerError) {
+        if !celery.broker.capabilities.contains(.deduplication) {
+            let probe = BrokerMessage(
+                exchange: "",
+                routingKey: "chard.nowhere",
+                mandatory: false,
+                properties: [0, 0],
+                body: []
+            )
+            try await celery.publisher.publish([probe], timeout: .seconds(2))
+        }
     }
 }

@@ -17,7 +17,8 @@ extension TaskRules {
         isPython = true
         blocks = false
         sendsEvents = task.sendsEvents
-        let hasChardRate = options.rateLimitScope != nil || settings?.rateLimitScope != nil || settings?.rateLimit != nil
+        let hasChardRate =
+            options.rateLimitScope != nil || settings?.rateLimitScope != nil || settings?.rateLimit != nil
         parksForRate = hasChardRate || flow?.concurrency != nil || flow?.throttle != nil || flow?.fair != nil
         // A leased task resumes from its checkpoint after a crash.
         if isLeased { rejectOnWorkerLost = settings?.rejectOnWorkerLost ?? true }
