@@ -160,6 +160,13 @@ def test_a_changed_setting_without_effect_is_noted() -> None:
     assert translate(make(broker_connection_retry_on_startup=True, broker_connection_max_retries=None)).notes == []
 
 
+def test_exclusive_queues_are_not_noted_where_the_app_must_ask_for_them(monkeypatch: pytest.MonkeyPatch) -> None:
+    names = ("control_queue_exclusive", "event_queue_exclusive")
+    for name in names:
+        monkeypatch.setitem(DEFAULTS, name, False)
+    assert translate(make(**dict.fromkeys(names, True))).notes == []
+
+
 def test_a_setting_of_a_newer_celery_is_noted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(DEFAULTS, "worker_novelty", False)
     assert translate(make()).notes == []

@@ -54,6 +54,18 @@ def test_a_busy_worker_holds_as_much_as_celery_and_returns_it_to_an_idle_one(pro
     assert not any(fact[2] for fact in facts)
 
 
+def test_a_revoked_task_is_not_returned_to_a_worker_that_does_not_know_of_it(proj):
+    proj.write(TASKS, backend=None).start("-c", "1")
+    proj.send("held")
+    proj.noted("held")
+    revoked = proj.send("quick", "revoked")
+    proj.send("quick", "other")
+    eventually(lambda: proj.bare.ready("celery") == 0, what="the prefetch")
+    proj.client.control.revoke(revoked.id, reply=True, limit=1, timeout=30)
+    proj.start("-c", "1")
+    assert labels(proj, 1) == ["other"]
+
+
 def test_a_due_countdown_passes_the_backlog(proj):
     proj.write(TASKS).start("-c", "1")
     due = time.time() + 3

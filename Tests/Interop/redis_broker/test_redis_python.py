@@ -314,3 +314,16 @@ print(proj.again.apply_async(["s3cret"], headers=headers, root_id=uuid.UUID("{uu
     assert not any(b"s3cret" in file.read_bytes() for file in redis_broker.folder.rglob("*.aof"))
     proj.send("add", 1, 2)
     eventually(lambda: proj.bare.ready("celery.dead") == 1, what="the unsigned message to be rejected")
+
+
+def test_connections_grow_neither_with_queues_nor_with_children(redis_proj, redis_broker):
+    others = {client["id"] for client in redis_broker.client.client_list()}
+    queues = [f"q{number}" for number in range(30)]
+    worker = redis_proj.write().start("-c", "3", "-Q", ",".join(queues), "--without-gossip", "--without-heartbeat")
+
+    def names():
+        return [client["name"] for client in redis_broker.client.client_list() if client["id"] not in others]
+
+    eventually(lambda: "waiting rooms" in worker.log(), what="the first look at the queues")
+    eventually(lambda: len(names()) == 7 and "chard_waiting_rooms" not in names(), what="seven connections")
+    assert worker.log().count('as "chard waiting rooms"') == 1

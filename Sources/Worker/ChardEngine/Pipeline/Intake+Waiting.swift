@@ -72,8 +72,11 @@ extension Intake {
                 parts.pool.runners.push(entry, lane: lane)
                 continue
             }
-            // A copy is signed again, so a replay must not get one.
-            let verdict = await verdict(of: parts.gates.replay, run)
+            // A copy is signed again, so a replay must not get one. And the next worker may not know of a revocation.
+            var verdict = await verdict(of: parts.gates.replay, run)
+            if verdict.isPass, case .refuse(let refusal) = parts.gates.admission.check(run) {
+                verdict = .refuse(refusal)
+            }
             if case .pass = verdict { runs.append(run) } else { await parts.verdicts.handle(run, verdict) }
         }
         // A slot that an earlier release has reserved for one of them is not passed on.
