@@ -72,7 +72,7 @@ def test_a_thread_of_a_failed_import_does_not_block_the_next_save(proj, importer
 def test_an_app_that_listens_on_a_socket_is_restarted(proj):
     prices = proj.folder / "prices.py"
     save(prices, "PRICE = 1")
-    listener = "import socket\nserver = socket.socket(socket.AF_UNIX)\nserver.bind('\\0' + FOLDER[-100:])"
+    listener = "import socket\nserver = socket.create_server('\\0' + FOLDER[-100:], family=socket.AF_UNIX)"
     worker = proj.write(APP + listener).start("-c", "1", "--reload")
     save(prices, "PRICE = 20")
     worker.wait_for_log(" ready.", count=2)

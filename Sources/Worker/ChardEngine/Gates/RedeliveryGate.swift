@@ -1,6 +1,5 @@
 import CeleryProtocol
 import ChardIO
-import ChardRedis
 import Logging
 import Synchronization
 
@@ -22,8 +21,7 @@ struct RedeliveryGate: EngineComponent, Gate {
     /// not caused the crash.
     func check(_ run: TaskRun) async -> Verdict {
         let isOrphan = await waitForTwin(of: run)
-        guard run.delivery.isCurrent else { return .abandon }
-        let count = await countStart(run, isOrphan: isOrphan)
+        guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
         run.state.withLock { $0.starts = count }
         starts.forgetAfterAcknowledgement(run)
         switch count {
@@ -101,18 +99,24 @@ struct RedeliveryGate: EngineComponent, Gate {
         }
     }
 
-    /// The number of this start. While the store is unavailable, the broker counts, and a task that has ended may run again.
-    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int {
-        if let results = celery.resultStore {
+    /// The number of this start; nil when the message is no longer ours. While the store is unavailable, the broker counts,
+    /// and a task that has ended may run again.
+    private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int? {
+        var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
+        while run.delivery.isCurrent {
+            guard let results = celery.resultStore else { return await starts.countAtBroker(run) }
             do {
-                return try await RedisClient.failingDuringOutage {
-                    try await countStart(run, in: results, isOrphan: isOrphan)
-                }
+                return try await starts.unlessStoreIsDown { try await countStart(run, in: results, isOrphan: isOrphan) }
             } catch {
-                troubles.note("counting task starts", error, isBypassed: true)
+                guard starts.isStoreTheBroker, !ErrorKind(error).needsOperator else {
+                    troubles.note("counting task starts", error, isBypassed: true)
+                    return await starts.countAtBroker(run)
+                }
+                logger.debug("counting starts of \(run.message.id): \(error)")
+                await delays.sleep(clock)
             }
         }
-        return await starts.countAtBroker(run)
+        return nil
     }
 
     /// Returns when everything in the outbox is stored, or after a second.

@@ -21,6 +21,18 @@ struct StartQueue: Sendable {
 struct StartCounter: WorkerComponent {
     let context: WorkerContext
 
+    /// If so, the broker cannot count in its place, and a message that has arrived shows that an outage is ending.
+    var isStoreTheBroker: Bool {
+        guard let endpoint = configuration.resultBackend.url?.endpoint else { return false }
+        return configuration.broker.urls.allSatisfy { $0.redis?.endpoint == endpoint }
+    }
+
+    /// Throws at once during an outage that does not stop the broker, because tasks must not wait for its end.
+    func unlessStoreIsDown<Value: Sendable>(_ request: @Sendable () async throws -> Value) async throws -> Value {
+        if isStoreTheBroker { return try await request() }
+        return try await RedisClient.failingDuringOutage { try await request() }
+    }
+
     /// The number of this start of a redelivered message.
     func countAtBroker(_ run: TaskRun) async -> Int {
         let queue = StartQueue(run.identity)
@@ -41,7 +53,7 @@ struct StartCounter: WorkerComponent {
     func markRetried(_ run: TaskRun) async {
         guard let results = celery.resultStore else { return }
         do {
-            try await RedisClient.failingDuringOutage { try await results.markRetried(run.identity) }
+            try await unlessStoreIsDown { try await results.markRetried(run.identity) }
         } catch {
             celery.troubles.note("recording that a task was retried", error, isBypassed: true)
         }
