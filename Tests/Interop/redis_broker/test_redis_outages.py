@@ -162,6 +162,8 @@ def test_failovers_under_a_sentinel_run_no_task_twice(new_redis, tmp_path, reque
 
     url = f"sentinel://127.0.0.1:{sentinel.port}/0"
     options = {f"{part}_transport_options": {"master_name": "main"} for part in ("broker", "result_backend")}
+    # A worker counts the replicas when it connects and when it stores a result. It cannot miss one that it never saw.
+    eventually(lambda: first.client.incr("marker") and first.client.wait(1, 1000) == 1, what="the replica")
     with two_workers(tmp_path, first, url, url, **options) as site:
         request.node.workers = site.proj.workers
         wait_for_master(first)
