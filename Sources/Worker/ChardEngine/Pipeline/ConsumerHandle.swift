@@ -62,7 +62,7 @@ package final class ConsumerHandle: Sendable {
         waker.wake()
     }
 
-    /// The thread carries them out in one turn.
+    /// The thread carries them out in one turn, so that no queue fetches before a more urgent one has its consumer.
     func submit(_ all: [Request]) {
         requests.withLock { $0 += all }
         waker.wake()

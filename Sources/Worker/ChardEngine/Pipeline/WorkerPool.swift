@@ -104,10 +104,9 @@ package final class WorkerPool: WorkerComponent {
     /// Partitions are not affected here, because they must be handed over in order.
     package func setSuspended(_ isSuspended: Bool) {
         suspended.store(isSuspended, ordering: .relaxed)
-        for lane in consumed where !lane.isPartition && !lane.queue.isForStartup {
-            // A worker's own queue expires without a consumer, so it is declared again.
-            broker.submit(!isSuspended && lane.queue.broadcast != nil ? .consume(lane) : .adjust(lane))
-        }
+        let lanes = consumed.filter { !$0.isPartition && !$0.queue.isForStartup }
+        // A worker's own queue expires without a consumer, so it is declared again.
+        broker.submit(lanes.map { !isSuspended && $0.queue.broadcast != nil ? .consume($0) : .adjust($0) })
     }
 
     package var hasProcessTasks: Bool {
@@ -229,7 +228,6 @@ package final class WorkerPool: WorkerComponent {
         if (before >= size) != (after >= size) { adjustAll() }
     }
 
-    /// Together, or the first queue would fetch before a more urgent one has a consumer.
     private func adjustAll() { broker.submit(consumed.map { .adjust($0) }) }
 
     /// Lets another task start while a run continues.
