@@ -9,7 +9,18 @@ from collections.abc import Iterable
 
 from celery.exceptions import ImproperlyConfigured
 
-from .declared import DURABLE_PROCESSES, ENCRYPTION, GATEWAY, OUTBOX, REDIS, REDIS_BROKER, SIGNING, TESTED, WORKER
+from .declared import (
+    DJANGO,
+    DURABLE_PROCESSES,
+    ENCRYPTION,
+    GATEWAY,
+    OUTBOX,
+    REDIS,
+    REDIS_BROKER,
+    SIGNING,
+    TESTED,
+    WORKER,
+)
 from .entry import Entry
 
 __all__ = [
@@ -49,6 +60,8 @@ def verify_loaded_app() -> list[str]:
         verify(REDIS)
     if "kombu.transport.redis" in sys.modules:
         verify(REDIS_BROKER)
+    if "celery.fixups.django" in sys.modules:
+        verify(DJANGO)
     return [
         f"{name} {_version(name)} is not tested with this version of Chard, although the internals that Chard uses "
         f"look unchanged; upgrade Chard, or run: pip install {_requirement(name)}"

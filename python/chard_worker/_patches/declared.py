@@ -107,7 +107,6 @@ _SETTINGS = (
 )
 
 _CHILDREN = (
-    Entry("celery.fixups.django:DjangoWorkerFixup._is_prefork", "share Django's pool", "self", since=(5, 7)),
     Entry("celery.canvas:Signature.__call__", "run async errbacks", uses="type"),
     Entry(
         "celery.concurrency.prefork:process_initializer", "prepare a child process", "app hostname", uses="__trace__"
@@ -380,4 +379,6 @@ WITHOUT_CHARD = (
 )
 
 #: For `chard_worker.processes`.
+DJANGO = (Entry("celery.fixups.django:DjangoWorkerFixup._is_prefork", "share Django's pool", "self", since=(5, 7)),)
+
 DURABLE_PROCESSES = (Entry("kombu:Connection._reraise_as_library_errors", "report broker errors", "self"),)
