@@ -3,7 +3,6 @@ import re
 import time
 
 import pytest
-from celery.contrib.abortable import AbortableAsyncResult
 from celery.exceptions import TimeLimitExceeded
 from celery.result import AsyncResult
 
@@ -82,21 +81,20 @@ def test_a_hard_time_limit_settles_the_task(worker, queue, bare, make_app):
 
 
 def test_waiting_for_redis_is_not_running_time(services, worker, queue, bare, redis, make_app):
-    """A redelivered task asks Redis whether it may run. While Redis hangs, no limit passes, and nothing is settled."""
+    """A redelivered task asks Redis whether it may run. No limit passes until Redis counts as down and the task starts."""
     app = make_app(queue)
-    process = worker(queue)
-    task_id = bare.send_task(queue, "examples.abortable", (600,))
-    process.wait_for_log(loglines.received(task_id))
-    process.kill()
-    AbortableAsyncResult(task_id, app=app).abort()                            # the second run ends at once
+    bare.declare(queue)
+    task_id = bare.send_task(queue, "examples.add", (1, 2))
+    delivery = eventually(lambda: bare.channel.basic_get(queue)[0], WAIT, what="the message")
+    bare.channel.basic_nack(delivery.delivery_tag)
     services("freeze", "redis")
     try:
         process = worker(queue, soft_time_limit=1, time_limit=2, top={"result_backend": {"timeout": 4}})
-        eventually(lambda: bare.ready(queue) == 0, WAIT, what="the message at the second worker")
-        process.wait_for_log(re.compile("result backend is unavailable"))     # 4 s and more: both limits would have passed
+        process.wait_for_log("counting task starts")                          # 3 s after its arrival: both limits would have passed
+        process.wait_for_log(loglines.received(task_id))
     finally:
         services("thaw", "redis")
-    assert AsyncResult(task_id, app=app).get(timeout=WAIT) == "aborted"
+    assert AsyncResult(task_id, app=app).get(timeout=WAIT) == 3
     assert "time limit" not in process.log()
     process.stop()
     assert bare.ready(queue) == 0
