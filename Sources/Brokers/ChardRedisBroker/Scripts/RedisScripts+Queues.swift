@@ -113,7 +113,15 @@ extension RedisScripts {
         -- Returns the last receipt that it has read, and the messages after the receipt in ARGV[3]. If that one has
         -- fallen due, so have all before it.
         if action == 'listDelayed' then
-          local out, bytes, first = {}, 0, (call('ZRANK', delayed, ARGV[3]) or -1) + 1
+          local out, bytes, first, due = {}, 0, 0, call('ZSCORE', delayed, ARGV[3])
+          -- Without ZRANK, which the permissions of earlier releases lack.
+          if due then
+            first = call('ZCOUNT', delayed, '-inf', '(' .. due)
+            for _, receipt in ipairs(call('ZRANGEBYSCORE', delayed, due, due)) do
+              first = first + 1
+              if receipt == ARGV[3] then break end
+            end
+          end
           for _, receipt in ipairs(call('ZRANGE', delayed, text(first), text(first + 999))) do
             local record = call('HGET', (keysOf(string.match(receipt, '^(.*):%d+$'))), receipt)
             out[1] = receipt

@@ -39,11 +39,15 @@ struct ScheduledTasks: WaitingControlCommand {
         return reply(adding: await core.postponement.listing.entries(ticket: ticket), on: core)
     }
 
+    private static func identity(eta: Timestamp, info: CeleryValue) -> CeleryValue {
+        [info["id"] ?? .null, .string(eta.iso)]
+    }
+
     private func reply(adding listed: [DelayedTaskListing.Entry]?, on core: WorkerCore) -> CeleryValue {
         let here = core.scheduledTasks(early: core.waitingMessages.early, withListed: listed == nil)
-        // A task that was delayed again, or redelivered, may have two descriptions.
-        var seen: Set<CeleryValue> = []
-        let others = (listed ?? []).filter { seen.insert([$0.info["id"] ?? .null, .string($0.eta.iso)]).inserted }
+        // A task that is being moved, or was delayed again, may have two descriptions.
+        var seen = Set(here.map { Self.identity(eta: $0.eta, info: $0.info) })
+        let others = (listed ?? []).filter { seen.insert(Self.identity(eta: $0.eta, info: $0.info)).inserted }
         let all = here.map { DelayedTaskListing.Entry(eta: $0.eta, info: $0.info) } + others
         return .array(
             all.sorted { $0.eta < $1.eta }.map {

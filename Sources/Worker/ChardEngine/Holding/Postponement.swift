@@ -27,9 +27,11 @@ package final class Postponement: EngineComponent {
     func postpone(_ run: TaskRun, until eta: Timestamp) async {
         let (delivery, message) = (run.delivery, run.message)
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
-        let wasListed = delivery.frame.origin == .delayQueue
-        let number = held.hold(message, eta: eta, isListed: wasListed)
         let isSoon = wait <= Celery.holdLimit
+        let isShared = delivery.lane.queue.broadcast == nil
+        // The listing has a longer delay from the start of its move.
+        let isListed = isShared && (!isSoon || delivery.frame.origin == .delayQueue)
+        let number = held.hold(message, eta: eta, isListed: isListed)
         if isSoon, delivery.frame.origin == .delayQueue {
             if await holdFromDelayQueue(run, for: wait, ended: { held.remove(number) }) { return }
         } else if isSoon, pool.mayHold(in: delivery.lane) {
@@ -48,14 +50,8 @@ package final class Postponement: EngineComponent {
         held.remove(number)
         if isMoved {
             let hop = isSoon ? wait : celery.hop(of: wait)
-            let isListed = wasListed || !isSoon || celery.broker.capabilities.contains(.exactDelays)
-            held.putOff(
-                message.id,
-                eta: eta,
-                info: info,
-                for: hop,
-                isListed: isListed && delivery.lane.queue.broadcast == nil
-            )
+            let isInListedBroker = isShared && celery.broker.capabilities.contains(.exactDelays)
+            held.putOff(message.id, eta: eta, info: info, for: hop, isListed: isListed || isInListedBroker)
         }
     }
 
