@@ -90,8 +90,7 @@ def test_waiting_for_redis_is_not_running_time(services, worker, queue, bare, re
     services("freeze", "redis")
     try:
         process = worker(queue, soft_time_limit=1, time_limit=2, top={"result_backend": {"timeout": 4}})
-        process.wait_for_log("counting task starts")                          # 3 s after its arrival: both limits would have passed
-        process.wait_for_log(loglines.received(task_id))
+        process.wait_for_log(loglines.received(task_id))                      # 3 s after its arrival: both limits would have passed
     finally:
         services("thaw", "redis")
     assert AsyncResult(task_id, app=app).get(timeout=WAIT) == 3
