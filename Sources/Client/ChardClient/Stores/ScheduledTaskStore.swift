@@ -34,12 +34,11 @@ package struct ScheduledTaskStore: Sendable {
 
     /// Adding an entry again changes nothing.
     package func add(_ entries: [Entry], to queue: String) async throws {
-        var arguments: [any RedisArgument] = [String(WallClock.seconds), Self.limit]
-        for entry in entries {
-            arguments.append(String(Double(entry.eta.microsecondsSince1970) / 1e6))
-            arguments.append(JSONWriter.bytes(["eta": .int(Int(entry.eta.microsecondsSince1970)), "info": entry.info]))
+        let members = entries.map { entry -> (end: Double, value: any RedisArgument) in
+            let eta = entry.eta.microsecondsSince1970
+            return (Double(eta) / 1e6, JSONWriter.bytes(["eta": .int(Int(eta)), "info": entry.info]))
         }
-        _ = try await results.client.evaluate(Self.addScript, keys: [key(of: queue)], arguments: arguments)
+        try await results.add(members, toExpiringSet: key(of: queue), now: WallClock.seconds, limit: Self.limit)
     }
 
     /// The tasks that are not due yet. Of all callers with the same ticket, only the first gets those of a queue.
@@ -72,16 +71,4 @@ package struct ScheduledTaskStore: Sendable {
         else { return nil }
         return Entry(eta: Timestamp(microsecondsSince1970: Int64(eta)), info: info)
     }
-
-    /// Arguments: the time, the limit, and pairs of a score and a member. The key expires with its last member.
-    private static let addScript = RedisScript(
-        """
-        for i = 3, #ARGV, 2000 do redis.call('ZADD', KEYS[1], unpack(ARGV, i, math.min(i + 1999, #ARGV))) end
-        redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', ARGV[1])
-        redis.call('ZREMRANGEBYRANK', KEYS[1], ARGV[2], -1)
-        local last = redis.call('ZRANGE', KEYS[1], -1, -1, 'WITHSCORES')[2]
-        if last then redis.call('EXPIRE', KEYS[1], string.format('%d', math.ceil(last - ARGV[1]) + 1)) end
-        return 1
-        """
-    )
 }

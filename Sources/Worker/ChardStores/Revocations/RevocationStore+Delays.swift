@@ -40,20 +40,6 @@ extension RevocationStore {
     }
 
     private func add(_ ends: [String: Double], to key: String, now: Double) async throws {
-        guard !ends.isEmpty else { return }
-        var arguments: [any RedisArgument] = [String(now)]
-        for (id, end) in ends { arguments += [String(end), id] as [any RedisArgument] }
-        _ = try await results.client.evaluate(Self.addScript, keys: [key], arguments: arguments)
+        try await results.add(ends.map { (end: $1, value: $0) }, toExpiringSet: key, now: now)
     }
-
-    /// The key expires with its last member.
-    private static let addScript = RedisScript(
-        """
-        for i = 2, #ARGV, 2000 do redis.call('ZADD', KEYS[1], unpack(ARGV, i, math.min(i + 1999, #ARGV))) end
-        redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', ARGV[1])
-        local last = redis.call('ZRANGE', KEYS[1], -1, -1, 'WITHSCORES')[2]
-        if last then redis.call('EXPIRE', KEYS[1], string.format('%d', math.ceil(last - ARGV[1]) + 1)) end
-        return 1
-        """
-    )
 }
