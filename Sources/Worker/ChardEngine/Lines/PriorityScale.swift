@@ -9,6 +9,12 @@ struct PriorityScale: Sendable {
         (redis, highest) = (broker.isRedis ? broker.redis : nil, queue.maxPriority)
     }
 
+    /// For all queues of a Redis broker.
+    init(_ redis: RedisBrokerSettings) {
+        self.redis = redis
+        highest = nil
+    }
+
     /// The higher rank goes first. Nil if the queue has no priorities.
     func rank(_ batch: DeliveryBatch, _ index: Int) -> Int? {
         guard redis != nil || highest != nil else { return nil }

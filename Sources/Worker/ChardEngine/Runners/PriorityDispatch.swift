@@ -1,4 +1,3 @@
-import CeleryProtocol
 import ChardIO
 import DequeModule
 import Synchronization
@@ -56,10 +55,6 @@ package struct PriorityDispatch {
         /// Kept if it was decoded while it waited.
         var message: TaskMessage?
 
-        fileprivate var priority: UInt8 {
-            BasicProperties.priority(in: batch.bytes, range: batch.deliveries[index].properties) ?? 0
-        }
-
         private static let noBatch = DeliveryBatch(bytes: [], deliveries: [])
 
         package init(batch: DeliveryBatch, index: Int, epoch: Int, receivedAt: MonotonicTime? = nil) {
@@ -104,8 +99,8 @@ package struct PriorityDispatch {
     private struct Lane {
         var priority: Int
         var slots: Int
-        /// In kombu's order: the priority step of its next task, and whether another lane has an earlier fetch.
-        var step = 0
+        /// In kombu's order: the rank of its next task, and whether another lane has an earlier fetch.
+        var taskRank = 0
         var isBehind = false
         var waiting: Deque<Entry> = []
         var due: Deque<Entry> = []
@@ -134,7 +129,7 @@ package struct PriorityDispatch {
         var shares = FairShares()
 
         var callCount: Int { calls.count + fairCalls.count }
-        var rank: Int { priority - 256 * step }
+        var rank: Int { priority + 256 * taskRank }
         var canStart: Bool { count > 0 && running < slots }
 
         /// When the oldest of its messages was fetched, or its line was called.
@@ -147,11 +142,11 @@ package struct PriorityDispatch {
         var mayPass: Bool { !due.isEmpty || callCount > 0 || waiting.first?.isForFreeSlot == true }
 
         /// Celery starts a due task whatever its priority.
-        func nextStep(_ settings: RedisBrokerSettings) -> Int {
+        func nextTaskRank(on scale: PriorityScale) -> Int {
             guard due.isEmpty else { return 0 }
-            let ofMessage = waiting.first.map { settings.step(of: $0.priority) }
-            let ofCall = (calls.first ?? fairCalls.first).map { -($0.share?.rank ?? 0) }
-            return min(ofMessage ?? .max, ofCall ?? .max)
+            let ofMessage = waiting.first.flatMap { scale.rank($0.batch, $0.index) }
+            let ofCall = (calls.first ?? fairCalls.first).map { $0.share?.rank ?? 0 }
+            return max(ofMessage ?? .min, ofCall ?? .min)
         }
 
         /// Due messages go first. Calls alternate with queued messages of their priority, so that neither starves the other.
@@ -234,8 +229,8 @@ package struct PriorityDispatch {
     private var lanes: [Lane]
     /// Lane numbers from the highest priority to the lowest.
     private var order: [Int] = []
-    /// Has the priority steps. Nil unless the lanes are served in kombu's order.
-    private let kombuOrder: RedisBrokerSettings?
+    /// Nil unless the lanes are served in kombu's order.
+    private let kombuOrder: PriorityScale?
     private(set) var totalSlots: Int
     private(set) var waitingCount = 0
     private(set) var runningCount = 0
@@ -246,7 +241,7 @@ package struct PriorityDispatch {
     ///   - totalSlots: How many may run at once in all lanes together; nil for as many as the lanes have.
     ///   - kombuOrder: The broker's settings, if the lanes are served in kombu's order.
     init(lanes: [(priority: Int, slots: Int)], totalSlots: Int? = nil, kombuOrder: RedisBrokerSettings? = nil) {
-        self.kombuOrder = kombuOrder
+        self.kombuOrder = kombuOrder.map(PriorityScale.init)
         self.totalSlots = totalSlots ?? .max
         self.lanes = lanes.map { Lane(priority: $0.priority, slots: max(1, $0.slots)) }
         sortLanes()
@@ -458,10 +453,10 @@ package struct PriorityDispatch {
     /// For a lane whose messages must leave it in their order.
     mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
 
-    private mutating func rankLanes(by settings: RedisBrokerSettings) {
+    private mutating func rankLanes(by scale: PriorityScale) {
         let oldest = lanes.lazy.filter(\.canStart).map(\.firstArrival).min()
         for lane in lanes.indices where lanes[lane].canStart {
-            lanes[lane].step = lanes[lane].nextStep(settings)
+            lanes[lane].taskRank = lanes[lane].nextTaskRank(on: scale)
             lanes[lane].isBehind = lanes[lane].firstArrival != oldest && !lanes[lane].mayPass
         }
     }
