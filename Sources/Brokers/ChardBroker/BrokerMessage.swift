@@ -10,8 +10,6 @@ package struct BrokerMessage: Sendable {
         /// It replaces a delivery. The broker removes that in the same step, and publishes nothing if it is gone.
         /// The caller still acknowledges it.
         case move(BrokerDelivery.Receipt)
-
-        package var isSender: Bool { self == .sender }
     }
 
     /// Empty for the default exchange, where the routing key is the name of a queue.

@@ -87,7 +87,7 @@ final class RedisPublisher {
             case .broadcast(let channel)?:
                 send(RedisCommand("PUBLISH", channel, encode(item.message)), for: index)
             case .queues(let queues)?:
-                let isForced = isForced || !item.message.cause.isSender
+                let isForced = isForced || item.message.cause != .sender
                 for queue in queues { add(item, index: index, to: queue, isForced: isForced) }
             case .missingExchange?, nil: break
             }

@@ -169,7 +169,7 @@ final class RedisClientLoop: ReactorSource {
         while case .publish(let next)? = waiting.first, batch.count < 4000, bytes < 16 << 20 {
             waiting.removeFirst()
             // Delays, broadcasts and the messages of tasks succeed on a full server.
-            if isBlocked, next.item.delay <= .zero, next.item.message.mandatory, next.item.message.cause.isSender {
+            if isBlocked, next.item.delay <= .zero, next.item.message.mandatory, next.item.message.cause == .sender {
                 blocked.append(next)
             } else {
                 batch.append(next)

@@ -74,7 +74,9 @@ package struct PoolGrowth: Sendable {
         } else if hasGrownSinceKill {
             (lastKill, pause) = (now, min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound))
         }
-        (hasGrownSinceKill, window, lastSample) = (false, Window(), nil)
+        hasGrownSinceKill = false
+        window = Window()
+        lastSample = nil
         size = max(range.lowerBound, Int(Double(size) * Self.usable))
     }
 }

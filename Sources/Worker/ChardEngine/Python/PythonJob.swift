@@ -49,8 +49,8 @@ final class PythonJob: Sendable {
         var hasExceededSoftLimit = false
         /// Whether its child has sent a call for it since this was last cleared.
         var hasCalled = false
-        /// How its task has ended, if work that the task has started is still running.
-        var outcome: PythonJobResult?
+        /// Whether its task has ended, while work that the task has started is still running.
+        var hasTaskEnded = false
         var calls: PythonCalls?
     }
 

@@ -41,7 +41,7 @@ extension PythonPool {
             guard kind.forks, let position = state[job.role].position(of: job) else { return }
             if job.role == .tasks {
                 state[.tasks].children[position].isRetiring = true
-            } else if job.state.withLock({ $0.outcome == nil }) {
+            } else if !job.state.withLock(\.hasTaskEnded) {
                 state[job.role].children[position].overdue.insert(job.number)
             }
         }

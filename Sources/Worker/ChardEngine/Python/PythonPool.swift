@@ -167,8 +167,8 @@ package final class PythonPool: Sendable {
             guard let end = PythonJobResult(&frame) else { return discard(id, role) }
             ended(number, as: end, in: id, role)
         case .outcome:
-            guard let outcome = PythonJobResult(&frame) else { return discard(id, role) }
-            decided(number, as: outcome, in: id, role)
+            guard PythonJobResult(&frame) != nil else { return discard(id, role) }
+            decided(number, in: id, role)
         case .call:
             let job = state.withLock { state in
                 state[role].position(of: id).flatMap { state[role].children[$0].jobs[number] }
@@ -182,10 +182,10 @@ package final class PythonPool: Sendable {
     }
 
     /// The job no longer blocks the event loop, so its child can take other jobs.
-    private func decided(_ number: UInt32, as outcome: PythonJobResult, in id: Int, _ role: PythonRole) {
+    private func decided(_ number: UInt32, in id: Int, _ role: PythonRole) {
         state.withLock { state in
             guard let position = state[role].position(of: id) else { return }
-            state[role].children[position].jobs[number]?.state.withLock { $0.outcome = outcome }
+            state[role].children[position].jobs[number]?.state.withLock { $0.hasTaskEnded = true }
             state[role].children[position].overdue.remove(number)
         }
         dispatch(role)
