@@ -41,7 +41,10 @@ final class WriterLock: Sendable {
 
     func release() {
         descriptor.withLock { held in
-            if let file = held { close(file) }
+            guard let file = held else { return }
+            // Closing is not enough: a child process that is being started has a copy of the descriptor.
+            flock(file, LOCK_UN)
+            close(file)
             held = nil
         }
     }

@@ -127,6 +127,23 @@ import Testing
         }
     }
 
+    /// A child process has copies of all descriptors until it starts its program.
+    @Test func aWriterResignsWhileItsLockHasAnotherDescriptor() async throws {
+        try await Fixture.withFolder { folder in
+            let path = folder + "/lock"
+            let first = WriterLock(path: path)
+            try #require(try first.take())
+            let descriptor = try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").first {
+                (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/" + $0)) == path
+            }
+            let copy = fcntl(try #require(descriptor.flatMap { Int32($0) }), F_DUPFD_CLOEXEC, 0)
+            try #require(copy >= 0)
+            defer { close(copy) }
+            first.release()
+            #expect(try WriterLock(path: path).take())
+        }
+    }
+
     @Test func retentionTakesTheOldestAndTheAged() async throws {
         let history = try Fixture.history {
             $0.maxTasks = 100
