@@ -34,6 +34,9 @@ struct AMQPConnectionTests {
         let connection = try AMQPConnection(BrokerUnderTest.url, options: AMQPOptions())
         try connection.openChannel(1)
         try connection.ping(channel: 2)
+        // Channels are independent, so the broker could close channel 1 before it rejects channel 2.
+        var socket = pollfd(fd: connection.descriptor, events: Int16(POLLIN), revents: 0)
+        try #require(poll(&socket, 1, 60_000) == 1)
         connection.closeChannel(1)
         #expect(connection.hasInput)
         #expect(#expect(throws: AMQPError.self) { try connection.receive() }?.code == .connectionLost(504))
