@@ -239,7 +239,7 @@ let tests: Layers = [
         CeleryProtocol CeleryWorker ChardBeat ChardBroker ChardClient ChardConsul ChardDocker ChardEngine ChardHTTP
         ChardIO ChardKubernetes ChardServices Cluster OrderedCollections
         """,
-        "ProcessEngineIntegrationTests": "CeleryProtocol ChardPostgres ProcessEngine",
+        "ProcessEngineIntegrationTests": "CeleryProtocol ChardPostgres ChardTestWaiting ProcessEngine",
     ],
     "Worker": [
         "CeleryWorkerTests": """

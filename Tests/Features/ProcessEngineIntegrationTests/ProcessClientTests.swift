@@ -1,4 +1,5 @@
 import ChardPostgres
+import ChardTestWaiting
 import Foundation
 import Testing
 
@@ -118,8 +119,10 @@ struct ProcessClientTests {
             try await engines[0].start(ProcessStart("p"), id: "one")
             for round in 1...200 {
                 let status = try await engines[round / 3 % 2].perform(.signal("go", .int(round)), on: "one")
-                try #require(status == (round < 200 ? .running : .completed))
+                try #require(status == .running || round == 200)
             }
+            // A round begins a millisecond after the last one, and no worker is here to fire that timer.
+            try await eventually { try await engines[0].perform(.look, on: "one") == .completed }
             let snapshot = try await engines[0].pool.query("SELECT snapshot FROM chard.processes")[0].int(0)
             #expect(snapshot > 100)
             #expect(try await engines[0].clear(HistoryFilter(olderThan: .zero)) == 1)
