@@ -378,7 +378,8 @@ WITHOUT_CHARD = (
     Entry("celery.concurrency:get_implementation", "run async tasks in Celery's pools", "cls"),
 )
 
-#: For `chard_worker.processes`.
+#: For an app that uses Django.
 DJANGO = (Entry("celery.fixups.django:DjangoWorkerFixup._is_prefork", "share Django's pool", "self", since=(5, 7)),)
 
+#: For `chard_worker.processes`.
 DURABLE_PROCESSES = (Entry("kombu:Connection._reraise_as_library_errors", "report broker errors", "self"),)
