@@ -4,7 +4,7 @@ import PackageDescription
 /// Other packages, and the modules that Chard uses from each.
 let libraries: [(repository: String, version: Version, modules: String)] = [
     ("apple/swift-argument-parser", "1.8.2", "ArgumentParser"),
-    ("apple/swift-collections", "1.6.0", "DequeModule OrderedCollections"),
+    ("apple/swift-collections", "1.6.0", "DequeModule HeapModule OrderedCollections"),
     ("apple/swift-distributed-tracing", "1.7.3", "Instrumentation Tracing"),
     ("apple/swift-http-types", "1.8.0", "HTTPTypes"),
     ("apple/swift-log", "1.16.2", "Logging"),
@@ -122,7 +122,7 @@ let sources: Layers = [
         """,
         "ChardEngine": """
         CeleryProtocol ChardChildProcesses ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO ChardPython
-        ChardRedis ChardServices ChardState ChardStores DequeModule Logging OrderedCollections Tracing
+        ChardRedis ChardServices ChardState ChardStores DequeModule HeapModule Logging OrderedCollections Tracing
         """,
         "ChardMemory": "ChardClient ChardIO ChardState ChardStores OrderedCollections",
         "ChardPython": """

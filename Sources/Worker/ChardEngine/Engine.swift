@@ -160,7 +160,7 @@ package final class Engine: Sendable {
                 items.append(Outbox.Item(lane: lane, epoch: epoch, tag: tag, answer: .requeue))
             case .adjust(let lane) where core.pool.isHeldUp(lane): giveBackWaiting(lane.index)
             case .drain: giveBackWaiting(nil)
-            case .adjust(let lane): core.flow.lines.lookAtAll(in: lane)
+            case .adjust(let lane): core.pool.runners.send(.laneOpened(lane.index))
             case .resubscribe(let lane): requested.withLock { $0.subscriptions[lane.index, default: 0] += 1 }
             case .fetch(let id, _, _) where core.broker.isDraining.load(ordering: .relaxed):
                 core.broker.fetches.answer(id, .unavailable)

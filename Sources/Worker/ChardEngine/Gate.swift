@@ -39,8 +39,8 @@ enum Verdict: Sendable {
         case inBroker(Duration, headers: CeleryMap = [:])
         /// Until its own ETA.
         case until(Timestamp)
-        /// Until the line calls it.
-        case inLine(FlowLine)
+        /// Until its line has a turn. With a refusal, it was first and stays so.
+        case inLine(Needs, Scheduler.Refusal? = nil)
     }
 
     var isPass: Bool { if case .pass = self { true } else { false } }

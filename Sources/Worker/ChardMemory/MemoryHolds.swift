@@ -60,12 +60,13 @@ package struct MemoryHolds: HoldStore {
     // MARK: Slots
 
     package func take(_ request: SlotRequest) async throws -> SlotAcquisition {
-        let (line, queue) = (request.line, request.queue)
+        let (line, queue) = (request.line, request.contender ?? request.queue)
         return try await perform { state, now in
-            guard let holdingQueues = state.holdingQueues[queue], holdingQueues.made != nil else { return .unknown }
+            guard let holdingQueues = state.holdingQueues[request.queue], holdingQueues.made != nil else {
+                return .unknown
+            }
             let (count, waiter) = (state.expire(line, now), state.waiters[line].flatMap { $0.until > now ? $0 : nil })
-            let isReserved = state.slots[line]?.removeValue(forKey: request.reserved ?? "") != nil
-            if !isReserved, state.slots[line]?[request.token] == nil {
+            if state.slots[line]?[request.token] == nil {
                 if now < state.quietUntil { return .notNow }
                 if !request.isFirst, let holdingQueue = holdingQueues.byLine[line] { return .behind(holdingQueue) }
                 let isOthers = waiter.map { $0.queue != queue && now - $0.since >= HoldLimits.queueTurn.milliseconds }

@@ -11,9 +11,9 @@ enum FlowScripts {
     /// Takes a slot.
     ///
     /// Keys: the line's slots, scored by expiry; the queue's holding queues; their number; the mark that blocks new slots; the
-    /// queue that waits for a slot, as `SINCE QUEUE`. Arguments: line, token, limit, milliseconds, the token of a reserved slot,
-    /// queue, 1 for the first of the line. Returns 1, 0 if no slot is free, -1 for an unknown queue, -2 if Redis has just lost its
-    /// data, or a list with the holding queue whose messages go first.
+    /// queue that waits for a slot, as `SINCE QUEUE`. Arguments: line, token, limit, milliseconds, the queue or another
+    /// contender, 1 for the first of the line. Returns 1, 0 if no slot is free, -1 for an unknown queue, -2 if Redis has just lost
+    /// its data, or a list with the holding queue whose messages go first.
     static let take = RedisScript(
         clock + """
             local made, quiet, waiter = unpack(redis.call('MGET', KEYS[3], KEYS[4], KEYS[5]))
@@ -22,20 +22,20 @@ enum FlowScripts {
             local function isFull() return redis.call('ZCARD', KEYS[1]) >= tonumber(ARGV[3]) end
             local function obstacle()
               if quiet then return -2 end
-              local room = ARGV[7] ~= '1' and redis.call('HGET', KEYS[2], ARGV[1])
+              local room = ARGV[6] ~= '1' and redis.call('HGET', KEYS[2], ARGV[1])
               if room then return {room} end
               if isFull() and (redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now) == 0 or isFull()) then return 0 end
-              if queue and queue ~= ARGV[6] and now - since >= \(HoldLimits.queueTurn.milliseconds) then return 0 end
+              if queue and queue ~= ARGV[5] and now - since >= \(HoldLimits.queueTurn.milliseconds) then return 0 end
             end
-            local reply = (ARGV[5] == '' or redis.call('ZREM', KEYS[1], ARGV[5]) == 0) and obstacle()
+            local reply = obstacle()
             if reply and not redis.call('ZSCORE', KEYS[1], ARGV[2]) then
-              if reply == 0 and ARGV[7] == '1' and (queue or ARGV[6]) == ARGV[6] then
-                local mark = waiter or string.format('%d ', now) .. ARGV[6]
+              if reply == 0 and ARGV[6] == '1' and (queue or ARGV[5]) == ARGV[5] then
+                local mark = waiter or string.format('%d ', now) .. ARGV[5]
                 redis.call('SET', KEYS[5], mark, 'PX', \(HoldLimits.queueTurnLifetime.milliseconds))
               end
               return reply
             end
-            if queue == ARGV[6] then redis.call('DEL', KEYS[5]) end
+            if queue == ARGV[5] then redis.call('DEL', KEYS[5]) end
             redis.call('ZADD', KEYS[1], now + ARGV[4], ARGV[2])
             redis.call('PEXPIRE', KEYS[1], ARGV[4] + 60000)
             return 1

@@ -43,7 +43,7 @@ struct FlowStore: HoldStore {
             FlowScripts.take,
             keys: [slots(line), holdingQueues(queue), made(queue), quiet, waiter(line)],
             arguments: [
-                line.text, request.token, request.limit, HoldLimits.lease.milliseconds, request.reserved ?? "", queue,
+                line.text, request.token, request.limit, HoldLimits.lease.milliseconds, request.contender ?? queue,
                 request.isFirst ? 1 : 0,
             ]
         )

@@ -115,8 +115,8 @@ package struct SlotRequest: Sendable {
     package var limit: Int
     /// Whether it is for the first message of the line, which parked messages do not precede.
     package var isFirst = false
-    /// The token of a slot that a worker of 0.3.0 or earlier has reserved for the message. It is exchanged for `token`.
-    package var reserved: String?
+    /// Who gets the next slot if this request is refused for long. Nil for the queue.
+    package var contender: String?
 
     package init(token: String, line: FlowLine, queue: String, limit: Int) {
         (self.token, self.line, self.queue, self.limit) = (token, line, queue, limit)

@@ -63,7 +63,7 @@ final class SettingsFollower: WorkerComponent {
         case .logLevel: setLogLevel(configuration.worker.logLevel)
         case .concurrency: pool.resize(to: pool.configuredSize)
         case .autoscale: setAutoscale(configuration.worker.autoscale)
-        case .rateLimit(let task): rateLimits.reset(task: task)
+        case .rateLimit(let task): flow.resetRateLimit(of: task)
         }
     }
 

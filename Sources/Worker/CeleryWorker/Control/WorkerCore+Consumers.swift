@@ -8,7 +8,7 @@ extension WorkerCore {
         if let partitions, partitions.settings.exchange == queue.name { return partitions.pause(false) }
         pool.consume(queue)
         // The worker may have had no queue to which limits apply, only broadcasts.
-        flow.keepOrderIfNeeded()
+        flow.followRules()
     }
 
     /// `cancel_consumer`. Running tasks continue, and prefetched messages are requeued.

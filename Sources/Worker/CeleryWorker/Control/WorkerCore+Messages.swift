@@ -12,7 +12,7 @@ extension WorkerCore {
     /// The messages that wait for a slot, split by whether their ETA has passed. Undecodable ones are left out.
     var waitingMessages: (reserved: [TaskMessage], early: [TaskMessage]) {
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
-        let all = allWaitingMessages + flow.lines.heldMessages
+        let all = allWaitingMessages
         return (all.filter { $0.eta.map { $0 <= now } ?? true }, all.filter { $0.eta.map { $0 > now } ?? false })
     }
 

@@ -8,10 +8,13 @@ final class MixedFleetWatch: EngineComponent {
     private static let (interval, longInterval) = (Duration.seconds(3), Duration.seconds(15))
 
     let resources: EngineResources
-    private let lines: WaitingLines
+    private let holdingQueues: BrokerHoldingQueues
     private let nextChecks = Mutex<[Int: MonotonicTime]>([:])
 
-    init(_ lines: WaitingLines) { (resources, self.lines) = (lines.resources, lines) }
+    init(_ resources: EngineResources, _ holdingQueues: BrokerHoldingQueues) {
+        self.resources = resources
+        self.holdingQueues = holdingQueues
+    }
 
     /// Call it once a second.
     func look() async {
@@ -68,11 +71,8 @@ final class MixedFleetWatch: EngineComponent {
     }
 
     private func returnBacklog(of lane: Lane) async throws {
-        let (queue, holdingQueues) = (lane.queue.name, lines.permits.flow.holdingQueues)
-        for key in lines.table.keys where key.lane == lane.index && key.line.keyed?.fair != nil {
-            guard let number = lines.table.read(key, { $0.isAmongWaiters ? nil : $0.holdingQueue }) ?? nil else {
-                continue
-            }
+        let queue = lane.queue.name
+        for number in pool.runners.read({ $0.fairBacklog(lane: lane.index) }) {
             // Another worker may still be parking them.
             var left = try await holdingQueues.count(number, of: queue) ?? 0
             while left > 0, !Task.isCancelled {

@@ -2,22 +2,31 @@
 struct FlowComponents: Sendable {
     let state: FlowState
     let keys: FlowKeys
-    let slots: FlowSlots
-    let parking: Parking
+    let classifier: Classifier
     let lines: WaitingLines
     let followers: DuplicateResults
 
     init(_ resources: EngineResources, _ rates: RateLimits) {
         let context = resources.context
-        let table = LineTable(resources.pool, makesCalls: resources.embedding?.hasOneMessage != true)
         state = FlowState(context.celery)
         keys = FlowKeys(context, python: resources.pythonHost)
-        let waiters = LineWaiters(resources, table)
-        slots = FlowSlots(resources, state, table, waiters)
-        parking = Parking(resources, state, table, rates)
-        let keyed = KeyedPermits(resources: resources, flow: state, slots: slots, rates: rates, waiters: waiters)
-        let permits = Permits(flow: state, table: table, slots: slots, rates: rates, keyed: keyed, clock: context.clock)
-        lines = WaitingLines(resources, table, parking, permits)
+        classifier = Classifier(keys: keys, rates: rates, pool: resources.pool)
+        lines = WaitingLines(
+            permits: Permits(
+                flow: state,
+                rates: rates,
+                runners: resources.pool.runners,
+                broker: resources.broker,
+                troubles: context.celery.troubles,
+                clock: context.clock
+            ),
+            holdingQueues: state.holdingQueues,
+            listing: ParkedTaskListing(),
+            pool: resources.pool,
+            broker: resources.broker,
+            events: resources.events,
+            hasTurns: resources.embedding?.hasOneMessage != true
+        )
         followers = DuplicateResults(context, state, python: resources.pythonHost)
     }
 }

@@ -24,20 +24,12 @@ final class FlowKeys: WorkerComponent {
             arguments = FlowArguments(run.message, parameters: run.known.task.parameterNames)
         }
         arguments.readHeaders(configuration.catalogue, run.message.header)
-        if arguments.isAlone, run.holds?.isShared == true, try await isWorkflowStep(run.message) {
-            arguments.isAlone = false
-        }
         run.holds?.update { $0.arguments = arguments }
         return arguments
     }
 
     /// Tasks without the key's arguments share one line.
     func line(of run: TaskRun, _ rule: ConcurrencyLimit) async throws -> FlowLine {
-        if rule.name != nil, let rules = run.holds?.rules,
-            let slots = try await keyedLine(of: run, rules, hasRateLimit: false).slots
-        {
-            return slots
-        }
         guard !rule.key.isEmpty else { return .limit(task: run.message.task, key: "") }
         let arguments = try await arguments(of: run)
         warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
@@ -82,7 +74,7 @@ final class FlowKeys: WorkerComponent {
     func claim(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.unique else { return nil }
         let arguments = try await arguments(of: run)
-        guard arguments.isAlone else { return nil }
+        guard try await isAlone(run, arguments) else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "unique", effect: "such tasks are not deduplicated")
         return rule.claimKey(run.message.task, arguments).map(stored)
     }
@@ -96,12 +88,21 @@ final class FlowKeys: WorkerComponent {
     func burst(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.debounce else { return nil }
         let arguments = try await arguments(of: run)
-        guard arguments.isAlone else { return nil }
+        guard try await isAlone(run, arguments) else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "debounce", effect: "such tasks are not debounced")
         return rule.burstKey(run.message.task, arguments).map(stored)
     }
 
     private func stored(_ key: String) -> String { configuration.encryption.keys?.hiding(claim: key) ?? key }
+
+    /// False for a step of a workflow, which is never dropped.
+    private func isAlone(_ run: TaskRun, _ arguments: FlowArguments) async throws -> Bool {
+        guard arguments.isAlone else { return false }
+        if let known = run.holds?.current.isAlone { return known }
+        let isAlone = try await !isWorkflowStep(run.message)
+        run.holds?.update { $0.isAlone = isAlone }
+        return isAlone
+    }
 
     /// Whether it is the last task of a chain or the body of a chord, which have nothing to do afterwards.
     ///

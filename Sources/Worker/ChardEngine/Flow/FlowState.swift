@@ -13,18 +13,8 @@ final class FlowState: Sendable {
         /// Queues that were registered in Redis. If one is missing later, Redis has lost its data.
         var known: Set<String> = []
         var drained: Set<FlowLine> = []
-        /// The messages to be parked, and whether a task is publishing them.
-        var parking = ParkingOrder<Parking.Message>()
-        var isParking = false
         /// Queues that are being opened.
         var opening: [String: Task<Void, any Error>] = [:]
-
-        /// Returns whether the caller must start publishing them.
-        mutating func beginParking() -> Bool {
-            guard !isParking, parking.hasNext else { return false }
-            isParking = true
-            return true
-        }
     }
 
     /// Nil without Redis.
@@ -39,8 +29,6 @@ final class FlowState: Sendable {
     private let state = Mutex(State())
     /// Whether any pause or runtime rule is set.
     private let hasOverrides = Atomic<Bool>(false)
-    /// Set when they have changed, until the prefetched messages are screened again.
-    let hasNewOverrides = Atomic<Bool>(false)
 
     init(_ celery: Celery) {
         (store, index) = (celery.holdStore, BrokerLineIndex(celery))
@@ -70,7 +58,6 @@ final class FlowState: Sendable {
         let overrides = FlowOverrides(texts)
         state.withLock { ($0.texts, $0.overrides) = (texts, overrides) }
         hasOverrides.store(!overrides.isEmpty, ordering: .relaxed)
-        hasNewOverrides.store(true, ordering: .releasing)
         return true
     }
 
@@ -78,34 +65,6 @@ final class FlowState: Sendable {
     var known: Set<String> { state.withLock { $0.known } }
 
     func learn(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
-
-    /// Reserves a message's place in the parking order, until it is known whether it will be parked.
-    func reservePlace() -> Int { state.withLock { $0.parking.reserve() } }
-
-    /// Returns whether the caller must start publishing the messages that waited for this one.
-    func releasePlace(_ ticket: Int) -> Bool {
-        state.withLock { state in
-            state.parking.release(ticket)
-            return state.beginParking()
-        }
-    }
-
-    /// Returns whether the caller must start publishing.
-    func park(_ parking: Parking.Message) -> Bool {
-        state.withLock { state in
-            state.parking.add(parking, at: parking.delivery.ticket)
-            return state.beginParking()
-        }
-    }
-
-    /// The next messages to publish. If there are none, the caller stops.
-    func takeParking(_ count: Int) -> [Parking.Message] {
-        state.withLock { state in
-            let next = state.parking.take(count)
-            if next.isEmpty { state.isParking = false }
-            return next
-        }
-    }
 
     /// Registers queues that the store does not know, because they are new or the store has lost its data.
     ///

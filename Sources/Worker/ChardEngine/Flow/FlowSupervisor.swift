@@ -12,37 +12,56 @@ package final class FlowSupervisor: EngineComponent {
     /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
     private let finder: LineFinder
+    private let lanesWithRules = Mutex<Set<Int>>([])
 
     init(_ runs: Runs, _ parts: FlowComponents) {
         (resources, self.runs, self.parts) = (runs.resources, runs, parts)
-        finder = LineFinder(parts.lines)
+        finder = LineFinder(resources, parts.lines)
     }
 
     private var state: FlowState { parts.state }
 
-    package func keepOrderIfNeeded() { parts.parking.keepOrderIfNeeded() }
+    /// Tells the scheduler in which lanes a message may have needs. Other lanes do not pay for that.
+    ///
+    /// - Parameter hasChanged: Whether a rule has changed, so that the known needs and waits are void.
+    package func followRules(hasChanged: Bool = false) {
+        let rates = parts.classifier.rates
+        let lanes = pool.lanes.all.filter { lane in
+            lane.isShared && (lane.hasLineRules || rates.mayApply(in: [lane]) || !state.overrides.isEmpty)
+        }
+        lanesWithRules.withLock { known in
+            let indices = Set(lanes.map(\.index))
+            guard exchange(&known, with: indices) != indices || hasChanged else { return }
+            pool.runners.send(.rulesChanged(lanes: indices))
+        }
+    }
 
     /// Changes a task's rate limit until the worker ends. Nil for no limit.
     package func setRateLimit(_ limit: RateLimit?, of task: String) {
-        parts.lines.permits.rates.set(task: task, rateLimit: limit)
-        keepOrderIfNeeded()
+        parts.classifier.rates.set(task: task, rateLimit: limit)
+        followRules(hasChanged: true)
+    }
+
+    /// The task's own rate limit applies again.
+    package func resetRateLimit(of task: String) {
+        parts.classifier.rates.reset(task: task)
+        followRules(hasChanged: true)
     }
 
     package func close() { state.holdingQueues.close() }
 
     /// The lane has a consumer again.
     package func didOpen(_ lane: Lane) {
-        parts.lines.lookAtAll(in: lane)
+        pool.runners.send(.laneOpened(lane.index))
         finder.lookSoon(at: lane)
     }
 
     package var waitingTasks: WaitingTaskReturn { WaitingTaskReturn(resources, state) }
-    package var lines: WaitingLines { parts.lines }
-    package var parked: ParkedTaskListing { parts.parking.listing }
+    package var parked: ParkedTaskListing { parts.lines.listing }
 
     /// Loads the pauses before anything is consumed. If Redis does not respond, `run` loads them later.
     package func start() async {
-        keepOrderIfNeeded()
+        followRules()
         guard state.store != nil else { return warnOfMissingFlow() }
         warnOfDroppedUpdates()
         for text in pool.consumed.compactMap(FlowKeyCheck.warning) { logger.warning("\(text)") }
@@ -65,15 +84,10 @@ package final class FlowSupervisor: EngineComponent {
             [self] _ in
             try await followPauses()
             if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
-            try await parts.lines.waiters.reportRefusals()
+            try await reportExhaustedLimits()
             return nil
         }
-        // It needs no server, so a rate limit is followed during an outage too.
-        let calls = BackgroundLoop("calling parked tasks", every: .seconds(1), for: celery) { [self] _ in
-            parts.lines.lookAtAll()
-            return nil
-        }
-        guard let store = state.store else { return await BackgroundLoop.run([lines, calls]) }
+        guard let store = state.store else { return await BackgroundLoop.run([lines]) }
         let holds = BackgroundLoop("renewing slots and claims", every: .seconds(3), for: celery, stopsWork: stopsWork) {
             [self] _ in
             try await renewHolds(store)
@@ -94,15 +108,22 @@ package final class FlowSupervisor: EngineComponent {
             }
             return pause
         }
-        let fleet = MixedFleetWatch(parts.lines)
+        let fleet = MixedFleetWatch(resources, state.holdingQueues)
         let fairness = BackgroundLoop("checking who consumes fair queues", every: .seconds(1), for: celery) { _ in
             await fleet.look()
             return nil
         }
-        await BackgroundLoop.run([lines, calls, holds, duplicates, fairness])
+        await BackgroundLoop.run([lines, holds, duplicates, fairness])
     }
 
     private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.overrides.isEmpty }
+
+    /// Lets the monitor and the autoscaler tell a line that waits for a limit from one that waits for a worker.
+    private func reportExhaustedLimits() async throws {
+        for name in pool.runners.read(\.exhaustedLimits) {
+            try await state.store?.pauseThrottle(KeyedLine.refusals(of: name), for: ThrottleRequest.patience)
+        }
+    }
 
     private func warnOfMissingFlow() {
         let names = Set(pool.lanes.all.flatMap { $0.tasks.values.filter { $0.rules.flow != nil }.map(\.task.name) })
@@ -132,12 +153,9 @@ package final class FlowSupervisor: EngineComponent {
 
     package func followPauses() async throws {
         let hasChanged = try await state.refresh()
-        if hasChanged {
-            keepOrderIfNeeded()
-            logger.notice("\(state.overrides.summary)")
-            parts.lines.lookAtAll(hasChanged: true)
-            broker.waker.wake()
-        }
+        // A Python app may have registered more tasks.
+        followRules(hasChanged: hasChanged)
+        if hasChanged { logger.notice("\(state.overrides.summary)") }
         for lane in pool.lanes.all { followPause(of: lane) }
     }
 
@@ -181,8 +199,8 @@ package final class FlowSupervisor: EngineComponent {
         defer {
             // Another task may have the slot by now.
             if var slot = held.slot, slot.fate.isFreed.load(ordering: .acquiring) {
-                slot.wasUsed = true
-                parts.slots.free(slot, lane)
+                slot.taken = nil
+                parts.lines.permits.release(slot, in: lane)
             }
             if holds.current.watch == nil { runs.release.release(Holds.State(watch: held.watch), lane) }
         }

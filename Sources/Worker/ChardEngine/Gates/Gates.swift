@@ -5,6 +5,7 @@ final class Gates: Sendable {
     let admission: AdmissionGate
     let pause: PauseGate
     let debounce: DebounceGate
+    let unique: UniqueGate
     private let rates: RateLimits
     private let token: TokenGate
     private let lastAttempt: LastAttemptGate
@@ -28,7 +29,8 @@ final class Gates: Sendable {
         let (state, keys, followers) = (flow.state, flow.keys, flow.followers)
         pause = PauseGate(flow: state, keys: keys, clock: clock)
         debounce = DebounceGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock)
-        rates = flow.lines.permits.rates
+        unique = UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock)
+        rates = flow.classifier.rates
         checksReplays = replay != nil
         token = TokenGate(tokens: services.resources.tokens, logger: services.logger)
         lastAttempt = LastAttemptGate(services.runs)
@@ -38,9 +40,7 @@ final class Gates: Sendable {
         entry =
             self.replay + [
                 attempt, admission, lastAttempt, server, pause, debounce,
-                UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock),
-                LineGate(lines: flow.lines, keys: keys), KeyedGate(lines: flow.lines, keys: keys),
-                CrashWatchGate(flow: state),
+                unique, LineGate(lines: flow.lines, classifier: flow.classifier), CrashWatchGate(flow: state),
             ]
         start = [
             token,

@@ -14,6 +14,6 @@ struct PauseGate: Gate {
         let pause = overrides.pause(of: run.message.task, in: run.delivery.lane.queue.name, at: clock.wallTime) {
             arguments
         }
-        return pause.map { .wait(.inLine(.pause($0.id))) } ?? .pass
+        return pause.map { .wait(.inLine(Needs(.pause($0.id)))) } ?? .pass
     }
 }

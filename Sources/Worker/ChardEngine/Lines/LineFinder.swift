@@ -19,16 +19,20 @@ final class LineFinder: EngineComponent {
         var busyUntil = MonotonicTime(nanoseconds: 0)
     }
 
-    /// A worker that has this many calls waiting needs no more.
+    /// A worker that has this many turns waiting needs no more.
     private static let page = 1000
 
     let resources: EngineResources
     private let lines: WaitingLines
     private let state = Mutex(State())
 
-    init(_ lines: WaitingLines) { (resources, self.lines) = (lines.resources, lines) }
+    init(_ resources: EngineResources, _ lines: WaitingLines) {
+        self.resources = resources
+        self.lines = lines
+    }
 
     private var flow: FlowState { lines.permits.flow }
+    private var hasLines: Bool { pool.runners.read { !$0.lines.isEmpty } }
 
     /// Call it once a second.
     func look() async throws {
@@ -55,16 +59,16 @@ final class LineFinder: EngineComponent {
 
     /// A message that is not acknowledged returns to its holding queue if this worker dies.
     func keepOpen() async throws {
-        for key in lines.table.keys {
-            guard let fetched = lines.table.read(key, \.fetched), fetched.count > 0 else { continue }
+        for (key, holdingQueue) in pool.runners.read(\.linesWithFetched) {
             let queue = pool.lanes[key.lane].queue.name
-            try await flow.lines.parked(in: fetched.holdingQueue, key.line, of: queue, isHeld: true)
+            try await flow.lines.parked(in: holdingQueue, key.line, of: queue, isHeld: true)
         }
     }
 
     private func learn(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane) {
         guard !lane.isPartition else { return PartitionLines(resources, flow).returnIfOpen(line, holdingQueue, lane) }
-        lines.table.update(LineKey(lane: lane.index, line: line)) { $0.holdingQueue = $0.holdingQueue ?? holdingQueue }
+        let key = LineKey(lane: lane.index, line: line)
+        pool.runners.send(.found(key, holdingQueue: holdingQueue, lines.facts(of: lane)))
     }
 
     // MARK: With Redis
@@ -72,7 +76,7 @@ final class LineFinder: EngineComponent {
     private func look(at lanes: [Lane], in store: any HoldStore) async throws {
         let known = flow.known
         // Some hosts bill each command, so a worker that parks nothing looks less often while nothing has been parked.
-        let isActive = wasBusy(lanes.filter { $0.hasFlowRules || $0.hasRateLimits }) || !lines.table.isEmpty
+        let isActive = wasBusy(lanes.filter { $0.hasFlowRules || $0.hasRateLimits }) || hasLines
         guard isActive || !flow.overrides.isEmpty || clock.now >= state.withLock(\.nextLook) else { return }
         let counts = try await store.holdingQueueCounts(of: lanes.map(\.queue.name))
         state.withLock { $0.nextLook = clock.now.advanced(by: .seconds(counts.allSatisfy { $0 == 0 } ? 5 : 0)) }
@@ -100,7 +104,7 @@ final class LineFinder: EngineComponent {
 
     /// A line that cannot move has a running task. So most lines of a page can, however many there are.
     private func scan(_ lane: Lane, _ store: any HoldStore) async throws {
-        guard pool.runners.calls(lane: lane.index) < Self.page else { return }
+        guard pool.runners.read({ $0.dispatch.turns(lane: lane.index) }) < Self.page else { return }
         var cursor = state.withLock { $0.cursors[lane.index] ?? 0 }
         let found = try await store.lines(of: lane.queue.name, from: &cursor, count: Self.page)
         state.withLock { state in
@@ -138,7 +142,7 @@ final class LineFinder: EngineComponent {
         let hasLimits = lines.permits.rates.mayApply(in: lanes)
         let (hasIndex, isDeclared, next) = state.withLock { ($0.hasIndex, $0.hasDeclaredIndex, $0.nextLook) }
         guard broker.connection.problem == nil, hasLimits || hasIndex != false,
-            !lines.table.isEmpty || clock.now >= next
+            hasLines || clock.now >= next
         else { return }
         state.withLock { $0.nextLook = clock.now.advanced(by: .seconds(5)) }
         do {
@@ -156,7 +160,8 @@ final class LineFinder: EngineComponent {
             var cursor = 0
             for (line, number) in flow.index.lines(of: lane.queue.name, from: &cursor, count: .max) {
                 pool.noteLines(in: lane)
-                guard !lines.isWaiting(line, in: lane) else { continue }
+                let key = LineKey(lane: lane.index, line: line)
+                guard pool.runners.read({ $0.lines[key]?.isParked != true }) else { continue }
                 if try await flow.holdingQueues.count(number, of: lane.queue.name) ?? 0 > 0 {
                     learn(line, number, lane)
                 }
@@ -167,11 +172,11 @@ final class LineFinder: EngineComponent {
     // MARK: The listing
 
     private func refreshListing() async throws {
-        let (listing, round) = (lines.parking.listing, state.withLock(\.looks) / 3)
+        let (listing, round) = (lines.listing, state.withLock(\.looks) / 3)
         let keys = listing.lines
         for offset in 0..<min(keys.count, 20) {
             let key = keys[(round * 20 + offset) % keys.count]
-            let number = lines.table.read(key, \.holdingQueue) ?? nil
+            let number = pool.runners.read { $0.lines[key]?.holdingQueue }
             var count = 0
             if let number {
                 count = try await flow.holdingQueues.count(number, of: pool.lanes[key.lane].queue.name) ?? 0

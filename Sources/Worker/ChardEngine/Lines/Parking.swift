@@ -2,16 +2,18 @@ import CeleryProtocol
 import ChardIO
 import ChardServices
 import ChardStores
+import DequeModule
 import Logging
 import OrderedCollections
 import Synchronization
 
-/// Parks messages in holding queues, in batches and in the order of their arrival, and fetches them from there.
+/// Parks messages in holding queues, in batches and in the order that the `Scheduler` gives.
 final class Parking: EngineComponent {
     /// A message that is to be parked.
-    struct Message: Sendable {
+    private struct Message: Sendable {
+        var entry: PriorityDispatch.Entry
         var run: TaskRun
-        var line: FlowLine
+        var key: LineKey
         /// Whether monitors have been told of it.
         var isTold = false
         /// What was last sent for it.
@@ -20,84 +22,81 @@ final class Parking: EngineComponent {
         var delivery: Delivery { run.delivery }
         /// A partition's message must not start from a line.
         var mayStay: Bool { copy == nil && !delivery.lane.isPartition }
-        var key: LineKey { LineKey(lane: delivery.lane.index, line: line) }
     }
 
     /// A line's holding queue, and when the store has last been asked for it.
     private typealias Assignments = [LineKey: (holdingQueue: Int, time: MonotonicTime)]
+
+    private typealias Leaving = (entry: PriorityDispatch.Entry, key: LineKey)
 
     private static let perStep = 500
     /// An assignment is used again for this long, which is well within the time that the line stays open.
     private static let assignmentTime = HoldLimits.openAfterArrival / 2
 
     let resources: EngineResources
-    let listing = ParkedTaskListing()
-    private let flow: FlowState
-    private let table: LineTable
-    private let rates: RateLimits
+    private let intake: Intake
     private let assignments = Mutex(Assignments())
+    private let waiting = Mutex<(entries: Deque<Leaving>, isRunning: Bool)>(([], false))
 
-    init(_ resources: EngineResources, _ flow: FlowState, _ table: LineTable, _ rates: RateLimits) {
+    init(_ resources: EngineResources, _ intake: Intake) {
         self.resources = resources
-        self.flow = flow
-        self.table = table
-        self.rates = rates
+        self.intake = intake
     }
 
-    /// The line must count them as on their way already. The caller holds the table's lock, so this only queues them.
-    func park(_ runs: some Collection<TaskRun>, in line: FlowLine) {
-        broker.movingCount.add(runs.count, ordering: .relaxed)
-        for run in runs where flow.park(Message(run: run, line: line)) { startParking() }
-    }
+    private var flow: FlowState { intake.parts.flow }
+    private var lines: WaitingLines { intake.parts.lines }
 
-    /// Lets later messages be parked without waiting for this one. A second call does nothing.
-    @inline(__always)
-    func releasePlace(of delivery: Delivery) {
-        if let ticket = delivery.ticket, flow.releasePlace(ticket) { startParking() }
-    }
-
-    /// Starts tracking the order of arrival if a limit or a pause may park a message. Other workers avoid that cost.
-    func keepOrderIfNeeded() {
-        let rules = pool.lanes.all.lazy.flatMap(\.tasks.values).compactMap(\.rules.flow)
-        let hasLimit = rules.contains { $0.concurrency != nil || $0.throttle != nil }
-        if hasLimit || rates.mayApply(in: pool.lanes.all) || !flow.overrides.isEmpty { keepOrder() }
-    }
-
-    func keepOrder() {
-        // A partition's message may wait at a gate for long, and is alone in its lane.
-        pool.runners.issueTickets { [flow, lanes = pool.lanes] in lanes[$0].isPartition ? nil : flow.reservePlace() }
-    }
-
-    func fetch(from holdingQueue: Int, of lane: Lane) async -> Fetches.Reply {
-        let name = ParkedMessage.holdingQueue(holdingQueue, of: lane.queue.name)
-        do throws(BrokerError) {
-            try await flow.holdingQueues.prepareFetch(from: name, like: lane.queue)
-        } catch {
-            troubles.note("fetching a parked task", error, isBypassed: true)
-            return .unavailable
+    func park(_ entries: [PriorityDispatch.Entry], in key: LineKey) {
+        broker.movingCount.add(entries.count, ordering: .relaxed)
+        let isRunning = waiting.withLock { waiting in
+            waiting.entries += entries.map { ($0, key) }
+            return exchange(&waiting.isRunning, with: true)
         }
-        return await broker.fetch(from: name, lane: lane)
-    }
-
-    // MARK: Batches
-
-    private func startParking() {
+        guard !isRunning else { return }
         clock.spawn { [self] in
-            while case let all = flow.takeParking(Self.perStep), !all.isEmpty {
-                await park(all)
-                broker.movingCount.subtract(all.count, ordering: .releasing)
+            while case let step = nextStep(), !step.isEmpty {
+                await park(await messages(of: step))
+                broker.movingCount.subtract(step.count, ordering: .releasing)
             }
         }
     }
 
-    private func park(_ all: [Message]) async {
-        var left = all.map(announced).sorted {
-            ($0.key.lane, $0.delivery.frame.deliveryTag) < ($1.key.lane, $1.delivery.frame.deliveryTag)
+    private func nextStep() -> [Leaving] {
+        waiting.withLock { waiting in
+            let step = Array(waiting.entries.prefix(Self.perStep))
+            waiting.entries.removeFirst(step.count)
+            waiting.isRunning = !step.isEmpty
+            return step
         }
+    }
+
+    /// Those that no gate takes. A partition's have passed the gates in their slot.
+    private func messages(of step: [Leaving]) async -> [Message] {
+        var messages: [Message] = []
+        for (entry, key) in step {
+            let dropsDuplicates = !key.line.isPause && key.line.keyed?.isOnlyFair != true
+            guard let run = intake.slotlessRun(of: entry, lane: key.lane) else {
+                broker.giveBack(Delivery(entry, lane: pool.lanes[key.lane]))
+                pool.runners.send(.parked(key, count: 1, holdingQueue: nil))
+                continue
+            }
+            if run.delivery.lane.isPartition ? true : await intake.mayMove(run, dropsDuplicates: dropsDuplicates) {
+                messages.append(Message(entry: entry, run: run, key: key))
+            } else {
+                pool.runners.send(.parked(key, count: 1, holdingQueue: nil))
+            }
+        }
+        return messages
+    }
+
+    private func park(_ all: [Message]) async {
+        var left = all.map(announced)
         var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
         while true {
             // The broker redelivers the messages of a closed connection.
-            for one in left where !one.delivery.isCurrent { table.update(one.key) { $0.parkingCount -= 1 } }
+            for one in left where !one.delivery.isCurrent {
+                pool.runners.send(.parked(one.key, count: 1, holdingQueue: nil))
+            }
             left.removeAll { !$0.delivery.isCurrent }
             guard !left.isEmpty else { return }
             do {
@@ -111,17 +110,9 @@ final class Parking: EngineComponent {
         }
     }
 
-    /// As under Celery, they then fill the prefetch window. But they still start, also while Redis is unavailable.
     private func keepInMemory(_ all: [Message]) {
-        guard !all.isEmpty else { return }
-        table.stopParking(for: .seconds(10))
-        let isDraining = broker.isDraining.load(ordering: .relaxed)
-        for one in all {
-            table.update(one.key) { line in
-                line.parkingCount -= 1
-                if !isDraining { line.hold(one.run, until: clock.now) }
-            }
-            if isDraining { broker.giveBack(one.delivery) }
+        for (key, messages) in OrderedDictionary(grouping: all, by: \.key) {
+            lines.add(.parkingFailed(key, messages.map(\.entry)), to: pool.lanes[key.lane])
         }
     }
 
@@ -155,7 +146,7 @@ final class Parking: EngineComponent {
 
     private func firstCopy(of one: Message, token: MessageToken?) throws -> BrokerMessage {
         var headers = one.run.waitingHeaders(clock)
-        headers[ParkedMessage.lineHeader] = .string(one.line.text)
+        headers[ParkedMessage.lineHeader] = .string(one.key.line.text)
         headers[ParkedMessage.turnHeader] = .null
         if one.isTold { headers[TaskMessage.toldHeader] = true }
         return try one.run.copy(at: context, adding: headers, token: token, mayExpire: false)
@@ -192,16 +183,10 @@ final class Parking: EngineComponent {
         let info = TaskInfo(context: context)
         for one in messages {
             outbox.append(Outbox.Item(one.run, .acknowledge))
-            listing.add(one.run.message.id, to: key) { info.kept(one.run.message) }
+            lines.listing.add(one.run.message.id, to: key) { info.kept(one.run.message) }
         }
         pool.noteLines(in: pool.lanes[key.lane])
-        table.update(key) { line in
-            line.parkingCount -= messages.count
-            guard !pool.lanes[key.lane].isPartition else { return }
-            (line.holdingQueue, line.arrivals) = (assignment.holdingQueue, line.arrivals + 1)
-            // Another worker may have freed a slot before the line was open.
-            if line.arrivals == 1 { line.unblock() }
-        }
+        pool.runners.send(.parked(key, count: messages.count, holdingQueue: assignment.holdingQueue))
     }
 
     /// The line may have been closed meanwhile. If this fails, the search of closed holding queues finds the messages.

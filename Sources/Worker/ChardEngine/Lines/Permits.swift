@@ -1,80 +1,158 @@
+import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// The policies of lines: what the first message of each kind of line needs before it may start.
-///
-/// A new kind of line needs a case of `FlowLine`, a gate that sends messages there, and a case here.
-struct Permits: Sendable {
-    enum Decision {
-        case granted
-        /// Nil if the time is unknown. The line is then called when a slot of it is freed here, and once a second.
-        case blocked(Duration?)
-        case refused(KeyedPermits.Obstacle)
+/// What has been acquired for one start. What no task uses goes back.
+struct Permit: Sendable {
+    struct Budget: Sendable {
+        var request: ThrottleRequest
+        var charge: ThrottleCharge
+        var time: MonotonicTime
     }
 
-    /// How many messages of a line may wait in memory, and for how long.
-    struct Patience {
-        var count: Int
-        var time: Duration
-    }
+    var token: RateLimits.Limit?
+    var budget: Budget?
+    var slot: Holds.Slot?
+}
+
+/// The one way to get a permit: a token of the rate limit, the throttle's cost and a concurrency slot, by today's rules.
+struct Permits: Sendable {
+    typealias Refusal = Scheduler.Refusal
+
+    /// An older charge is renewed before its task starts, or it would leave the throttle's window too early.
+    private static let freshTime = Duration.milliseconds(5)
+    private static let afterError = Duration.milliseconds(500)
 
     let flow: FlowState
-    let table: LineTable
-    let slots: FlowSlots
     let rates: RateLimits
-    let keyed: KeyedPermits
+    let runners: RunnerPool
+    let broker: ConsumerHandle
+    let troubles: FailureTracker
     let clock: any EngineClock
 
-    /// Records what it acquires in the turn.
+    /// Returns nil if the permit is complete. After a refusal, the caller gives back the rest.
+    func acquire(_ request: Scheduler.Request, _ permit: inout Permit, in lane: Lane) async -> Refusal? {
+        let line = request.key.line
+        if case .pause(let id) = line {
+            return flow.overrides.holds(pause: id, at: clock.wallTime) ? .wait(line, .seconds(1)) : nil
+        }
+        guard let known = line.task.flatMap({ lane.tasks[$0] }) else { return nil }
+        if let limit = rates.limit(of: known) {
+            if let wait = await rates.take(limit, waitingSince: request.catchesUpFrom) {
+                return .wait(.rate(task: limit.task), wait)
+            }
+            permit.token = limit
+        }
+        guard line.isPerKey else { return nil }
+        let rules = flow.overrides.rules(of: known.task.name, known.rules.flow)
+        if let refusal = await charge(request.cost, of: line, rules, &permit) { return refusal }
+        guard permit.slot == nil, let slots = line.slots, let limit = rules.concurrency?.limit else { return nil }
+        var slotRequest = SlotRequest(token: TaskID.make(), line: slots, queue: lane.queue.name, limit: limit)
+        // Only the line that has the name of its slots is known to the store.
+        slotRequest.isFirst = request.isFirst || line != slots
+        // A worker's partitions take turns among themselves.
+        if lane.isPartition { slotRequest.contender = flow.worker }
+        return await take(slotRequest, &permit)
+    }
+
+    /// Charges the line's throttle, or corrects the charge.
     ///
-    /// - Parameter since: Since when the line has been waiting.
-    func acquire(_ turn: Turn, in lane: Lane, since: MonotonicTime?) async throws -> Decision {
-        switch turn.key.line {
-        case .stray: return .granted
-        case .pause(let id): return flow.overrides.holds(pause: id, at: clock.wallTime) ? .blocked(nil) : .granted
-        case .rate(let task, let isDue):
-            let due = LineKey(lane: lane.index, line: .rate(task: task, isDue: true))
-            if !isDue, table.read(due, \.hasMessages) == true { return .blocked(nil) }
-            if lane.waitsInWindow(turn.key.line), let limit = rate(of: task, in: lane),
-                table.hasOlderMessage(than: turn.key)
-            {
-                return .blocked(.nanoseconds(limit.rate.interval / 2))
+    /// - Parameter cost: Nil for a message that is still parked.
+    func charge(_ cost: Int?, of line: FlowLine, _ rules: FlowRules, _ permit: inout Permit) async -> Refusal? {
+        guard let scope = line.keyed?.throttle, let rule = rules.throttle, let store = flow.store else { return nil }
+        var expected = 1
+        if case .fixed(let cost) = rule.cost { expected = cost }
+        var request = ThrottleRequest(scope, rule.rates, cost: cost ?? expected)
+        // Cheaper tasks must not pass a costly one for ever.
+        request.reservesRoom = cost != nil
+        if let budget = permit.budget, budget.charge.cost == cost, clock.now < budget.time.advanced(by: Self.freshTime) {
+            return nil
+        }
+        // If the request fails, it may have been refunded. Refunding it twice could exceed the rate.
+        request.refund = permit.budget.take()?.charge
+        do {
+            switch try await store.charge(request) {
+            case .wait(let time): return .wait(.budget(scope), time)
+            case .charged(let charge): permit.budget = Permit.Budget(request: request, charge: charge, time: clock.now)
             }
-            return await takeToken(of: task, turn, lane, since)
-        case .keyed(let line):
-            let cost = line.throttle == nil ? nil : table.read(turn.key) { $0.head?.cost } ?? nil
-            return try await keyed.acquire(line, turn, in: lane, cost: cost, since: since).map { .refused($0) }
-                ?? .granted
-        case .limit(let task, _):
-            // Its tasks need both, or they would move between two lines without end.
-            if case .blocked(let time) = await takeToken(of: task, turn, lane, since) { return .blocked(time) }
-            guard turn.state.withLock({ $0.slot == nil }), let limit = slots.limit(of: turn.key.line, in: lane) else {
-                return .granted
-            }
-            let outcome = try await slots.take(turn.key.line, in: lane, limit: limit, isFirst: true) { slot in
-                turn.state.withLock { $0.slot = slot }
-            }
-            return outcome == .taken ? .granted : .blocked(outcome == .notNow ? .milliseconds(500) : nil)
+            return nil
+        } catch {
+            return failed(error)
         }
     }
 
-    func patience(of line: FlowLine, in lane: Lane) -> Patience {
-        switch line {
-        case .stray, .pause: return Patience(count: 0, time: .zero)
-        case .limit, .keyed: return Patience(count: .max, time: .milliseconds(100))
-        case .rate(let task, _):
-            // What starts within a second is not worth a move.
-            let interval = rate(of: task, in: lane)?.rate.interval ?? 1
-            return Patience(count: Int(1_000_000_000 / max(1, interval)), time: Celery.holdLimit)
+    private func take(_ request: SlotRequest, _ permit: inout Permit) async -> Refusal? {
+        guard let store = flow.store else { return nil }
+        let (start, known) = (clock.now, flow.known)
+        do {
+            switch try await store.take(request) {
+            case .taken:
+                let taken = Holds.Slot.Acquisition(time: start, limit: request.limit)
+                permit.slot = Holds.Slot(token: request.token, line: request.line, taken: taken)
+                return nil
+            case .unknown:
+                try await flow.open([request.queue], known: known)
+                return await take(request, &permit)
+            case .behind(let holdingQueue): return .behind(holdingQueue: holdingQueue)
+            case .full: return .full(request.line)
+            case .notNow: return .retry(after: Self.afterError)
+            }
+        } catch {
+            // The request may have taken effect.
+            permit.slot = Holds.Slot(token: request.token, line: request.line)
+            return failed(error)
         }
     }
 
-    private func rate(of task: String, in lane: Lane) -> RateLimits.Limit? { lane.tasks[task].flatMap(rates.limit) }
+    private func failed(_ error: any Error) -> Refusal {
+        troubles.note("checking whether a task with a limit can start", error)
+        return .retry(after: Self.afterError)
+    }
 
-    private func takeToken(of task: String, _ turn: Turn, _ lane: Lane, _ since: MonotonicTime?) async -> Decision {
-        guard let limit = rate(of: task, in: lane) else { return .granted }
-        if let wait = await rates.take(limit, waitingSince: since) { return .blocked(wait) }
-        turn.state.withLock { $0.token = limit }
-        return .granted
+    // MARK: Giving back
+
+    func giveBack(_ permit: Permit, in lane: Lane) {
+        if let slot = permit.slot { release(slot, in: lane) }
+        if let budget = permit.budget { refund(budget) }
+        if let token = permit.token { refund(token) }
+    }
+
+    /// A slot must come here only once, because it may pass to another task.
+    func release(_ slot: Holds.Slot, in lane: Lane) {
+        var slot = slot
+        if broker.isDraining.load(ordering: .relaxed) { slot.taken = nil }
+        runners.send(.released(slot, lane: lane.index))
+    }
+
+    private func refund(_ budget: Permit.Budget) {
+        let request = ThrottleRequest(budget.request.scope, budget.request.rates, cost: nil, refund: budget.charge)
+        broker.inBackground(clock) {
+            // Without it, the budget is only lower for one period.
+            _ = try? await flow.store?.charge(request)
+            runners.send(.refunded(.budget(request.scope)))
+        }
+    }
+
+    private func refund(_ token: RateLimits.Limit) {
+        guard token.scope == .cluster else {
+            rates.refund(token)
+            runners.send(.refunded(.rate(task: token.task)))
+            return
+        }
+        broker.inBackground(clock) {
+            await rates.refundInCluster(token)
+            runners.send(.refunded(.rate(task: token.task)))
+        }
+    }
+}
+
+extension FlowLine {
+    /// The task whose rules apply to the line.
+    fileprivate var task: String? {
+        switch self {
+        case .limit(let task, _), .rate(let task, _): task
+        case .keyed(let line): line.task
+        case .pause, .stray: nil
+        }
     }
 }

@@ -1,172 +1,125 @@
 import CeleryProtocol
 import ChardIO
-import DequeModule
-import Logging
 import Synchronization
 
-/// The one way to wait for a concurrency limit, a rate limit or a pause. `WaitingLine` describes it, and `Permits` has the
-/// policies. No future time is booked, so new workers, new limits and purges simply take effect.
-package final class WaitingLines: EngineComponent {
-    package let resources: EngineResources
-    let table: LineTable
-    let parking: Parking
+/// A runner's side of the `Scheduler`: it carries out a turn, and sends messages to their lines.
+struct WaitingLines: Sendable {
     let permits: Permits
-    let partitions: PartitionWaiters
-    private let hasWarnedOfFullWindow = Atomic(false)
+    let holdingQueues: BrokerHoldingQueues
+    let listing: ParkedTaskListing
+    let pool: WorkerPool
+    let broker: ConsumerHandle
+    let events: EventSink
+    /// False in a test's engine, which gets a single message.
+    let hasTurns: Bool
 
-    init(_ resources: EngineResources, _ table: LineTable, _ parking: Parking, _ permits: Permits) {
-        (self.resources, self.table, self.parking, self.permits) = (resources, table, parking, permits)
-        partitions = PartitionWaiters(clock: resources.context.clock)
+    private var clock: any EngineClock { permits.clock }
+
+    func facts(of lane: Lane) -> Scheduler.LaneFacts {
+        let prefetch = lane.queue.prefetch
+        return Scheduler.LaneFacts(
+            window: Int(lane.window),
+            widensFrom: lane.mayYield && (1..<Scheduler.widePlaces).contains(prefetch) ? prefetch : nil,
+            mayPark: lane.queue.broadcast == nil && !lane.dropsMessages,
+            readsAhead: lane.readsAhead.load(ordering: .relaxed),
+            isOrdered: lane.isPartition,
+            hasTurns: hasTurns,
+            scale: PriorityScale(lane.queue, pool.configuration.broker)
+        )
     }
 
-    var waiters: LineWaiters { permits.keyed.waiters }
+    // MARK: Turns
 
-    func isWaiting(_ line: FlowLine, in lane: Lane) -> Bool {
-        table.read(LineKey(lane: lane.index, line: line), \.isWaiting) == true
+    /// The turn has a slot of the worker. Returns the message that may start there.
+    func answer(_ turn: Turn) async -> PriorityDispatch.Entry? {
+        let (lane, runners) = (pool.lanes[turn.key.lane], pool.runners)
+        var permit = Permit()
+        var next = runners.send(isServed(lane) ? .slotTaken(turn) : .laneClosed(turn))
+        while let step = next {
+            switch step {
+            case .acquire(let request):
+                permit.slot = request.spare
+                let refusal = await permits.acquire(request, &permit, in: lane)
+                next = runners.send(refusal.map { .refused(request, $0) } ?? .granted(request, permit.slot))
+            case .fetch(let fetch):
+                next = runners.send(.fetched(fetch, await result(of: fetch)))
+            case .start(var entry, let isFetched):
+                let state = Turn.State(permit: permit, isFetched: isFetched, start: clock.now)
+                turn.state.withLock { $0 = state }
+                entry.turn = turn
+                return entry
+            }
+        }
+        permits.giveBack(permit, in: lane)
+        return nil
     }
 
-    /// Whether a fair task may pass its line, because only fairness has formed that, and the lane does not read ahead.
-    func isBypassed(_ line: FlowLine, in lane: Lane) -> Bool {
-        guard let line = line.keyed, line.fair != nil, !lane.readsAhead.load(ordering: .relaxed) else { return false }
-        // In a lane that never reads ahead, a limit has formed it.
-        return line.isOnlyFair || lane.mayYield && !line.resources.contains(where: waiters.has)
+    private func isServed(_ lane: Lane) -> Bool {
+        lane.isConsumed.load(ordering: .relaxed) && !pool.isHeldUp(lane) && !lane.isReleasing.load(ordering: .relaxed)
+            && !broker.isDraining.load(ordering: .relaxed)
+    }
+
+    func result(of fetch: Scheduler.Fetch) async -> Scheduler.FetchResult {
+        let lane = pool.lanes[fetch.key.lane]
+        let name = ParkedMessage.holdingQueue(fetch.holdingQueue, of: lane.queue.name)
+        do throws(BrokerError) {
+            try await holdingQueues.prepareFetch(from: name, like: lane.queue)
+        } catch {
+            permits.troubles.note("fetching a parked task", error, isBypassed: true)
+            return .unavailable
+        }
+        switch await broker.fetch(from: name, lane: lane) {
+        case .nothing: return .nothing
+        case .unavailable: return .unavailable
+        case .message(var entry):
+            entry.message = try? pool.context.decode(Delivery(entry, lane: lane))
+            if let id = entry.message?.id { listing.remove(id) }
+            let line = entry.message?.header(ParkedMessage.lineHeader)?.stringValue
+            return .message(entry, isStranger: line != fetch.key.line.text)
+        }
+    }
+
+    /// Gives back the permit of a turn, unless `LineGate` has handed it to the task.
+    func releaseUnused(_ turn: Turn) { permits.giveBack(turn.takePermit(), in: pool.lanes[turn.key.lane]) }
+
+    /// The turn's message has left its slot.
+    func finish(_ turn: Turn) {
+        releaseUnused(turn)
+        let (wasFetched, start) = turn.state.withLock { ($0.isFetched, $0.start) }
+        let time = Duration.nanoseconds(clock.now.nanoseconds(since: start))
+        pool.runners.send(.finished(turn.key, wasFetched: wasFetched, after: time))
     }
 
     // MARK: Joining
 
-    func join(_ run: TaskRun, _ line: FlowLine) {
+    /// - Parameter refusal: Set if the message was the first of that line.
+    func join(_ run: TaskRun, _ needs: Needs, _ refusal: Scheduler.Refusal?) {
         let lane = run.delivery.lane
-        guard !broker.isDraining.load(ordering: .relaxed) || lane.isPartition else {
-            return broker.giveBack(run.delivery)
-        }
-        let (key, patience) = (LineKey(lane: lane.index, line: line), permits.patience(of: line, in: lane))
-        let (hasRoom, mayPark) = (
-            pool.mayHold(in: lane) && resources.embedding?.hasOneMessage != true, mayPark(line, lane)
-        )
-        let end = clock.now.advanced(by: patience.time)
-        let rank = table.scale(of: key).rank(run.delivery.batch, run.delivery.index)
-        let weight = line.keyed?.fair.flatMap { run.holds?.rules.fair?.weight(of: $0) } ?? 1
-        let waitsInWindow = lane.waitsInWindow(line)
-        if waitsInWindow { events.announce(run) }
-        let isHeld = table.update(key) { line in
-            line.weight = weight
-            line.rank = rank.map { line.isWaiting ? max($0, line.rank ?? $0) : $0 }
-            line.hold(run, until: end)
-            let stays = !line.isParked && hasRoom && line.held.count <= patience.count
-            if !stays, mayPark { parkHeld(&line, key) }
-            return !line.held.isEmpty
-        }
-        if isHeld { setTimer(of: key, to: end) }
-        if waitsInWindow { noteWaitInWindow(of: run) }
+        events.announce(run)
+        var entry = PriorityDispatch.Entry(run)
+        entry.needs = needs
+        let (key, isFetched) = (LineKey(lane: lane.index, line: needs.line), run.delivery.turn?.isFetched == true)
+        let facts = facts(of: lane)
+        add(refusal.map { .putBack(entry, key, isFetched: isFetched, $0, facts) } ?? .arrived(entry, lane: key.lane, facts), to: lane)
     }
 
-    private func noteWaitInWindow(of run: TaskRun) {
-        let lane = run.delivery.lane
-        // `PrefetchWatch` makes room for other tasks, and shares these with other workers.
-        broker.waker.wake()
-        guard lane.prefetch > 0, !hasWarnedOfFullWindow.load(ordering: .relaxed) else { return }
-        let sharing = pool.sharesPrefetch(lane) ? pool.lanes.all.filter(pool.sharesPrefetch) : [lane]
-        let count = sharing.reduce(0) { $0 + $1.rateLimitedCount.load(ordering: .relaxed) }
-        guard count >= lane.prefetch, !hasWarnedOfFullWindow.exchange(true, ordering: .relaxed) else { return }
-        logger.warning(
-            """
-            tasks that wait for their rate_limit fill the prefetch window, so other tasks wait behind them, as under \
-            Celery; to let them wait in a queue of their own, give task \(run.known.task.name) the option \
-            chard={"rate_limit_scope": "worker"}
-            """
-        )
-    }
-
-    /// For a message that was called, and that a gate wants to see again. It stays first, so that its line is not fetched
-    /// into memory meanwhile.
+    /// For a fetched message that a gate wants to see again.
     func putBack(_ run: TaskRun, _ key: LineKey, for time: Duration) {
-        guard !broker.isDraining.load(ordering: .relaxed) else { return broker.giveBack(run.delivery) }
-        let end = clock.now.advanced(by: time)
-        table.update(key) { line in
-            line.held.prepend(run)
-            (line.notBefore, line.heldUntil) = (end, end.advanced(by: Celery.holdLimit))
-        }
-        setTimer(of: key, to: end)
+        let lane = run.delivery.lane
+        add(.putBack(PriorityDispatch.Entry(run), key, isFetched: true, .retry(after: time), facts(of: lane)), to: lane)
     }
 
-    /// A worker's own queue expires soon after the worker, so its messages stay in memory. So do those that Celery would leave
-    /// to their queue's TTL or maximum length.
-    private func mayPark(_ line: FlowLine, _ lane: Lane) -> Bool {
-        guard !lane.waitsInWindow(line) else { return false }
-        let isRate = line.keyed.map { $0.limit == nil && $0.throttle == nil } ?? line.isRate
-        return lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(isRate && lane.dropsMessages)
-    }
-
-    /// It runs under the table's lock. Otherwise a message that joins on another thread could be parked before these.
-    private func parkHeld(_ line: inout WaitingLine, _ key: LineKey) {
-        let keepsHead = line.held.first?.delivery.turn != nil && line.head.map { clock.now < $0.until } == true
-        let kept = keepsHead ? Deque(line.held.prefix(1)) : []
-        let leaving = exchange(&line.held, with: kept).dropFirst(kept.count)
-        line.parkingCount += leaving.count
-        parking.park(leaving, in: key.line)
-    }
-
-    // MARK: Time
-
-    func setTimer(of key: LineKey, to time: MonotonicTime) {
-        let isEarlier = table.update(key) { line in
-            defer { line.timer = min(line.timer, time) }
-            return time < line.timer
-        }
-        guard isEarlier else { return }
-        clock.spawn { [self] in
-            try? await clock.sleep(for: .nanoseconds(max(0, time.nanoseconds(since: clock.now))))
-            guard table.read(key, { $0.timer == time }) == true else { return }
-            table.update(key) { $0.timer = .distantFuture }
-            look(at: key)
+    /// Sends an event that adds messages to a line. A shutdown may have emptied the lines already.
+    func add(_ event: Scheduler.Event, to lane: Lane) {
+        pool.runners.send(event)
+        guard broker.isDraining.load(ordering: .relaxed), !lane.isPartition else { return }
+        for (entry, _) in pool.runners.removeWaiting(lane: lane.index, isAll: true) {
+            broker.giveBack(Delivery(entry, lane: lane))
         }
     }
-
-    /// Calls every line again, because a limit may have changed or another worker may have freed a slot.
-    ///
-    /// - Parameter hasChanged: Whether rules have changed, so that the known waits are void.
-    func lookAtAll(in lane: Lane? = nil, hasChanged: Bool = false) {
-        waiters.wakeAll(hasChanged: hasChanged)
-        for key in table.keys where key.lane == lane?.index ?? key.lane { look(at: key) }
-    }
-
-    private func look(at key: LineKey) {
-        let (lane, now) = (pool.lanes[key.lane], clock.now)
-        let mayPark = mayPark(key.line, lane)
-        returnAheadIfIdle(key)
-        let (spare, next) = table.update(key) { line in
-            line.limit = .max
-            line.unblock()
-            // Its call waits behind a long task.
-            let spare = line.spare.map(permits.slots.isFresh) == false ? line.spare.take() : nil
-            if mayPark, now >= line.heldUntil { parkHeld(&line, key) }
-            let next = line.held.isEmpty ? nil : [line.notBefore, line.heldUntil].first { $0 > now }
-            return (spare, next)
-        }
-        if let spare { permits.slots.free(spare, lane) }
-        if let next { setTimer(of: key, to: next) }
-    }
-
-    // MARK: Messages in memory
-
-    package var heldMessages: [TaskMessage] { table.keys.flatMap { table.read($0) { $0.held.map(\.message) } ?? [] } }
 
     /// Takes the newest messages out of each line that waits in the lane's window.
     func removeRateLimited(in lane: Lane, keeping part: Double) -> [PriorityDispatch.Entry] {
-        table.keys.filter { $0.lane == lane.index && lane.waitsInWindow($0.line) }.flatMap { key in
-            table.update(key) { line in
-                let leaving = line.held.dropFirst(Int((Double(line.held.count) * part).rounded(.up)))
-                line.held.removeLast(leaving.count)
-                return leaving.map(PriorityDispatch.Entry.init)
-            }
-        }
-    }
-
-    /// Takes out the messages of one lane or of all, which the caller requeues.
-    func removeHeld(lane: Int?) -> [Delivery] {
-        table.keys.filter { $0.lane == lane ?? $0.lane }
-            .flatMap { key in
-                table.update(key) { exchange(&$0.held, with: []).map(\.delivery) } + removeAhead(of: key)
-            }
+        pool.runners.change { $0.removeFromWindow(lane: lane.index, keeping: part) }
     }
 }

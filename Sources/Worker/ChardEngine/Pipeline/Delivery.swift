@@ -8,15 +8,16 @@ package struct Delivery: Sendable {
     let index: Int
     let epoch: Int
     let lane: Lane
-    /// Set if its line has called it.
+    /// Set if its line has a turn. Its needs are unknown if it was parked.
     let turn: Turn?
+    let needs: Needs?
     let contest: PriorityDispatch.Entry.Contest?
     /// False while it is sent to wait elsewhere from among the prefetched messages.
     var hasSlot = true
     /// Whether monitors have been told that it is here.
     let isAnnounced: Bool
-    /// Its place among those that may have to wait for their turn; see `ParkingOrder`.
-    let ticket: Int?
+    /// Its place in the order of its lane.
+    let number: Int
     let receivedAt: MonotonicTime?
     /// The lease that takes the broker's place, where the task has one.
     package let hold: LeaseHold?
@@ -28,7 +29,8 @@ package struct Delivery: Sendable {
         turn = entry.turn
         contest = entry.contest
         isAnnounced = entry.isAnnounced
-        ticket = entry.ticket
+        number = entry.number
+        needs = entry.needs
         receivedAt = entry.receivedAt
         self.lane = lane
         hold = nil
@@ -43,7 +45,8 @@ package struct Delivery: Sendable {
         turn = delivery.turn
         contest = delivery.contest
         isAnnounced = delivery.isAnnounced
-        ticket = delivery.ticket
+        number = delivery.number
+        needs = delivery.needs
         receivedAt = delivery.receivedAt
         self.hold = hold
     }

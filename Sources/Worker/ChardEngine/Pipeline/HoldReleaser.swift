@@ -28,20 +28,17 @@ final class HoldReleaser: EngineComponent {
     let pool: WorkerPool
     private let flow: FlowState
     private let keys: FlowKeys
-    private let slots: FlowSlots
-    private let parking: Parking
     private let lines: WaitingLines
     private let followers: DuplicateResults
 
     init(_ resources: EngineResources, _ flow: FlowComponents) {
         (self.resources, pool) = (resources, resources.pool)
-        (self.flow, keys, slots, parking, followers) = (flow.state, flow.keys, flow.slots, flow.parking, flow.followers)
+        (self.flow, keys, followers) = (flow.state, flow.keys, flow.followers)
         lines = flow.lines
     }
 
     @inline(__always)
     func release(_ delivery: Delivery, _ holds: Holds?) {
-        parking.releasePlace(of: delivery)
         if let lease = delivery.hold { pool.released(lease, delivery.lane) }
         if let holds { release(holds.takeAll(), delivery.lane) }
         if let turn = delivery.turn { lines.finish(turn) }
@@ -51,10 +48,7 @@ final class HoldReleaser: EngineComponent {
 
     /// Also for a watch that a late renewal has brought back. A slot must come here only once, because it may be passed on.
     func release(_ held: Holds.State, _ lane: Lane) {
-        for var slot in [held.turn, held.slot].compactMap(\.self) {
-            slot.wasUsed = true
-            slots.leave(slot, lane)
-        }
+        for slot in [held.turn, held.slot].compactMap(\.self) { lines.permits.release(slot, in: lane) }
         guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
         broker.inBackground(clock) { [self] in
             let isDraining: @Sendable () -> Bool = { self.broker.isDraining.load(ordering: .relaxed) }

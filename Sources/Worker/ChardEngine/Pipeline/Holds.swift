@@ -19,10 +19,8 @@ final class Holds: Sendable {
         let fate = Fate()
         var token: String
         var line: FlowLine
-        /// Nil if another worker has taken it.
+        /// Nil if it must not pass to another task.
         var taken: Acquisition?
-        /// Whether a message has had it. Only then does freeing it let its line move on.
-        var wasUsed = false
     }
 
     struct HeldClaim: Sendable {
@@ -44,6 +42,8 @@ final class Holds: Sendable {
         var throttle: KeyedLine.Scope?
         /// Parsed once for all gates.
         var arguments: FlowArguments?
+        /// See `FlowKeys.isAlone`.
+        var isAlone: Bool?
     }
 
     /// The rules at the time of its arrival.

@@ -24,44 +24,49 @@ extension Intake {
 
     /// Takes out what has not started, of one lane or of all. The caller requeues it, unless the broker has.
     package func removeWaiting(lane: Int?) -> [Delivery] {
-        let waiting = parts.pool.runners.removeWaiting(lane: lane).map {
+        parts.pool.runners.removeWaiting(lane: lane, isAll: true).map {
             Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
         }
-        return parts.lines.removeHeld(lane: lane) + waiting
     }
 
     /// Nil if the message cannot be decoded, or names no task of this worker. A slot deals with those.
     func slotlessRun(of entry: PriorityDispatch.Entry, lane: Int) -> TaskRun? {
-        let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
+        var delivery = Delivery(entry, lane: parts.pool.lanes[lane])
+        delivery.hasSlot = false
         guard let message = entry.message ?? (try? context.decode(delivery)),
             let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         else { return nil }
-        return slotlessRun(of: entry, lane: lane, message, known, parts.flow.holds(of: delivery, message, known))
-    }
-
-    func slotlessRun(
-        of entry: PriorityDispatch.Entry,
-        lane: Int,
-        _ message: TaskMessage,
-        _ known: KnownTask,
-        _ holds: Holds?
-    ) -> TaskRun {
-        var delivery = Delivery(entry, lane: parts.pool.lanes[lane])
-        delivery.hasSlot = false
+        let holds = parts.flow.holds(of: delivery, message, known)
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
-        run.state.withLock { $0.passed = entry.passed }
+        if entry.passed != GateRecord() { run.state.withLock { $0.passed = entry.passed } }
         return run
     }
 
-    /// Applies the gates that acquire nothing. If they pass the message, it joins `line`, or waits for a slot again.
-    func handleWithoutSlot(_ run: TaskRun, line: FlowLine?) async {
-        var verdict = await verdict(of: parts.gates.withoutSlot, run)
-        if case .pass = verdict {
-            run.state.withLock { $0.passed.isDebounced = true }
-            guard let line else { return putBack([run]) }
-            verdict = .wait(.inLine(line))
+    /// Applies the gates that acquire nothing. If they pass the message, it waits for a slot again.
+    func handleWithoutSlot(_ entry: PriorityDispatch.Entry, lane: Int) async {
+        guard let run = slotlessRun(of: entry, lane: lane) else { return parts.pool.runners.push(entry, lane: lane) }
+        let verdict = await verdict(of: parts.gates.withoutSlot, run)
+        guard verdict.isPass else { return await parts.verdicts.handle(run, verdict) }
+        run.state.withLock { $0.passed.isDebounced = true }
+        putBack([run])
+    }
+
+    /// Applies the gates that a message must pass before it is copied. False if one of them has taken it.
+    ///
+    /// - Parameter dropsDuplicates: Whether it is about to wait for a limit, which its duplicates need not do.
+    func mayMove(_ run: TaskRun, dropsDuplicates: Bool = false) async -> Bool {
+        // A copy is signed again, so a replay must not get one. And the next worker may not know of a revocation.
+        var verdict = await verdict(of: parts.gates.replay, run)
+        if verdict.isPass, case .refuse(let refusal) = parts.gates.admission.check(run) { verdict = .refuse(refusal) }
+        if verdict.isPass, dropsDuplicates { verdict = await self.verdict(of: [parts.gates.unique], run) }
+        guard verdict.isPass else {
+            await parts.verdicts.handle(run, verdict)
+            return false
         }
-        await parts.verdicts.handle(run, verdict)
+        _ = await parts.runs.release.settle(run, as: .waiting)
+        // A slot that an earlier release has reserved for it is not passed on.
+        parts.runs.release.release(run.delivery, run.holds)
+        return true
     }
 
     /// Moves messages to the end of their queue, for other workers.
@@ -72,21 +77,13 @@ extension Intake {
                 parts.pool.runners.push(entry, lane: lane)
                 continue
             }
-            // A copy is signed again, so a replay must not get one. And the next worker may not know of a revocation.
-            var verdict = await verdict(of: parts.gates.replay, run)
-            if verdict.isPass, case .refuse(let refusal) = parts.gates.admission.check(run) {
-                verdict = .refuse(refusal)
-            }
-            if case .pass = verdict { runs.append(run) } else { await parts.verdicts.handle(run, verdict) }
+            if await mayMove(run) { runs.append(run) }
         }
-        // A slot that an earlier release has reserved for one of them is not passed on.
-        for run in runs { parts.runs.release.release(run.delivery, run.holds) }
         putBack(await parts.mover.move(runs, toTurnQueue: false))
     }
 
     private func putBack(_ runs: [TaskRun]) {
         for run in runs {
-            parts.lines.parking.releasePlace(of: run.delivery)
             guard !parts.broker.isDraining.load(ordering: .relaxed) else {
                 parts.broker.giveBack(run.delivery)
                 continue

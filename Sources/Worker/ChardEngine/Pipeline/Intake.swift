@@ -47,7 +47,7 @@ package final class Intake: WorkerComponent {
     /// Admits a delivery, runs it, settles it.
     private func handle(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
         task.current = nil
-        if entry.rank == .call { return await answer(entry, lane: index, in: task) }
+        if entry.rank == .turn { return await answer(entry, lane: index, in: task) }
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         // The broker redelivers the messages of a closed connection.
         guard delivery.isCurrent else { return await parts.verdicts.handle(delivery, nil, refusal: nil) }
@@ -56,8 +56,6 @@ package final class Intake: WorkerComponent {
             message = if let decoded = entry.message { decoded } else { try context.decode(delivery) }
         } catch {
             let lacksKey = error.envelopeFault == .cipher(isTemporary: true)
-            // Later messages are parked while it waits for its key.
-            parts.lines.parking.releasePlace(of: delivery)
             if lacksKey, await KeyWait(resources: parts.runs.resources).untilKeyArrives(for: delivery) {
                 return await handle(entry, lane: index, in: task)
             }
@@ -69,7 +67,6 @@ package final class Intake: WorkerComponent {
         if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
         if entry.passed != GateRecord() { run.state.withLock { $0.passed = entry.passed } }
-        if let turn = entry.turn { parts.lines.noteCalled(message, turn) }
         if !parts.gates.mayApply(to: run) {
             enter(run, in: task)
         } else if await !passGates(run, in: task) {
@@ -79,24 +76,23 @@ package final class Intake: WorkerComponent {
         await process(run)
     }
 
-    /// A line's call has a slot. If the line can move, its first message is handled in that slot.
+    /// A line's turn has a slot. If the line can move, its first message is handled in that slot.
     @inline(never)
-    private func answer(_ call: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
-        if let turn = call.turn, var entry = await parts.lines.answer(turn) {
-            entry.contest = call.contest
-            if let start = call.contest?.start {
+    private func answer(_ request: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
+        if let turn = request.turn, var entry = await parts.lines.answer(turn) {
+            entry.contest = request.contest
+            if let start = request.contest?.start {
                 entry.contest?.unused = .nanoseconds(clock.now.nanoseconds(since: start))
             }
             return await handle(entry, lane: lane, in: task)
         }
-        if let contest = call.contest { parts.pool.runners.charge(contest, lane: lane) }
+        if let contest = request.contest { parts.pool.runners.charge(contest, lane: lane) }
         parts.pool.runners.finished(lane: lane)
     }
 
     /// From now on the task counts as running, and can be stopped.
     @inline(__always)
     private func enter(_ run: TaskRun, in task: RunnerTask) {
-        parts.lines.parking.releasePlace(of: run.delivery)
         if let turn = run.delivery.turn { parts.lines.releaseUnused(turn) }
         task.adopt(run)
         parts.runs.running.insert(run)

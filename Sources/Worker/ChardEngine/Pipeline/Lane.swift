@@ -25,6 +25,7 @@ package final class Lane: Sendable {
     let leased = Atomic<Int>(0)
     var hasPythonTasks: Bool { table.hasPythonTasks }
     var hasFlowRules: Bool { table.hasFlowRules }
+    var hasLineRules: Bool { table.hasLineRules }
     var hasRateLimits: Bool { table.hasRateLimits }
     /// Whether a task of the queue may have a lease.
     var hasLeases: Bool { table.hasLeases }

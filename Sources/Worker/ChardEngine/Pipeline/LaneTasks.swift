@@ -5,6 +5,7 @@ final class LaneTasks: Sendable {
     let byName: [String: KnownTask]
     let hasPythonTasks: Bool
     let hasFlowRules: Bool
+    let hasLineRules: Bool
     let hasRateLimits: Bool
     let hasLeases: Bool
     let hasEarlyAcknowledgements: Bool
@@ -30,6 +31,7 @@ final class LaneTasks: Sendable {
         asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
         hasPythonTasks = list.contains(where: \.rules.isPython)
         hasFlowRules = list.contains { $0.rules.flow != nil }
+        hasLineRules = list.contains { $0.rules.flow?.hasLine == true }
         hasRateLimits = list.contains { $0.rules.rateLimit != nil }
         hasLeases = list.contains(where: \.rules.isLeased)
         hasEarlyAcknowledgements = list.contains { $0.rules.delivery == .atMostOnce }

@@ -78,7 +78,10 @@ package final class Pipeline: EngineComponent {
             embedding: embedding
         )
         intake = Intake(context, parts)
-        screening = Screening(resources, intake, flowParts.keys)
+        screening = Screening(intake: intake, classifier: flowParts.classifier, events: resources.events)
+        let driver = SchedulerDriver(intake, screening, Parking(resources, intake))
+        resources.pool.runners.connect { driver.perform($0) }
         prefetchWatch = PrefetchWatch(resources, intake)
+        flow.followRules()
     }
 }

@@ -36,8 +36,8 @@ package final class TaskRun: Sendable {
         var isIDReused = false
         var hasTakenReceipt = false
         var passed = GateRecord()
-        /// The token of its rate limit, which goes back if a later gate stops it.
-        var rateToken: RateLimits.Limit?
+        /// Its token and its charge, which go back if a later gate stops it.
+        var permit: Permit?
         /// Whether it has expired while it waited for the confirmation of its early acknowledgement.
         var hasExpired = false
         /// For a message that came without a token: the name that it had before, or has been given here.

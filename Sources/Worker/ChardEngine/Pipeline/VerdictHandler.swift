@@ -10,13 +10,11 @@ struct VerdictHandler: EngineComponent {
     let refusals: RefusalHandler
     let postponement: Postponement
     let lines: WaitingLines
-    private var parking: Parking { lines.parking }
     var resources: EngineResources { runs.resources }
     private var release: HoldReleaser { runs.release }
 
     /// For a message that names no task of this worker, or whose connection is gone.
     func handle(_ delivery: Delivery, _ holds: Holds?, refusal: Admission.Refusal?) async {
-        parking.releasePlace(of: delivery)
         if let refusal { await refusals.refuse(delivery, refusal, run: nil) }
         release.release(delivery, holds)
     }
@@ -25,7 +23,7 @@ struct VerdictHandler: EngineComponent {
         // Shutdown waits for messages that have no slot any more and are not acknowledged yet.
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
-        if let token = run.state.withLock({ $0.rateToken.take() }) { lines.refund(token, in: run.delivery.lane) }
+        if let permit = run.state.withLock({ $0.permit.take() }) { lines.permits.giveBack(permit, in: run.delivery.lane) }
         await handleWithSlots(run, verdict)
         // A partition's next message must not start while this one waits.
         var keepsPlace = false
@@ -35,9 +33,8 @@ struct VerdictHandler: EngineComponent {
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }
         switch wait {
-        case .here(let time) where run.delivery.turn == nil:
-            let sleep = postponement.hold(run, for: time, rank: keepsPlace ? .first : .queued)
-            if keepsPlace { lines.partitions.noteSleep(sleep, of: run.delivery.lane) }
+        case .here(let time) where run.delivery.turn?.isFetched != true:
+            postponement.hold(run, for: time, rank: keepsPlace ? .first : .queued)
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
             await postponement.delayInBroker(run, adding: headers, for: time, isFine: true)
@@ -48,18 +45,17 @@ struct VerdictHandler: EngineComponent {
 
     /// The steps that must be done before the next task may have this one's slots.
     private func handleWithSlots(_ run: TaskRun, _ verdict: Verdict) async {
-        if case .wait(.inLine(let line)) = verdict {
-            _ = await release.settle(run, as: .waiting)
-            return lines.join(run, line)
-        }
-        parking.releasePlace(of: run.delivery)
         switch verdict {
+        case .wait(.inLine(let needs, let refusal)):
+            _ = await release.settle(run, as: .waiting)
+            lines.join(run, needs, refusal)
         case .wait(.until(let eta)):
             _ = await release.settle(
                 run,
                 as: .postponed(for: .microseconds(eta.microsecondsSince1970 - clock.wallTime))
             )
-        case .wait(.here(let time)): if let turn = run.delivery.turn { lines.putBack(run, turn.key, for: time) }
+        case .wait(.here(let time)):
+            if let turn = run.delivery.turn, turn.isFetched { lines.putBack(run, turn.key, for: time) }
         case .pass, .abandon, .wait: break
         case .refuse(let refusal):
             await refusals.refuse(run.delivery, refusal, run: run)

@@ -24,7 +24,11 @@ package final class RunnerPool: TaskExecutor, Sendable {
     }
 
     private struct State {
-        var dispatch: PriorityDispatch
+        var scheduler: Scheduler
+        /// The scheduler's actions, which one thread at a time carries out.
+        var actions: [Scheduler.Action] = []
+        var isPerforming = false
+        var perform: (@Sendable (Scheduler.Action) -> Void)?
         var jobs: Deque<UnownedJob> = []
         var parked: [Runner] = []
         var runnerCount = 0
@@ -33,17 +37,26 @@ package final class RunnerPool: TaskExecutor, Sendable {
         var handedOutAtLastLook = 0
         var isStopped = false
         let now: @Sendable () -> MonotonicTime
-        var issueTicket: (@Sendable (_ lane: Int) -> Int?)?
 
-        var hasWork: Bool { !jobs.isEmpty || dispatch.hasNext }
+        var hasWork: Bool { !jobs.isEmpty || scheduler.dispatch.hasNext }
         var activeCount: Int { runnerCount - parked.count }
 
         mutating func nextDelivery() -> (entry: PriorityDispatch.Entry, lane: Int)? {
-            guard var next = dispatch.next(now: now) else { return nil }
-            if next.entry.rank != .call { next.entry.ticket = issueTicket?(next.lane) }
+            guard let next = scheduler.dispatch.next(now: now) else { return nil }
             handedOut += 1
             return next
         }
+
+        mutating func handle(_ event: Scheduler.Event) -> Scheduler.Step? {
+            var step: Scheduler.Step?
+            for action in scheduler.handle(event, now: now()) {
+                if case .proceed(let next) = action { step = next } else { actions.append(action) }
+            }
+            return step
+        }
+
+        /// Returns whether the caller must carry out the actions.
+        mutating func beginPerforming() -> Bool { !actions.isEmpty && !exchange(&isPerforming, with: true) }
     }
 
     /// A thread of the pool.
@@ -51,8 +64,8 @@ package final class RunnerPool: TaskExecutor, Sendable {
         let bell = DispatchSemaphore(value: 0)
     }
 
-    /// `issueTickets` and `announceWaiting` take the locks of the lane table, the flow state, the event sink and the key
-    /// ring under this one. Code that holds one of those must not call the pool, or resume a task that runs on it.
+    /// `announceWaiting` takes the locks of the lane table, the event sink and the key ring under this one. Code that holds
+    /// one of those must not call the pool, or resume a task that runs on it.
     private let state: Mutex<State>
     private let maxRunners: Atomic<Int>
     private let hasThreads: Bool
@@ -74,7 +87,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
     ) {
         self.hasThreads = hasThreads
         let dispatch = PriorityDispatch(lanes: lanes, totalSlots: totalSlots, kombuOrder: kombuOrder)
-        state = Mutex(State(dispatch: dispatch, now: now))
+        state = Mutex(State(scheduler: Scheduler(dispatch), now: now))
         self.maxRunners = Atomic(max(2, maxRunners))
     }
 
@@ -89,16 +102,55 @@ package final class RunnerPool: TaskExecutor, Sendable {
         hooks.withLock { $0 = Hooks(handle: handle, idle: idle) }
     }
 
-    /// Gives each delivery a ticket as it is taken out: only here are they still in their order. `issue` must not call the pool.
-    func issueTickets(_ issue: @escaping @Sendable (_ lane: Int) -> Int?) {
-        state.withLock { $0.issueTicket = issue }
+    // MARK: The scheduler
+
+    /// - Parameter perform: Carries out an action. It runs outside of the pool's lock, and must not block.
+    func connect(scheduler perform: @escaping @Sendable (Scheduler.Action) -> Void) {
+        state.withLock { $0.perform = perform }
+    }
+
+    /// Returns the next step, if the event is about a turn that keeps its slot.
+    @discardableResult
+    func send(_ event: Scheduler.Event) -> Scheduler.Step? {
+        var step: Scheduler.Step?
+        schedule { step = $0.handle(event) }
+        return step
+    }
+
+    func read<Value: Sendable>(_ value: (Scheduler) -> Value) -> Value { state.withLock { value($0.scheduler) } }
+
+    /// For a change that has a result.
+    func change<Value: Sendable>(_ body: (inout Scheduler) -> Value) -> Value {
+        var value: Value?
+        schedule { state in
+            state.scheduler.now = state.now()
+            value = body(&state.scheduler)
+            _ = state.handle(.deadline)
+        }
+        return value!
+    }
+
+    private func schedule(_ change: (inout State) -> Void) {
+        var isPerformer = false
+        wakeOne { state in
+            change(&state)
+            isPerformer = state.beginPerforming()
+        }
+        while isPerformer {
+            let (actions, perform) = state.withLock { state in
+                state.isPerforming = !state.actions.isEmpty
+                return (exchange(&state.actions, with: []), state.perform)
+            }
+            for action in actions { perform?(action) }
+            isPerformer = !actions.isEmpty
+        }
     }
 
     // MARK: From the connection
 
     /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
     func push(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = [], at time: MonotonicTime? = nil) {
-        wakeOne { state in
+        schedule { state in
             for index in batch.deliveries.indices where except.isEmpty || !except.contains(index) {
                 guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel), lane < lanes.count else {
                     continue
@@ -107,78 +159,57 @@ package final class RunnerPool: TaskExecutor, Sendable {
                 let epoch = lanes[lane].epoch.load(ordering: .relaxed)
                 var entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: time)
                 entry.isForFreeSlot = lanes[lane].narrowWindow.load(ordering: .relaxed) > 0
-                if lanes[lane].isDue(batch, index), !state.dispatch.isContested(lane: lane) { entry.rank = .due }
-                state.dispatch.add(entry, lane: lane)
+                if lanes[lane].isDue(batch, index) { entry.rank = .due }
+                state.scheduler.dispatch.add(entry, lane: lane)
             }
+            if state.scheduler.watchesDeliveries { _ = state.handle(.delivered) }
         }
     }
 
     /// Puts one delivery (back) among those that wait.
     func push(_ entry: PriorityDispatch.Entry, lane: Int) {
-        wakeOne { $0.dispatch.add(entry, lane: lane) }
-    }
-
-    /// Takes out what has not started, of one lane or of all.
-    package func removeWaiting(lane: Int?) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
-        state.withLock { $0.dispatch.removeWaiting(lane: lane) }
-    }
-
-    func load(lane: Int) -> PriorityDispatch.LaneLoad { state.withLock { $0.dispatch.load(lane: lane) } }
-    func mayKeepSlot(for turn: Turn) -> Bool { state.withLock { $0.dispatch.mayKeepSlot(for: turn) } }
-    func calls(lane: Int) -> Int { state.withLock { $0.dispatch.calls(lane: lane) } }
-    func hasSlotsForAll(lane: Int) -> Bool { state.withLock { $0.dispatch.hasSlotsForAll(lane: lane) } }
-
-    func charge(_ contest: PriorityDispatch.Entry.Contest, lane: Int) {
-        state.withLock { state in state.dispatch.charge(contest, lane: lane, now: state.now()) }
-    }
-
-    func setContested(_ isContested: Bool, lane: Int) { state.withLock { $0.dispatch.setContested(isContested, lane: lane) } }
-    func first(of shares: [Share], lane: Int) -> Int? { state.withLock { $0.dispatch.first(of: shares, lane: lane, now: $0.now()) } }
-    func screenAgain(lane: Int) { state.withLock { $0.dispatch.screenAgain(lane: lane) } }
-
-    var oldestUnscreened: MonotonicTime? { state.withLock(\.dispatch.oldestUnscreened) }
-
-    func takeUnscreened(_ limit: Int, receivedBy time: MonotonicTime) -> (Int, first: Int, [PriorityDispatch.Candidate])? {
-        state.withLock { $0.dispatch.takeUnscreened(limit, receivedBy: time) }
-    }
-
-    /// - Parameter ordered: Those of `numbers` that need a ticket, so that none that a runner takes later overtakes them.
-    func finishScreening(
-        lane: Int,
-        removing numbers: Set<Int>,
-        ordered: [Int],
-        found: [Int: PriorityDispatch.Finding]
-    ) -> [Int: PriorityDispatch.Entry] {
-        state.withLock { state in
-            var removed = state.dispatch.finishScreening(lane: lane, removing: numbers, found: found)
-            for number in ordered { removed[number]?.ticket = state.issueTicket?(lane) }
-            return removed
+        schedule { state in
+            state.scheduler.dispatch.add(entry, lane: lane)
+            if state.scheduler.watchesDeliveries { _ = state.handle(.delivered) }
         }
     }
 
-    func excludeFromScreening(lane: Int) { state.withLock { $0.dispatch.excludeFromScreening(lane: lane) } }
+    /// Takes out what has not started, of one lane or of all.
+    ///
+    /// - Parameter isAll: Whether to include the messages that wait for a limit.
+    package func removeWaiting(lane: Int?, isAll: Bool = false) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
+        change { $0.removeWaiting(lane: lane, isAll: isAll) }
+    }
+
+    func load(lane: Int) -> PriorityDispatch.LaneLoad { state.withLock { $0.scheduler.load(lane: lane) } }
+
+    func charge(_ contest: PriorityDispatch.Entry.Contest, lane: Int) {
+        state.withLock { state in state.scheduler.dispatch.charge(contest, lane: lane, now: state.now()) }
+    }
+
+    func excludeFromScreening(lane: Int) { state.withLock { $0.scheduler.dispatch.excludeFromScreening(lane: lane) } }
 
     /// See `PriorityDispatch.announceWaiting`. No runner takes a delivery meanwhile, so `tell` has the first word.
     func announceWaiting(limit: Int, _ tell: (inout PriorityDispatch.Entry, _ lane: Int) -> Void) {
-        state.withLock { $0.dispatch.announceWaiting(limit: limit, tell) }
+        state.withLock { $0.scheduler.dispatch.announceWaiting(limit: limit, tell) }
     }
 
     /// What has not started.
     package func waitingEntries(limit: Int) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
-        state.withLock { $0.dispatch.waitingEntries(limit: limit) }
+        state.withLock { $0.scheduler.entries(limit: limit) }
     }
 
     /// A task has ended; its slot is free.
     func finished(lane: Int) {
-        wakeOne { $0.dispatch.finished(lane: lane) }
+        wakeOne { $0.scheduler.dispatch.finished(lane: lane) }
     }
 
     /// A delivery that had given its slot back takes one again, even if there is none.
     func resumed(lane: Int) {
-        state.withLock { $0.dispatch.resumed(lane: lane) }
+        state.withLock { $0.scheduler.dispatch.resumed(lane: lane) }
     }
 
-    func setBlocked(_ isBlocked: Bool, lane: Int) { wakeOne { $0.dispatch.setBlocked(isBlocked, lane: lane) } }
+    func setBlocked(_ isBlocked: Bool, lane: Int) { wakeOne { $0.scheduler.dispatch.setBlocked(isBlocked, lane: lane) } }
 
     /// Adds a runner if work waits and nothing was handed out since the last look. To be called every few milliseconds
     /// while anything is in flight.
@@ -202,7 +233,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
 
     /// Makes room for the deliveries of one queue more; its number is the next one.
     func addLane(priority: Int, slots: Int) {
-        state.withLock { $0.dispatch.addLane(priority: priority, slots: slots) }
+        state.withLock { $0.scheduler.dispatch.addLane(priority: priority, slots: slots) }
         allowRunners(forSlots: slots)
     }
 
@@ -210,8 +241,8 @@ package final class RunnerPool: TaskExecutor, Sendable {
     func setSlots(_ slots: [Int], total: Int?) {
         allowRunners(forSlots: 0, atLeast: slots.reduce(0, +))
         wakeOne { state in
-            for (lane, count) in slots.enumerated() { state.dispatch.setSlots(count, lane: lane) }
-            state.dispatch.setTotalSlots(total ?? .max)
+            for (lane, count) in slots.enumerated() { state.scheduler.dispatch.setSlots(count, lane: lane) }
+            state.scheduler.dispatch.setTotalSlots(total ?? .max)
         }
         relieve()
     }
@@ -227,17 +258,17 @@ package final class RunnerPool: TaskExecutor, Sendable {
     /// Deliveries that wait and that run, threads in all and those at work, and suspended tasks that could go on.
     package var counts: (waiting: Int, running: Int, threads: Int, active: Int, jobs: Int) {
         state.withLock {
-            ($0.dispatch.waitingCount, $0.dispatch.runningCount, $0.runnerCount, $0.activeCount, $0.jobs.count)
+            ($0.scheduler.waitingCount, $0.scheduler.dispatch.runningCount, $0.runnerCount, $0.activeCount, $0.jobs.count)
         }
     }
 
-    func waiting(lane: Int) -> Int { state.withLock { $0.dispatch.waiting(lane: lane) } }
-    package func running(lane: Int) -> Int { state.withLock { $0.dispatch.running(lane: lane) } }
+    package func running(lane: Int) -> Int { state.withLock { $0.scheduler.dispatch.running(lane: lane) } }
 
     /// Lets the threads end once they have nothing to do, and lets go of what `connect` was given.
     package func stop() {
         // Released outside the lock, because the deinit of what they hold may call `stop` again.
         _ = hooks.withLock { $0.take() }
+        _ = state.withLock { $0.perform.take() }
         let runners = state.withLock { state in
             state.isStopped = true
             defer { state.parked = [] }

@@ -11,9 +11,9 @@ struct HoldStoreTests {
     @Test(arguments: StoreUnderTest.available) func aFreeSlotGoesToTheFirstInLine(kind: StoreUnderTest) async throws {
         try await kind.use { (store, _, queue) async throws in
             let line = FlowLine.limit(task: queue, key: "")
-            func take(_ token: String, isFirst: Bool = false, reserved: String? = nil) async throws -> SlotAcquisition {
+            func take(_ token: String, isFirst: Bool = false) async throws -> SlotAcquisition {
                 var request = SlotRequest(token: token, line: line, queue: queue, limit: 1)
-                (request.isFirst, request.reserved) = (isFirst, reserved)
+                request.isFirst = isFirst
                 return try await store.take(request)
             }
             #expect(try await take("a") == .unknown)
@@ -25,9 +25,6 @@ struct HoldStoreTests {
             #expect(try await store.free("a", line, of: queue) == holdingQueue)
             #expect(try await take("newcomer") == .behind(holdingQueue))
             #expect(try await take("b", isFirst: true) == .taken)
-            // An earlier release reserves a slot under a token of its own.
-            #expect(try await take("c", isFirst: true, reserved: "b") == .taken)
-            #expect(try await take("copy of c", isFirst: true, reserved: "b") == .full)
         }
     }
 
@@ -238,7 +235,7 @@ struct HoldStoreTests {
             case 0:
                 var request = SlotRequest(token: who, line: line, queue: queue, limit: limit)
                 // The turns of two queues depend on the time.
-                (request.isFirst, request.reserved) = (pick(true, false), pick(nil, other))
+                request.isFirst = pick(true, false)
                 request.queue = name + "q"
                 reply = try await store.take(request)
             case 1: reply = try await store.free(who, line, of: queue) ?? -1

@@ -16,11 +16,11 @@ struct LockOrderTests {
         RunnerPool(lanes: [(priority: 5, slots: 1)], totalSlots: nil, maxRunners: 2, hasThreads: false)
     }
 
-    /// As when a worker with a concurrency limit starts beside a backlog and is assigned a partition.
-    @Test func aQueueIsAddedWhileARunnerTakesADelivery() async throws {
+    /// As when a worker starts beside a backlog and is assigned a partition.
+    @Test func aQueueIsAddedWhileAMessageIsAnnounced() async throws {
         let (pool, lanes, done) = (Self.pool(), LaneTable([Self.lane(0, "first")]), Tally<String>())
         pool.connect(handle: { _, _, _, _ in }, idle: {})
-        pool.issueTickets { index in
+        let tell: @Sendable (Int) -> Void = { index in
             let isAdding = DispatchSemaphore(value: 0)
             Thread.detachNewThread {
                 let added = lanes.lane(of: "second") { index in
@@ -32,11 +32,10 @@ struct LockOrderTests {
             }
             isAdding.wait()
             done.add(lanes[index].queue.name)
-            return nil
         }
         let batch = DeliveryBatch(bytes: [], deliveries: [])
         pool.push(PriorityDispatch.Entry(batch: batch, index: 0, epoch: 1), lane: 0)
-        Thread.detachNewThread { _ = pool.step() }
+        Thread.detachNewThread { for _ in 0..<2 { pool.announceWaiting(limit: 1) { tell($1) } } }
         #expect(try await done.wait(for: 2) == ["first", "second"])
     }
 

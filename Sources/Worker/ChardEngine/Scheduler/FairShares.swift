@@ -7,9 +7,9 @@ import ChardIO
 /// fair over all of them, without a request to Redis. Times are seconds.
 struct FairShares {
     /// The lower one goes first.
-    struct Standing: Comparable {
-        fileprivate var rank: Int
-        fileprivate var usage: Double
+    private struct Standing: Comparable {
+        var rank: Int
+        var usage: Double
 
         static func < (a: Self, b: Self) -> Bool { (b.rank, a.usage) < (a.rank, b.usage) }
     }
@@ -36,13 +36,20 @@ struct FairShares {
     private var level = 0.0
     private var nextSweep = 0.0
 
-    func standing(of share: Share, ignoringRank: Bool = false, at now: MonotonicTime) -> Standing {
+    /// The index of the share that goes next. Of equal ones, that is the first.
+    func first(of shares: [Share], at now: MonotonicTime) -> Int? {
+        guard shares.count > 1 else { return shares.indices.first }
+        let standings = shares.map { standing(of: $0, at: now) }
+        return standings.indices.min { standings[$0] < standings[$1] }
+    }
+
+    private func standing(of share: Share, at now: MonotonicTime) -> Standing {
         var usage = level
         if var account = accounts[share.key] {
             account.advance(to: now.seconds)
             usage = max(account.usage, level - Self.longestLag) + account.rate * Self.startCost
         }
-        return Standing(rank: ignoringRank ? 0 : share.rank ?? .max, usage: usage)
+        return Standing(rank: share.rank ?? .max, usage: usage)
     }
 
     /// The share has won a slot.
@@ -56,7 +63,7 @@ struct FairShares {
 
     /// - Parameters:
     ///   - unused: The part of its time in the slot in which no task ran.
-    ///   - waiting: The messages and calls that wait in the lane.
+    ///   - waiting: The messages and turns that wait in the lane.
     mutating func end(_ share: Share, unused: Duration, waiting: Int, at now: MonotonicTime) {
         guard var account = accounts[share.key] else { return }
         account.advance(to: now.seconds)

@@ -1,4 +1,4 @@
-/// Whom a message or a call works for, when it competes for a slot.
+/// Whom a turn works for, when it competes for a slot.
 final class Share: Sendable {
     /// For all tasks of a queue that have no fairness, which compete as one more key.
     static let others = "\t"

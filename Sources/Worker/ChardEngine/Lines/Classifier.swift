@@ -1,0 +1,55 @@
+import CeleryProtocol
+import ChardIO
+import Synchronization
+
+/// Turns the rules of a task and the arguments of a message into its `Needs`.
+struct Classifier: Sendable {
+    let keys: FlowKeys
+    let rates: RateLimits
+    let pool: WorkerPool
+
+    @inline(__always)
+    func applies(to run: TaskRun) -> Bool { run.holds?.rules.hasLine == true || rates.limit(of: run.known) != nil }
+
+    /// Nil for a message that needs only a slot of the worker.
+    func needs(of run: TaskRun) async throws -> Result<Needs?, CostProblem> {
+        let (lane, rules, rate) = (run.delivery.lane, run.holds?.rules, rates.limit(of: run.known))
+        guard let line = try await line(of: run, rate: rate) else { return .success(nil) }
+        let fairKey = line.keyed?.fair
+        if fairKey != nil { pool.noteFairness(in: lane) }
+        let limit = rules?.concurrency?.limit
+        let perSecond = rate.map { Int(1_000_000_000 / max(1, $0.rate.interval)) + 1 }
+        return try await keys.cost(of: run).map { cost in
+            Needs(
+                line,
+                cost: cost,
+                limit: limit,
+                burst: min(limit ?? .max, perSecond ?? .max),
+                weight: fairKey.flatMap { rules?.fair?.weight(of: $0) } ?? 1,
+                rank: rank(of: run),
+                waitsInWindow: lane.waitsInWindow(line)
+            )
+        }
+    }
+
+    private func line(of run: TaskRun, rate: RateLimits.Limit?) async throws -> FlowLine? {
+        if let rules = run.holds?.rules, rules.isKeyed {
+            let line = try await keys.keyedLine(of: run, rules, hasRateLimit: rate != nil)
+            return line.task != nil || line.fair != nil && run.delivery.lane.isShared ? .keyed(line) : nil
+        }
+        if let rule = run.holds?.rules.concurrency { return try await keys.line(of: run, rule) }
+        guard let rate else { return nil }
+        // Due tasks have a line of their own, which may always be parked. They would otherwise block other due tasks.
+        let isFromQueue = run.delivery.frame.origin == .queue && !run.delivery.isTurn
+        return .rate(task: rate.task, isDue: run.message.eta != nil && (run.known.rules.parksForRate || !isFromQueue))
+    }
+
+    private func rank(of run: TaskRun) -> Int? {
+        PriorityScale(run.delivery.lane.queue, pool.configuration.broker).rank(run.delivery.batch, run.delivery.index)
+    }
+}
+
+extension FlowRules {
+    /// Whether its tasks may have to wait in a line.
+    var hasLine: Bool { concurrency != nil || isKeyed }
+}

@@ -1,0 +1,116 @@
+import ChardIO
+import Logging
+import Synchronization
+
+/// Carries out the actions of the `Scheduler`, one at a time and in their order. None of them blocks.
+final class SchedulerDriver: Sendable {
+    private let intake: Intake
+    private let screening: Screening
+    private let parking: Parking
+    private let timer = Mutex<Task<Void, Never>?>(nil)
+    private let hasWarnedOfFullWindow = Atomic(false)
+
+    init(_ intake: Intake, _ screening: Screening, _ parking: Parking) {
+        self.intake = intake
+        self.screening = screening
+        self.parking = parking
+    }
+
+    deinit { timer.withLock { $0?.cancel() } }
+
+    private var lines: WaitingLines { intake.parts.lines }
+    private var pool: WorkerPool { intake.parts.pool }
+    private var broker: ConsumerHandle { intake.parts.broker }
+    private var flow: FlowState { intake.parts.flow }
+    private var clock: any EngineClock { intake.clock }
+
+    func perform(_ action: Scheduler.Action) {
+        switch action {
+        case .proceed: break
+        // The runner that has screened a message can start it, without waking another thread.
+        case .screen: Task(executorPreference: pool.runners) { [screening] in await screening.run() }
+        case .turnAway(let entry, let lane):
+            broker.inBackground(clock) { [intake] in await intake.handleWithoutSlot(entry, lane: lane) }
+        case .park(let entries, let key): parking.park(entries, in: key)
+        case .requeue(let entries, let lane):
+            for entry in entries { broker.giveBack(Delivery(entry, lane: pool.lanes[lane])) }
+        case .fetchAhead(let fetch):
+            broker.inBackground(clock) { [self] in
+                lines.add(.fetched(fetch, await lines.result(of: fetch)), to: pool.lanes[fetch.key.lane])
+            }
+        case .count(let fetch, let strangers): broker.inBackground(clock) { await self.count(fetch, strangers) }
+        case .close(let key, let holdingQueue, let isShared):
+            lines.listing.keep(newest: 0, of: key)
+            broker.inBackground(clock) { await self.close(key, holdingQueue, isShared: isShared) }
+        case .free(let slot, let lane):
+            slot.fate.isFreed.store(true, ordering: .releasing)
+            broker.inBackground(clock) { await self.free(slot, in: self.pool.lanes[lane]) }
+        case .changePrefetch(let count, let lane): pool.keeps(count, pool.lanes[lane])
+        case .changeHeld(let count, let inWindow, let lane):
+            pool.heldCount.add(count, ordering: .relaxed)
+            pool.lanes[lane].rateLimitedCount.add(inWindow, ordering: .relaxed)
+            if inWindow > 0 { noteWaitInWindow(of: pool.lanes[lane]) }
+        case .wake(let time): setTimer(to: time)
+        }
+    }
+
+    private func setTimer(to time: MonotonicTime) {
+        let new = clock.spawn { [clock, runners = pool.runners] in
+            while clock.now < time {
+                guard (try? await clock.sleep(for: .nanoseconds(time.nanoseconds(since: clock.now)))) != nil else {
+                    return
+                }
+            }
+            runners.send(.deadline)
+        }
+        timer.withLock { exchange(&$0, with: new) }?.cancel()
+    }
+
+    private func free(_ slot: Holds.Slot, in lane: Lane) async {
+        var holdingQueue: Int?
+        do {
+            holdingQueue = try await flow.store?.free(slot.token, slot.line, of: lane.queue.name)
+        } catch {
+            lines.permits.troubles.note("freeing a concurrency slot", error, isBypassed: true)
+        }
+        pool.runners.send(.freed(slot, lane: lane.index, holdingQueue: holdingQueue, lines.facts(of: lane)))
+    }
+
+    private func count(_ fetch: Scheduler.Fetch, _ strangers: Int) async {
+        let queue = pool.lanes[fetch.key.lane].queue.name
+        guard let count = try? await flow.holdingQueues.count(fetch.holdingQueue, of: queue), strangers > count else {
+            return
+        }
+        pool.runners.send(.emptied(fetch))
+    }
+
+    private func close(_ key: LineKey, _ holdingQueue: Int, isShared: Bool) async {
+        let queue = pool.lanes[key.lane].queue.name
+        do {
+            // A message may have arrived before the line was closed. A later one opens it again itself.
+            guard try await flow.lines.left(holdingQueue, key.line, of: queue), !isShared,
+                try await flow.holdingQueues.count(holdingQueue, of: queue) ?? 0 > 0
+            else { return }
+            try await flow.lines.parked(in: holdingQueue, key.line, of: queue, isHeld: false)
+        } catch {
+            lines.permits.troubles.note("closing a holding queue", error, isBypassed: true)
+        }
+    }
+
+    private func noteWaitInWindow(of lane: Lane) {
+        // The consumer makes room for other tasks, and shares these with other workers.
+        broker.waker.wake()
+        guard lane.prefetch > 0, !hasWarnedOfFullWindow.load(ordering: .relaxed) else { return }
+        let sharing = pool.sharesPrefetch(lane) ? pool.lanes.all.filter(pool.sharesPrefetch) : [lane]
+        let count = sharing.reduce(0) { $0 + $1.rateLimitedCount.load(ordering: .relaxed) }
+        guard count >= lane.prefetch, let task = pool.runners.read({ $0.taskInWindow(lane: lane.index) }) else { return }
+        hasWarnedOfFullWindow.store(true, ordering: .relaxed)
+        intake.logger.warning(
+            """
+            tasks that wait for their rate_limit fill the prefetch window, so other tasks wait behind them, as under \
+            Celery; to let them wait in a queue of their own, give task \(task) the option \
+            chard={"rate_limit_scope": "worker"}
+            """
+        )
+    }
+}

@@ -1,0 +1,87 @@
+import ChardIO
+import DequeModule
+
+/// The messages that have not started, wherever they wait in memory.
+extension Scheduler {
+    /// Those that wait for a slot of the worker, or turns if there are more of these.
+    var waitingCount: Int { dispatch.waitingCount + (readyCount == 0 ? 0 : max(0, readyCount - dispatch.turnCount)) }
+
+    func load(lane: Int) -> PriorityDispatch.LaneLoad {
+        var load = dispatch.load(lane: lane)
+        load.waiting += lanes[lane]?.counts.forSlot ?? 0
+        return load
+    }
+
+    func entries(limit: Int) -> [(entry: Entry, lane: Int)] {
+        var entries = dispatch.waitingEntries(limit: limit)
+        for key in keys() where entries.count < limit {
+            guard let line = lines[key] else { continue }
+            entries += (line.fetched + line.held).prefix(limit - entries.count).map { ($0, key.lane) }
+        }
+        return entries
+    }
+
+    /// Takes out the messages of one lane or of all, in their order.
+    ///
+    /// - Parameter isAll: False leaves those that wait for a limit, and fetched ones.
+    mutating func removeWaiting(lane: Int?, isAll: Bool) -> [(entry: Entry, lane: Int)] {
+        var removed = dispatch.removeWaiting(lane: lane)
+        guard !lines.isEmpty || !resources.isEmpty else { return removed }
+        for key in keys(in: lane) where isAll || lines[key]?.isLimited == false {
+            var line = take(key)
+            let entries = isAll ? removeMessages(of: &line) : Array(exchange(&line.held, with: []))
+            removed += entries.map { ($0, key.lane) }
+            if isAll { line.keepsSlotUntil = now }
+            settle(line)
+        }
+        if isAll, lane == nil { for name in resourceNames { freeSpares(of: name) } }
+        return removed.sorted { ($0.lane, $0.entry.number) < ($1.lane, $1.entry.number) }
+    }
+
+    /// Takes the newest messages out of each line that waits in the lane's window.
+    mutating func removeFromWindow(lane: Int, keeping part: Double) -> [Entry] {
+        var removed: [Entry] = []
+        for key in keys(in: lane) where lines[key]?.counts.inWindow ?? 0 > 0 {
+            var line = take(key)
+            let leaving = line.held.count - Int((Double(line.held.count) * part).rounded(.up))
+            removed += line.held.suffix(leaving)
+            line.held.removeLast(leaving)
+            settle(line)
+        }
+        return removed
+    }
+
+    /// The name of a task that waits in the lane's window.
+    func taskInWindow(lane: Int) -> String? {
+        for key in keys(in: lane) where lines[key]?.counts.inWindow ?? 0 > 0 {
+            if case .rate(let task, _) = key.line { return task }
+        }
+        return nil
+    }
+
+    func removeMessages(of line: inout Line) -> [Entry] { removeFetched(of: &line) + exchange(&line.held, with: []) }
+
+    /// The lines of which this worker has a fetched message, and where that would return to.
+    var linesWithFetched: [(key: LineKey, holdingQueue: Int)] {
+        keys().compactMap { key in
+            lines[key].flatMap { $0.fetchedRunning + $0.fetched.count > 0 ? (key, $0.source) : nil }
+        }
+    }
+
+    /// The holding queues of the lane's fair lines that no limit holds up.
+    func fairBacklog(lane: Int) -> [Int] {
+        keys(in: lane).compactMap { key in
+            guard let line = lines[key], line.isFair else { return nil }
+            if case .waiting = line.state { return nil }
+            return line.holdingQueue
+        }
+    }
+
+    /// The rate limits and concurrency limits that hold up a line with a key.
+    var exhaustedLimits: [FlowLine] {
+        resourceNames.filter { name in
+            guard name.keyed == nil, !name.isPause, let resource = resources[name] else { return false }
+            return resource.waiters.contains { $0.key.line.keyed != nil }
+        }
+    }
+}

@@ -1,0 +1,216 @@
+import ChardIO
+import DequeModule
+
+/// Decides which task starts next. It is pure: it has no lock, task or clock.
+///
+/// A message without needs waits only in `dispatch`, for a slot of the worker. Any other joins its `Line`. A line either
+/// waits for a `Resource`, or has a `Turn` in `dispatch`. A turn that gets a slot asks for a permit, and then starts the
+/// line's first message. A line that cannot move is parked in the broker, so that the worker can read past it.
+///
+/// No future time is booked, so new workers, new limits and purges simply take effect.
+struct Scheduler {
+    typealias Entry = PriorityDispatch.Entry
+
+    struct LaneState {
+        var facts = LaneFacts()
+        var counts = Line.Counts()
+        /// Its lines make no turn before this time, unless it is opened.
+        var closedUntil = MonotonicTime(nanoseconds: 0)
+        /// The lines with messages in memory that may have to be parked.
+        var parkable: Set<LineKey> = []
+        /// Set while there are such lines, or messages are being parked.
+        var backlog: Backlog?
+    }
+
+    var dispatch: PriorityDispatch
+    var lines: [LineKey: Line] = [:]
+    var resources: [FlowLine: Resource] = [:]
+    var lanes: [Int: LaneState] = [:]
+    var deadlines = Deadlines()
+    var screening = ScreeningState()
+    /// The turns whose slots stay free for their lines.
+    var keptSlots: [Turn] = []
+    /// After a failure, nothing is parked before this time.
+    var parksAgainAt = MonotonicTime(nanoseconds: 0)
+    /// The messages in lines that wait only for a slot.
+    private(set) var readyCount = 0
+
+    /// The caller sets it before any change but `handle`.
+    var now = MonotonicTime(nanoseconds: 0)
+    var actions: [Action] = []
+    /// The resources whose waiters may be able to move.
+    var toWake: Deque<FlowLine> = []
+
+    private var counter = 0
+    private var timer = MonotonicTime.distantFuture
+
+    init(_ dispatch: PriorityDispatch) { self.dispatch = dispatch }
+
+    /// False for a worker without rules, which need not send `delivered`.
+    var watchesDeliveries: Bool { screening.isRequired || !keptSlots.isEmpty }
+
+    mutating func handle(_ event: Event, now: MonotonicTime) -> [Action] {
+        self.now = now
+        apply(event)
+        while let resource = toWake.popFirst() { wakeWaiters(of: resource) }
+        releaseKeptSlots()
+        startScreeningIfDue()
+        if let next = deadlines.next, next < timer {
+            timer = next
+            actions.append(.wake(at: next))
+        }
+        return exchange(&actions, with: [])
+    }
+
+    private mutating func apply(_ event: Event) {
+        switch event {
+        case .delivered: break
+        case .screened(let batch, let findings, let facts):
+            lanes[batch.lane, default: LaneState()].facts = facts
+            finishScreening(batch, findings)
+        case .arrived(let entry, let lane, let facts):
+            lanes[lane, default: LaneState()].facts = facts
+            join([entry], lane: lane)
+        case .putBack(let entry, let key, let isFetched, let refusal, let facts):
+            lanes[key.lane, default: LaneState()].facts = facts
+            putBack(entry, key, isFetched: isFetched, refusal)
+        case .found(let key, let holdingQueue, let facts):
+            lanes[key.lane, default: LaneState()].facts = facts
+            found(key, in: holdingQueue)
+        case .slotTaken(let turn): begin(turn)
+        case .laneClosed(let turn): closeLane(of: turn)
+        case .granted(let request, let slot): grant(request, slot)
+        case .refused(let request, let refusal): refuse(request, refusal)
+        case .fetched(let fetch, let result): receive(result, of: fetch)
+        case .finished(let key, let wasFetched, let time): finish(key, wasFetched: wasFetched, after: time)
+        case .released(let slot, let lane): release(slot, lane: lane)
+        case .freed(let slot, let lane, let holdingQueue, let facts):
+            lanes[lane, default: LaneState()].facts = facts
+            freed(slot, lane: lane, holdingQueue: holdingQueue)
+        case .refunded(let resource): reopen(resource)
+        case .parked(let key, let count, let holdingQueue): parked(key, count: count, in: holdingQueue)
+        case .parkingFailed(let key, let entries): keepInMemory(entries, key)
+        case .emptied(let fetch): emptied(fetch, isShared: true)
+        case .rulesChanged(let lanes): changeRules(of: lanes)
+        case .laneOpened(let lane): openLane(lane)
+        case .deadline: passDeadlines()
+        }
+    }
+
+    private mutating func passDeadlines() {
+        if now >= timer { timer = .distantFuture }
+        while let subject = deadlines.takeDue(at: now) {
+            switch subject {
+            case .line(let key): if lines[key] != nil { settle(take(key)) }
+            case .resource(let resource): passDeadline(of: resource)
+            case .lane(let lane): reviewBacklog(of: lane)
+            }
+        }
+    }
+
+    /// Orders places, requests and lines.
+    mutating func sequence() -> Int {
+        counter += 1
+        return counter
+    }
+
+    func facts(of lane: Int) -> LaneFacts { lanes[lane]?.facts ?? LaneFacts() }
+
+    // MARK: Lines
+
+    /// Takes a line out to change it. `settle` puts it back.
+    mutating func take(_ key: LineKey) -> Line { lines.removeValue(forKey: key) ?? Line(key, number: sequence()) }
+
+    /// Does what follows from the state of a line, whatever has changed it.
+    mutating func settle(_ line: consuming Line) {
+        if line.isEmpty { reset(&line) }
+        if line.held.count > line.needs?.burst ?? .max { line.isLimited = true }
+        advance(&line)
+        recount(&line)
+        parkIfDue(&line)
+        recount(&line)
+        if let time = deadline(of: line) { deadlines.set(.line(line.key), to: time) }
+        if !line.isUnused(at: now) { lines[line.key] = line }
+    }
+
+    /// - Parameter entries: With their needs.
+    mutating func join(_ entries: [Entry], lane: Int) {
+        var rest = entries[...]
+        while let name = rest.first?.needs?.line {
+            var line = take(LineKey(lane: lane, line: name))
+            while rest.first?.needs?.line == name { line.hold(rest.removeFirst()) }
+            settle(line)
+        }
+    }
+
+    /// Lets the line wait for the first resource that is unavailable, or else for a slot of the worker.
+    private mutating func advance(_ line: inout Line) {
+        let lane = line.key.lane
+        guard line.state == .idle, line.wantsTurn(at: now), facts(of: lane).hasTurns, isOpen(lane) else { return }
+        line.catchesUpFrom = line.catchesUpFrom ?? now
+        if let resource = obstacle(of: line) { return addWaiter(&line, to: resource) }
+        line.state = .ready
+        let turn = Turn(line, scale: facts(of: lane).scale, at: now)
+        dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: lane)
+    }
+
+    private mutating func reset(_ line: inout Line) {
+        removeWaiter(&line)
+        line.isLimited = false
+        line.place = nil
+        line.catchesUpFrom = nil
+        line.rank = nil
+    }
+
+    private mutating func recount(_ line: inout Line) {
+        let (lane, new) = (line.key.lane, line.counts)
+        let old = exchange(&line.counted, with: new)
+        guard new.forSlot != old.forSlot || new.forLimit != old.forLimit else { return }
+        readyCount += new.forSlot - old.forSlot
+        lanes[lane, default: LaneState()].counts.forSlot += new.forSlot - old.forSlot
+        lanes[lane, default: LaneState()].counts.forLimit += new.forLimit - old.forLimit
+        if facts(of: lane).isOrdered, let counts = lanes[lane]?.counts {
+            dispatch.setHeldBack(counts.forSlot + counts.forLimit > 0, lane: lane)
+        }
+        guard new.forLimit != old.forLimit else { return }
+        actions.append(.changeHeld(by: new.forLimit - old.forLimit, inWindow: new.inWindow - old.inWindow, lane: lane))
+    }
+
+    private func deadline(of line: Line) -> MonotonicTime? {
+        let closedUntil = line.isEmpty ? nil : lanes[line.key.lane]?.closedUntil
+        return [line.retryAt, line.emptyUntil, line.keepsSlotUntil, closedUntil, expiry(ofFetchedIn: line)]
+            .compactMap(\.self).filter { $0 > now }.min()
+    }
+
+    /// Of one lane or of all, in a repeatable order.
+    func keys(in lane: Int? = nil) -> [LineKey] {
+        lines.values.filter { $0.key.lane == lane ?? $0.key.lane }.sorted { $0.number < $1.number }.map(\.key)
+    }
+
+    // MARK: Closed lanes
+
+    /// A lane that is closed is tried again after this time, in case nobody reports that it is open.
+    private static let closedTime = Duration.seconds(1)
+
+    func isOpen(_ lane: Int) -> Bool { now >= lanes[lane]?.closedUntil ?? now }
+
+    private mutating func closeLane(of turn: Turn) {
+        let lane = turn.key.lane
+        lanes[lane, default: LaneState()].closedUntil = now.advanced(by: Self.closedTime)
+        var line = take(turn.key)
+        line.state = .idle
+        line.catchesUpFrom = nil
+        // A partition's messages return together, when it is handed over.
+        if !facts(of: lane).isOrdered, case let entries = removeMessages(of: &line), !entries.isEmpty {
+            actions.append(.requeue(entries, lane: lane))
+        }
+        toWake += line.resources
+        settle(line)
+    }
+
+    private mutating func openLane(_ lane: Int) {
+        guard !isOpen(lane) else { return }
+        lanes[lane]?.closedUntil = now
+        for key in keys(in: lane) { settle(take(key)) }
+    }
+}
