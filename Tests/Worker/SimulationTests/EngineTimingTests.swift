@@ -78,8 +78,7 @@ struct EngineTimingTests {
         #expect(!log.contains { $0.contains("lost its lease") })
     }
 
-    /// Workers return parked tasks once a second. A task that arrives after the end does not wait for that.
-    @Test(arguments: [(5000, 4999, 5000), (5001, 5000, 6000), (5001, 5001, 5001)])
+    @Test(arguments: [(5000, 4999, 5000), (5001, 5000, 5001), (5001, 5001, 5001)])
     func aTimedPauseEndsAtItsTime(end: Int, arrival: Int, start: Int) async throws {
         let starts = try await VirtualClock.onThread {
             let world = try TimedWorld()

@@ -114,7 +114,7 @@ final class History {
     private func addWorker() throws { workers.append(try SimulatedWorker(workers.count, world)) }
 
     private func running(_ index: Int) -> SimulatedWorker {
-        workers.filter { if case .running = $0.phase { true } else { false } }[index]
+        workers.filter(\.isRunning)[index]
     }
 
     private func perform(_ event: Scenario.Event) throws {
@@ -145,6 +145,9 @@ final class History {
             try addWorker()
         case .addWorker: try addWorker()
         case .loseConnection(let index): running(index).loseConnection()
+        case .restartBroker: for worker in workers where worker.isRunning { worker.loseConnection() }
+        case .setLimit(let kind, let limit):
+            operate { try await FlowControl(client).set(Scenario.names[kind], to: "concurrency: {limit: \(limit), key: key}") }
         case .redisErrors(let time): world.redisFailsUntil.store(Int(clock.elapsed) + time, ordering: .relaxed)
         }
     }
@@ -203,4 +206,8 @@ final class History {
             operations.value.subtract(1, ordering: .relaxed)
         }
     }
+}
+
+extension SimulatedWorker {
+    fileprivate var isRunning: Bool { if case .running = phase { true } else { false } }
 }

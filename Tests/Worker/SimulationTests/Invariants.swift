@@ -23,7 +23,16 @@ struct Invariants {
     private var redelivers: Bool {
         has {
             switch $0 {
-            case .crash, .shutDown, .loseConnection: true
+            case .crash, .shutDown, .loseConnection, .restartBroker: true
+            default: false
+            }
+        }
+    }
+
+    private var losesConnections: Bool {
+        has {
+            switch $0 {
+            case .loseConnection, .restartBroker: true
             default: false
             }
         }
@@ -55,7 +64,8 @@ struct Invariants {
         let (call, rules) = (run.call, scenario.rules[run.call.kind])
         let others = ledger.runs.dropLast().filter { $0.call.kind == call.kind && $0.call.key == call.key }
         var problems: [String] = []
-        if let limit = rules.limit, others.count(where: \.isActive) >= limit {
+        let limits = scenario.limits(of: call.kind, at: run.start)
+        if others.count(where: { $0.isActive && $0.start >= limits.since }) >= limits.range.upperBound {
             problems.append("task \(call.number) exceeds the limit")
         }
         // The requests between a charge and its start take time here.
@@ -105,8 +115,7 @@ struct Invariants {
         problems += servers.results { $0.leasesInUse }.map { "still leased: \($0)" }
         // Another tool's purge, or a copy that ends before its twin, leaves a claim that blocks no worker, and that a
         // producer finds to be dead.
-        let toleratesWaiting =
-            ledger.purges.contains { !$0.isComplete } || has { if case .loseConnection = $0 { true } else { false } }
+        let toleratesWaiting = ledger.purges.contains { !$0.isComplete } || losesConnections
         problems += servers.holds { $0.held(at: servers.now) }.filter { !toleratesWaiting || !$0.hasPrefix("waiting") }
             .map { "still held: \($0)" }
         return problems

@@ -62,7 +62,11 @@ struct Scenario: Sendable {
         case shutDown(worker: Int)
         case addWorker
         case loseConnection(worker: Int)
+        /// Every worker loses its connection.
+        case restartBroker
         case redisErrors(time: Int)
+        /// `chard flow set`.
+        case setLimit(kind: Int, limit: Int)
     }
 
     /// Invariants differ between these, because a rule of one would excuse a fault of another.
@@ -91,7 +95,8 @@ struct Scenario: Sendable {
     private(set) var events: [(time: Int, event: Event)] = []
     private(set) var calls: [Call] = []
 
-    init(_ dice: Dice) {
+    /// - Parameter extra: For events that were added later, so that a seed keeps its other choices.
+    init(_ dice: Dice, extra: Dice) {
         let focus: Focus = dice.pick(.flow, .flow, .flow, .flow, .flow, .flow, .identity, .identity, .order, .waiting)
         self.focus = focus
         rules = Self.names.map { _ in
@@ -131,8 +136,24 @@ struct Scenario: Sendable {
             if case .redisErrors = event, exchange(&hasRedisErrors, with: true) { continue }
             events.append((dice.next() % (time + 400), event))
         }
+        if focus != .waiting, extra.chance(6) { events.append((extra.next() % (time + 400), .restartBroker)) }
+        if focus == .flow || focus == .waiting, !hasRedisErrors, extra.chance(15) {
+            events.append((extra.next() % (time + 400), .setLimit(kind: extra.pick(0, 0, 1), limit: extra.pick(1, 2, 3))))
+        }
         events.sort { $0.time < $1.time }
         for kind in rules.indices { (rules[kind].isThrottled, rules[kind].isFair) = (dice.chance(12), dice.chance(20)) }
+    }
+
+    /// The concurrency limits that a worker may apply at that time, and since when all of them count their tasks.
+    func limits(of kind: Int, at time: Double) -> (range: ClosedRange<Int>, since: Double) {
+        let old = rules[kind].limit ?? .max
+        for (start, event) in events where Double(start) <= time {
+            guard case .setLimit(kind, let new) = event else { continue }
+            // Workers read the rules once a second.
+            let known = Double(start) + 1050
+            return (time < known ? min(old, new)...max(old, new) : new...new, old == .max ? known : 0)
+        }
+        return (old...old, 0)
     }
 
     private mutating func call(_ dice: Dice) -> Call {

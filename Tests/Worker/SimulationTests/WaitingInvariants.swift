@@ -1,4 +1,4 @@
-/// No slot stays free while a task could start, and no task is moved again and again.
+/// No slot stays free while a task could start, a line keeps its order, and no task is moved again and again.
 struct WaitingInvariants {
     /// Workers look for other workers' lines once a second, and return prefetched tasks after a stall. In milliseconds.
     private static let longestIdleWait = 1250.0
@@ -16,12 +16,30 @@ struct WaitingInvariants {
 
     var problems: [String] {
         guard scenario.focus == .waiting, !losesConfirms else { return [] }
-        return scenario.calls.flatMap { call in [idleWait(of: call), moves(of: call)].compactMap(\.self) }
+        return scenario.calls.flatMap { call in [idleWait(of: call), moves(of: call), order(of: call)].compactMap(\.self) }
     }
 
     private func moves(of call: Scenario.Call) -> String? {
         let count = ledger.published[Ledger.Attempt(id: call.id, retries: 0)] ?? 0
         return count > Self.mostMoves ? "task \(call.number) was moved \(count) times" : nil
+    }
+
+    /// Only one worker keeps an order. Tasks that get their slots together may start in any.
+    private func order(of call: Scenario.Call) -> String? {
+        guard scenario.workers == 1, !ledger.runs.contains(where: { $0.worker > 0 }), let own = times(of: call),
+            !scenario.events.contains(where: { if case .addWorker = $0.event { true } else { false } })
+        else { return nil }
+        let passed = scenario.calls.first { other in
+            guard other.kind == call.kind, other.key == call.key, let times = times(of: other) else { return false }
+            return times.sent + 0.5 < own.sent && times.start > own.start + 0.5
+        }
+        return passed.map { "task \(call.number) starts before task \($0.number) of its line" }
+    }
+
+    /// Nil for a delayed task.
+    private func times(of call: Scenario.Call) -> (sent: Double, start: Double)? {
+        guard let submission = ledger.submissions[call.number], submission.single?.countdown == nil else { return nil }
+        return ledger.runs.first { $0.call.number == call.number }.map { (submission.time, $0.start) }
     }
 
     private func idleWait(of call: Scenario.Call) -> String? {
@@ -43,11 +61,8 @@ struct WaitingInvariants {
         let rules = scenario.rules[call.kind]
         // A task that starts between two samples has used the slot too.
         let active = ledger.runs.filter { $0.start <= time + Self.step && time < $0.end ?? .infinity }
-        if let limit = rules.limit,
-            active.count(where: { $0.call.kind == call.kind && $0.call.key == call.key }) >= limit
-        {
-            return false
-        }
+        let limit = scenario.limits(of: call.kind, at: time).range.lowerBound
+        if active.count(where: { $0.call.kind == call.kind && $0.call.key == call.key }) >= limit { return false }
         let charged = ledger.runs.filter { scenario.rules[$0.call.kind].isThrottled && $0.call.key == call.key }
         if rules.isThrottled, charged.count(where: { (time - 1050...time + Self.step).contains($0.start) }) >= 2 {
             return false

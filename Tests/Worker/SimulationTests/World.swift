@@ -23,7 +23,7 @@ final class World: Sendable {
 
     init(seed: Int, logger: Logger) {
         dice = Dice(seed: seed)
-        scenario = Scenario(dice)
+        scenario = Scenario(dice, extra: Dice(seed: ~seed))
         configuration = scenario.configuration
         let failsRedis = scenario.events.contains { if case .redisErrors = $0.event { true } else { false } }
         (losesConfirms, hasLeases) = (seed % 3 == 1 && !failsRedis, seed % 4 == 2)

@@ -22,7 +22,7 @@ struct LineGate: Gate {
         var permit = Permit()
         var refusal: Scheduler.Refusal?
         if !lines.hasTurns {
-            refusal = await acquireAlone(needs, &permit, in: run.delivery.lane)
+            refusal = await acquireAlone(needs, &permit, for: run.delivery)
         } else if let turn = run.delivery.turn, turn.key.line == needs.line {
             permit = turn.takePermit()
             // The turn did not know the cost of a parked message.
@@ -41,13 +41,14 @@ struct LineGate: Gate {
     }
 
     /// A test's task runs alone and at once, but keeps to its concurrency limit.
-    private func acquireAlone(_ needs: Needs, _ permit: inout Permit, in lane: Lane) async -> Scheduler.Refusal? {
+    private func acquireAlone(_ needs: Needs, _ permit: inout Permit, for delivery: Delivery) async -> Scheduler.Refusal? {
+        let lane = delivery.lane
         var line = needs.line
         if var keyed = line.keyed {
             keyed.throttle = nil
             line = .keyed(keyed)
         }
-        let request = Scheduler.Request(key: LineKey(lane: lane.index, line: line), isFirst: false)
+        let request = Scheduler.Request(key: LineKey(lane: lane.index, line: line), isFirst: delivery.isTurn)
         return await lines.permits.acquire(request, &permit, in: lane)
     }
 }

@@ -21,6 +21,7 @@ struct Permits: Sendable {
 
     /// An older charge is renewed before its task starts, or it would leave the throttle's window too early.
     private static let freshTime = Duration.milliseconds(5)
+    private static let day: Int64 = 86_400_000_000
     private static let afterError = Duration.milliseconds(500)
 
     let flow: FlowState
@@ -33,9 +34,7 @@ struct Permits: Sendable {
     /// Returns nil if the permit is complete. After a refusal, the caller gives back the rest.
     func acquire(_ request: Scheduler.Request, _ permit: inout Permit, in lane: Lane) async -> Refusal? {
         let line = request.key.line
-        if case .pause(let id) = line {
-            return flow.overrides.holds(pause: id, at: clock.wallTime) ? .wait(line, .seconds(1)) : nil
-        }
+        if case .pause(let id) = line { return rest(ofPause: id).map { .wait(line, $0) } }
         guard let known = line.task.flatMap({ lane.tasks[$0] }) else { return nil }
         if let limit = rates.limit(of: known) {
             if let wait = await rates.take(limit, waitingSince: request.catchesUpFrom) {
@@ -53,6 +52,15 @@ struct Permits: Sendable {
         // A worker's partitions take turns among themselves.
         if lane.isPartition { slotRequest.contender = flow.worker }
         return await take(slotRequest, &permit)
+    }
+
+    /// Nil if it is over. One without an end is lifted by a change of the rules.
+    private func rest(ofPause id: String) -> Duration? {
+        let now = clock.wallTime
+        let overrides = flow.overrides
+        guard overrides.holds(pause: id, at: now) else { return nil }
+        let end = overrides.pauses.first { $0.id == id }?.until?.microsecondsSince1970 ?? .max
+        return .microseconds(min(end, now + Self.day) - now)
     }
 
     /// Charges the line's throttle, or corrects the charge.

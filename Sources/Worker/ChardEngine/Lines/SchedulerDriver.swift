@@ -56,10 +56,9 @@ final class SchedulerDriver: Sendable {
 
     private func setTimer(to time: MonotonicTime) {
         let new = clock.spawn { [clock, runners = pool.runners] in
-            while clock.now < time {
-                guard (try? await clock.sleep(for: .nanoseconds(time.nanoseconds(since: clock.now)))) != nil else {
-                    return
-                }
+            // Rounded up, because a clock may count only microseconds.
+            while case let left = time.nanoseconds(since: clock.now), left > 0 {
+                guard (try? await clock.sleep(for: .microseconds(left / 1000 + min(1, left % 1000)))) != nil else { return }
             }
             runners.send(.deadline)
         }

@@ -75,8 +75,15 @@ struct WaitingLines: Sendable {
             entry.message = try? pool.context.decode(Delivery(entry, lane: lane))
             if let id = entry.message?.id { listing.remove(id) }
             let line = entry.message?.header(ParkedMessage.lineHeader)?.stringValue
-            return .message(entry, isStranger: line != fetch.key.line.text)
+            guard line == fetch.key.line.text else { return .message(entry, isStranger: true) }
+            return .message(entry, weight: entry.message.flatMap { weight(of: fetch.key, task: $0.task) })
         }
+    }
+
+    private func weight(of key: LineKey, task: String) -> Double? {
+        guard let customer = key.line.keyed?.fair else { return nil }
+        let own = pool.lanes[key.lane].task(named: task)?.rules.flow
+        return permits.flow.overrides.rules(of: task, own).fair?.weight(of: customer)
     }
 
     /// Gives back the permit of a turn, unless `LineGate` has handed it to the task.
@@ -88,6 +95,16 @@ struct WaitingLines: Sendable {
         let (wasFetched, start) = turn.state.withLock { ($0.isFetched, $0.start) }
         let time = Duration.nanoseconds(clock.now.nanoseconds(since: start))
         pool.runners.send(.finished(turn.key, wasFetched: wasFetched, after: time))
+    }
+
+    /// A requeued message returns to its holding queue, whose line another worker may have closed meanwhile.
+    func keepOpen(for run: TaskRun) {
+        guard let number = run.delivery.holdingQueue.map(Int.init) else { return }
+        let line = run.message.header(ParkedMessage.lineHeader)?.stringValue.flatMap(FlowLine.init) ?? .stray(number)
+        broker.inBackground(clock) { [flow = permits.flow] in
+            // Otherwise the search of closed holding queues finds it later.
+            try? await flow.lines.parked(in: number, line, of: run.delivery.lane.queue.name, isHeld: true)
+        }
     }
 
     // MARK: Joining

@@ -18,6 +18,8 @@ package struct Delivery: Sendable {
     let isAnnounced: Bool
     /// Its place in the order of its lane.
     let number: Int
+    /// The one that it was fetched from.
+    let holdingQueue: Int32?
     let receivedAt: MonotonicTime?
     /// The lease that takes the broker's place, where the task has one.
     package let hold: LeaseHold?
@@ -30,6 +32,7 @@ package struct Delivery: Sendable {
         contest = entry.contest
         isAnnounced = entry.isAnnounced
         number = entry.number
+        holdingQueue = entry.holdingQueue
         needs = entry.needs
         receivedAt = entry.receivedAt
         self.lane = lane
@@ -46,6 +49,7 @@ package struct Delivery: Sendable {
         contest = delivery.contest
         isAnnounced = delivery.isAnnounced
         number = delivery.number
+        holdingQueue = delivery.holdingQueue
         needs = delivery.needs
         receivedAt = delivery.receivedAt
         self.hold = hold

@@ -74,6 +74,7 @@ final class HoldReleaser: EngineComponent {
 
     /// The same as `settle(_:as:isOnlyCopy:)`, for a task that has run.
     func settle(_ run: TaskRun, after report: RunReport, _ plan: SettlementPlan) async -> Bool {
+        if plan.answer == .requeue { lines.keepOpen(for: run) }
         guard run.holds?.isShared == true else { return true }
         return await settle(
             run,

@@ -108,6 +108,20 @@ struct DispatchLane {
         }
     }
 
+    /// Only a turn that has the place of a message.
+    mutating func removeTurn(of key: LineKey) -> Bool {
+        if let index = queuedTurns.firstIndex(where: { $0.turn?.key == key }) {
+            queuedTurns.remove(at: index)
+        } else if let index = due.firstIndex(where: { $0.turn?.key == key }) {
+            due.remove(at: index)
+        } else {
+            return false
+        }
+        count -= 1
+        turnCount -= 1
+        return true
+    }
+
     // MARK: The next start
 
     /// Due messages go first, within their share of the run time.

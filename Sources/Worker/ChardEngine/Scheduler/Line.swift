@@ -42,6 +42,8 @@ struct Line {
     var needs: Needs?
     /// The priority of its first parked message, as far as this worker knows.
     var rank: Int?
+    /// Of its fairness key, as of the last message that this worker has seen.
+    var weight = 1.0
     /// Whether a resource has held it up since it was last empty.
     var isLimited = false
     var counted = Counts()
@@ -65,6 +67,8 @@ struct Line {
 
     // MARK: Turns
 
+    /// Whether its last turn has taken the place of its first message. That place is lost when the message leaves.
+    var hasPlaceOfMessage = false
     /// The requests for a permit that are under way, and how many may be. That grows with each permit.
     var asking = 0
     var mostAsking = Int.max / 2
@@ -106,7 +110,7 @@ struct Line {
     var share: Share {
         Share(
             key: key.line.keyed?.fair,
-            weight: needs?.weight ?? 1,
+            weight: weight,
             rank: key.line.keyed?.rank ?? first?.needs?.rank ?? rank
         )
     }
@@ -126,6 +130,7 @@ struct Line {
         let before = held.lastIndex { $0.number < entry.number }
         held.insert(entry, at: before.map { $0 + 1 } ?? 0)
         needs = entry.needs ?? needs
+        weight = needs?.weight ?? weight
         if let new = entry.needs?.rank { rank = isParked ? max(new, rank ?? new) : new }
     }
 }

@@ -50,6 +50,8 @@ package struct PriorityDispatch {
         var turn: Turn?
         /// Set while it belongs to a line.
         var needs: Needs?
+        /// The one that it was fetched from.
+        var holdingQueue: Int32?
         /// Kept if it was decoded while it waited.
         var message: TaskMessage?
 
@@ -74,6 +76,7 @@ package struct PriorityDispatch {
             let delivery = run.delivery
             self.init(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch, receivedAt: delivery.receivedAt)
             number = delivery.number
+            holdingQueue = delivery.holdingQueue
             passed = run.state.withLock(\.passed)
             isAnnounced = delivery.isAnnounced || passed.isAnnounced
         }
@@ -128,6 +131,13 @@ package struct PriorityDispatch {
     mutating func add(_ entry: consuming Entry, lane: Int) {
         waitingCount += 1
         lanes[lane].add(entry)
+    }
+
+    /// Takes back the turn of a line whose messages have left the memory. False if it has its slot already.
+    mutating func removeTurn(of key: LineKey) -> Bool {
+        guard lanes[key.lane].removeTurn(of: key) else { return false }
+        waitingCount -= 1
+        return true
     }
 
     /// For a message that does not wait here.

@@ -103,8 +103,8 @@ extension Scheduler {
     }
 
     enum FetchResult {
-        /// A message of another line is a stranger. Its needs are not known yet.
-        case message(Entry, isStranger: Bool)
+        /// A message of another line is a stranger. Of its needs, only the weight is known yet.
+        case message(Entry, isStranger: Bool = false, weight: Double? = nil)
         case nothing
         case unavailable
     }

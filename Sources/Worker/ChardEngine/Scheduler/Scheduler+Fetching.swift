@@ -21,8 +21,10 @@ extension Scheduler {
         var line = take(fetch.key)
         if fetch.isAhead { line.fetchesAhead -= 1 }
         switch result {
-        case .message(var entry, let isStranger):
+        case .message(var entry, let isStranger, let weight):
+            line.weight = weight ?? line.weight
             entry.number = dispatch.nextNumber(lane: fetch.key.lane)
+            entry.holdingQueue = Int32(clamping: fetch.holdingQueue)
             line.fetched.append(entry)
             line.source = fetch.holdingQueue
             line.rank = facts(of: fetch.key.lane).scale?.rank(entry.batch, entry.index)

@@ -75,7 +75,7 @@ extension Scheduler {
         for key in keys() {
             var line = take(key)
             if dispatch.isScreened(lane: key.lane) { returning[key.lane, default: []] += exchange(&line.held, with: []) }
-            line.needs = line.needs.map { Needs($0.line, weight: $0.weight, waitsInWindow: $0.waitsInWindow) }
+            line.needs = line.needs.map { Needs($0.line, waitsInWindow: $0.waitsInWindow) }
             settle(line)
         }
         for lane in dispatch.laneNumbers {

@@ -128,6 +128,11 @@ struct Scheduler {
         advance(&line)
         recount(&line)
         parkIfDue(&line)
+        if line.state == .ready, line.hasPlaceOfMessage, line.held.isEmpty, dispatch.removeTurn(of: line.key) {
+            line.state = .idle
+            advance(&line)
+            toWake += line.resources
+        }
         recount(&line)
         if let time = deadline(of: line) { deadlines.set(.line(line.key), to: time) }
         if !line.isUnused(at: now) { lines[line.key] = line }
@@ -151,6 +156,7 @@ struct Scheduler {
         if let resource = obstacle(of: line) { return addWaiter(&line, to: resource) }
         line.state = .ready
         let turn = Turn(line, scale: facts(of: lane).scale, at: now)
+        line.hasPlaceOfMessage = line.fetched.isEmpty && line.first != nil && !line.isFair
         dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: lane)
     }
 
