@@ -52,6 +52,6 @@ final class ReadAhead: EngineComponent {
     }
 
     private func change(_ lane: Lane, by count: Int) {
-        if lane.keeps(count) { broker.submit(.resubscribe(lane)) }
+        pool.keeps(count, lane)
     }
 }
