@@ -3,8 +3,8 @@ import ChardChildProcesses
 import ChardIO
 import Synchronization
 
-/// A worker's pipeline without its connections. The caller plays the broker: it delivers messages, and takes the results
-/// and acknowledgements. `ConsumerLoop` does the same with sockets.
+/// A worker's pipeline without its connections. The caller plays the broker: it gives a ``ConsumerDriver`` a connection,
+/// delivers messages, and takes the results and acknowledgements. `ConsumerLoop` does the same with sockets.
 package final class Engine: Sendable {
     package struct Options: Sendable {
         /// Whether work happens only in `step`, instead of on threads.
@@ -19,23 +19,6 @@ package final class Engine: Sendable {
         var python: (any PythonHost & PythonExecutor)?
 
         package init() {}
-    }
-
-    package struct Consumer: Sendable {
-        package let lane: Int
-        /// The queue, and its turn queue if that is consumed too.
-        package let queues: [String]
-        /// 0 for no limit.
-        package let prefetch: Int
-        /// Changes when it is replaced by a new consumer, whose window starts empty.
-        package let number: Int
-    }
-
-    /// A request for one message of a queue. Answer it with `deliver` or `fetchedNothing`.
-    package struct Fetch: Sendable {
-        package let id: UInt32
-        package let queue: String
-        package let lane: Int
     }
 
     package struct Answer: Sendable {
@@ -55,7 +38,6 @@ package final class Engine: Sendable {
     }
 
     private let core: Pipeline
-    private let requested = Mutex<(fetches: [Fetch], subscriptions: [Int: Int])>(([], [:]))
 
     /// - Parameter queues: The queues that it consumes.
     package init(_ celery: Celery, queues: [QueueSettings], nodename: String? = nil, options: Options) throws {
@@ -80,21 +62,6 @@ package final class Engine: Sendable {
 
     // MARK: The broker's side
 
-    /// The consumers that would be open now.
-    package var consumers: [Consumer] {
-        guard !core.broker.isDraining.load(ordering: .relaxed) else { return [] }
-        return core.pool.consumed.filter(core.pool.takesMessages).map { lane in
-            let turns = lane.takesTurns.load(ordering: .relaxed) ? [ParkedMessage.turns(of: lane.queue.name)] : []
-            let number = requested.withLock { $0.subscriptions[lane.index] ?? 0 }
-            return Consumer(
-                lane: lane.index,
-                queues: [lane.queue.name] + turns,
-                prefetch: Int(lane.window),
-                number: number
-            )
-        }
-    }
-
     package func deliver(
         _ message: BrokerMessage,
         redelivered: Bool,
@@ -113,13 +80,12 @@ package final class Engine: Sendable {
         core.intake.receive(batch, lanes: lanes)
     }
 
-    /// Whether `takeItems` has something to do.
     package var hasRequests: Bool { core.broker.hasRequests }
 
-    /// Those that `takeItems` has found.
-    package func takeFetches() -> [Fetch] { requested.withLock { exchange(&$0.fetches, with: []) } }
+    /// The requests for a ``ConsumerDriver``.
+    package func takeRequests() -> [ConsumerHandle.Request] { core.broker.takeRequests() }
 
-    package func fetchedNothing(_ fetch: Fetch) { core.broker.fetches.answer(fetch.id, .nothing) }
+    package func fetchedNothing(_ id: UInt32) { core.broker.fetches.answer(id, .nothing) }
 
     /// Looks after the messages that wait for a slot. Returns when it wants to be called again.
     package func lookAtWaiting() -> MonotonicTime { min(core.screening.look(), core.prefetchWatch.look()) }
@@ -148,30 +114,14 @@ package final class Engine: Sendable {
     /// For a caller that plays the broker's side of a connection.
     package func makeAcknowledgements() -> Acknowledgements { Acknowledgements(core.pool, core.broker) }
 
+    package func makeConsumers(_ acknowledgements: Acknowledgements) -> ConsumerDriver {
+        ConsumerDriver(core.pool, core.broker, acknowledgements, intake: core.intake, flow: core.flow)
+    }
+
     /// The states to store, and the answers to send after that.
     package func takeItems() -> (documents: [ResultDocument], items: [Outbox.Item]) {
-        var items: [Outbox.Item] = []
-        func giveBackWaiting(_ lane: Int?) {
-            items += core.intake.removeWaiting(lane: lane).map { Outbox.Item($0, .requeue) }
-        }
-        for request in core.broker.takeRequests() {
-            switch request {
-            case .giveBack(let lane, let epoch, let tag):
-                items.append(Outbox.Item(lane: lane, epoch: epoch, tag: tag, answer: .requeue))
-            case .adjust(let lane) where core.pool.isHeldUp(lane): giveBackWaiting(lane.index)
-            case .drain: giveBackWaiting(nil)
-            case .adjust(let lane): core.flow.lines.lookAtAll(in: lane)
-            case .resubscribe(let lane): requested.withLock { $0.subscriptions[lane.index, default: 0] += 1 }
-            case .fetch(let id, _, _) where core.broker.isDraining.load(ordering: .relaxed):
-                core.broker.fetches.answer(id, .unavailable)
-            case .fetch(let id, let queue, let lane):
-                requested.withLock { $0.fetches.append(Fetch(id: id, queue: queue, lane: lane.index)) }
-            case .answer(let body): body()
-            default: break
-            }
-        }
-        guard let batch = core.outbox.take() else { return ([], items) }
-        return (batch.documents, items + batch.ready + batch.items)
+        guard let batch = core.outbox.take() else { return ([], []) }
+        return (batch.documents, batch.ready + batch.items)
     }
 
     /// The same for a caller that has no connection to play.
@@ -203,7 +153,6 @@ package final class Engine: Sendable {
     package func connectionLost() {
         for lane in core.pool.lanes.all { lane.epoch.add(1, ordering: .relaxed) }
         _ = core.intake.removeWaiting(lane: nil)
-        _ = takeFetches()
         core.broker.fetches.abandon(lane: nil)
         core.settlement.connectionLost()
     }

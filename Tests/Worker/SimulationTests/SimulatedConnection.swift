@@ -1,20 +1,36 @@
-import ChardMemory
-
 @testable import ChardEngine
+@testable import ChardMemory
 
-/// The broker's side of a worker's connection. What the worker sends takes effect with the next `transmit`, and is lost if
+/// The broker's side of a worker's connection. The worker's answers take effect with the next `transmit`, and are lost if
 /// the connection ends before that.
-final class SimulatedConnection: ConfirmingConnection {
+final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
     private struct Tag: Hashable {
         let channel: UInt16
         let number: UInt64
     }
 
-    /// What a delivery counts against.
-    struct Window: Hashable {
+    struct Consumer {
+        enum Source {
+            case queue
+            case delays
+        }
+
+        /// Its deliveries count against its prefetch, and against no later consumer's.
+        let number: Int
+        let tag: String
+        let channel: UInt16
         let queue: String
-        let consumer: Int
-        var origin = BrokerDelivery.Origin.queue
+        let source: Source
+        /// 0 for no limit.
+        let prefetch: Int
+
+        var lane: Int { Int(channel - BrokerChannel.first) }
+    }
+
+    struct Fetch {
+        let id: UInt32
+        let queue: String
+        let lane: Int
     }
 
     private enum Frame {
@@ -24,25 +40,40 @@ final class SimulatedConnection: ConfirmingConnection {
         case ping(UInt16)
     }
 
-    private let world: World
+    private let servers: MemoryServers
+    /// Called when the worker breaks the broker's protocol.
+    var onProblem: (String) -> Void = { _ in }
     /// Called when the worker sends a message's acknowledgement.
     var onAcknowledge: (MemoryQueues.Entry) -> Void = { _ in }
     private var unacknowledged: [Tag: MemoryQueues.Entry] = [:]
-    private var windows: [Tag: Window] = [:]
+    private var sources: [Tag: (consumer: Int?, origin: BrokerDelivery.Origin)] = [:]
     private var lastTags: [UInt16: UInt64] = [:]
     private var frames: [Frame] = []
+    /// In the order in which they began.
+    private(set) var consumers: [Consumer] = []
+    private var consumerCount = 0
+    /// For the next consumer of each open channel.
+    private var prefetches: [UInt16: Int] = [:]
+    private var fetches: [Fetch] = []
 
-    init(_ world: World) { self.world = world }
+    init(_ servers: MemoryServers) { self.servers = servers }
 
     var isIdle: Bool { unacknowledged.isEmpty && frames.isEmpty }
 
-    func count(in window: Window) -> Int { unacknowledged.keys.count { windows[$0] == window } }
+    func hasRoom(_ consumer: Consumer) -> Bool {
+        consumer.prefetch == 0
+            || unacknowledged.keys.count { sources[$0]?.consumer == consumer.number } < consumer.prefetch
+    }
 
-    /// Returns its delivery tag.
-    func deliver(_ entry: MemoryQueues.Entry, on channel: UInt16, in window: Window) -> UInt64 {
+    func takeFetches() -> [Fetch] { exchange(&fetches, with: []) }
+
+    /// Returns its delivery tag. A fetched message has no consumer.
+    func deliver(_ entry: MemoryQueues.Entry, lane: Int, to consumer: Consumer?, origin: BrokerDelivery.Origin) -> UInt64 {
+        let channel = BrokerChannel.first + UInt16(lane)
         lastTags[channel, default: 0] += 1
         let tag = Tag(channel: channel, number: lastTags[channel, default: 0])
-        (unacknowledged[tag], windows[tag]) = (entry, window)
+        unacknowledged[tag] = entry
+        sources[tag] = (consumer?.number, origin)
         return tag.number
     }
 
@@ -65,13 +96,14 @@ final class SimulatedConnection: ConfirmingConnection {
     }
 
     func close() {
-        for (tag, entry) in unacknowledged.sorted(by: { $0.value.number < $1.value.number }) { requeue(entry, tag) }
-        (unacknowledged, windows, lastTags, frames) = ([:], [:], [:], [])
+        for channel in prefetches.keys.sorted() { closeChannel(channel) }
+        frames = []
+        fetches = []
     }
 
     private func requeue(_ entry: MemoryQueues.Entry, _ tag: Tag) {
-        let isFromDelayQueue = windows[tag]?.origin == .delayQueue
-        world.servers.broker { isFromDelayQueue ? $0.passOn(entry) : $0.requeue(entry) }
+        let isFromDelayQueue = sources[tag]?.origin == .delayQueue
+        servers.broker { isFromDelayQueue ? $0.passOn(entry) : $0.requeue(entry) }
     }
 
     private func covered(by tag: Tag, _ multiple: Bool) -> [Tag] {
@@ -80,11 +112,11 @@ final class SimulatedConnection: ConfirmingConnection {
 
     private func remove(_ tag: Tag) -> MemoryQueues.Entry? {
         let entry = unacknowledged.removeValue(forKey: tag)
-        if entry == nil { world.ledger.update { $0.problems.append("a message was answered twice") } }
+        if entry == nil { onProblem("a message was answered twice") }
         return entry
     }
 
-    // MARK: The worker's side
+    // MARK: Answers
 
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
         let tag = Tag(channel: channel, number: tag)
@@ -104,12 +136,74 @@ final class SimulatedConnection: ConfirmingConnection {
     func requeue(_ tag: UInt64, channel: UInt16) { reject(tag, requeue: true, channel: channel) }
     func ping(channel: UInt16) { frames.append(.ping(channel)) }
     func flushAcknowledgements() {}
+
+    // MARK: Consumers
+
+    func openChannel(_ channel: UInt16) {
+        if prefetches.updateValue(0, forKey: channel) != nil { onProblem("a channel was opened twice") }
+    }
+
+    func closeChannel(_ channel: UInt16) {
+        let held = unacknowledged.filter { $0.key.channel == channel }.sorted { $0.value.number < $1.value.number }
+        for (tag, entry) in held {
+            requeue(entry, tag)
+            unacknowledged[tag] = nil
+        }
+        consumers.removeAll { $0.channel == channel }
+        prefetches[channel] = nil
+        lastTags[channel] = nil
+    }
+
+    func limitPrefetch(_ count: UInt16, channel: UInt16) {
+        if prefetches.updateValue(Int(count), forKey: channel) == nil { onProblem("a closed channel was used") }
+    }
+
+    func consume(_ queue: String, consumerTag: String, channel: UInt16) {
+        add(.queue, of: queue, tag: consumerTag, channel: channel)
+    }
+
+    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool {
+        add(.delays, of: queue, tag: consumerTag, channel: channel)
+        return true
+    }
+
+    private func add(_ source: Consumer.Source, of queue: String, tag: String, channel: UInt16) {
+        if consumers.contains(where: { $0.tag == tag }) { onProblem("consumer \(tag) was started twice") }
+        consumerCount += 1
+        let prefetch = prefetches[channel] ?? 0
+        consumers.append(
+            Consumer(number: consumerCount, tag: tag, channel: channel, queue: queue, source: source, prefetch: prefetch)
+        )
+    }
+
+    func cancelConsumer(_ consumerTag: String, channel: UInt16) {
+        guard let index = consumers.firstIndex(where: { $0.tag == consumerTag }) else {
+            return onProblem("consumer \(consumerTag) was cancelled twice")
+        }
+        consumers.remove(at: index)
+    }
+
+    func fetch(from queue: String, id: UInt32, channel: UInt16) {
+        if prefetches[channel] == nil { onProblem("a closed channel was used") }
+        fetches.append(Fetch(id: id, queue: queue, lane: Int(channel - BrokerChannel.first)))
+    }
+
+    func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+        try body(MemoryQueueAccess(servers))
+    }
+
+    // MARK: Not simulated
+
+    var url: BrokerURL { BrokerURL() }
+    var server: String { "simulation" }
+    var heartbeat: Int { 0 }
+    var hasInput: Bool { false }
     func prepare(for worker: ConsumerSetup) {}
     func prepare(_ queue: QueueSettings) {}
-    func limitPrefetch(_ count: UInt16, channel: UInt16) {}
-    func consume(_ queue: String, consumerTag: String, channel: UInt16) {}
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) {}
-    func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
-    func fetch(from queue: String, id: UInt32, channel: UInt16) {}
-    func cancelConsumer(_ consumerTag: String, channel: UInt16) {}
+    func declare(_ exchange: Exchange, channel: UInt16) {}
+    func subscribe(_ subscription: Subscription, channel: UInt16) {}
+    func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) {}
+    func send(_ message: BrokerMessage, channel: UInt16) {}
+    func sendConfirmed(_ message: BrokerMessage) -> UInt64 { 0 }
 }

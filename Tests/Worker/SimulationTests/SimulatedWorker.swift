@@ -5,7 +5,7 @@ import Synchronization
 
 @testable import ChardEngine
 
-/// The real engine and its acknowledgements, on a ``SimulatedConnection``.
+/// The real engine with its consumers and acknowledgements, on a ``SimulatedConnection``.
 final class SimulatedWorker {
     enum Phase {
         case running
@@ -22,6 +22,7 @@ final class SimulatedWorker {
     private let keeping: [Task<Void, Never>]
     private let connection: SimulatedConnection
     private let acknowledgements: Acknowledgements
+    private let consumers: ConsumerDriver
     /// When it next asks the broker to confirm its acknowledgements. Their spacing costs no simulated time.
     private var pingTime = MonotonicTime(nanoseconds: 0)
     private var consumed: [String] = []
@@ -67,7 +68,10 @@ final class SimulatedWorker {
             options: options
         )
         self.engine = engine
-        (connection, acknowledgements) = (SimulatedConnection(world), engine.makeAcknowledgements())
+        connection = SimulatedConnection(world.servers)
+        acknowledgements = engine.makeAcknowledgements()
+        consumers = engine.makeConsumers(acknowledgements)
+        connection.onProblem = { problem in ledger.update { $0.problems.append(problem) } }
         connection.onAcknowledge = { entry in
             let problems = Invariants(world.scenario, ledger.current).ofAcknowledgement(of: entry, by: number)
             ledger.update { $0.problems += problems }
@@ -75,6 +79,7 @@ final class SimulatedWorker {
         engine.revoke(ledger.current.revoked.sorted().map { world.scenario.calls[$0].id }, terminate: false)
         let hasLeases = world.scenario.rules.contains(where: \.isLeased)
         keeping = [clock.spawn { await engine.keepFlow() }, clock.spawn { if hasLeases { await engine.keepLeases() } }]
+        try consumers.serveAll(on: connection)
     }
 
     var isGone: Bool { if case .gone = phase { true } else { false } }
@@ -84,9 +89,10 @@ final class SimulatedWorker {
     func exchange(isServed: Bool) -> Bool {
         guard !isGone else {
             // Lets the tasks end that wait for a confirmation.
+            let hadRequests = carryOutRequests()
             let starts = engine.takeItems().items.compactMap(\.start)
             for start in starts { start(false) }
-            return !starts.isEmpty
+            return hadRequests || !starts.isEmpty
         }
         // The broker's replies take no time here. The manual describes what a crash before them can do.
         let replies = connection.transmit()
@@ -94,6 +100,7 @@ final class SimulatedWorker {
         for receipt in Swift.exchange(&acknowledgements.confirmedReceipts, with: []) {
             world.servers.results { $0.receipts[receipt] = nil }
         }
+        let hadRequests = carryOutRequests()
         let (documents, items) = engine.takeItems()
         for document in documents { world.servers.results { $0.store(document) } }
         for receipt in items.compactMap(\.receipt) {
@@ -103,14 +110,19 @@ final class SimulatedWorker {
             world.ledger.update { $0.stored[document.taskID] = $0.stored[document.taskID] ?? world.clock.elapsed }
         }
         send(items)
-        let consumers = engine.consumers
-        register(consumers.flatMap(\.queues))
-        if answerFetches() || replies != nil || !items.isEmpty { return true }
+        register(connection.consumers.filter { $0.source == .queue }.map(\.queue))
+        if answerFetches() || hadRequests || replies != nil || !items.isEmpty { return true }
         nextLook = engine.lookAtWaiting()
-        guard case .draining(let end) = phase else { return engine.hasRequests || isServed && deliver(to: consumers) }
+        guard case .draining(let end) = phase else { return engine.hasRequests || isServed && deliver() }
         if world.clock.elapsed >= end { engine.interrupt() }
         if engine.isIdle, !engine.hasRuns { disconnect() }
         return isGone
+    }
+
+    private func carryOutRequests() -> Bool {
+        let requests = engine.takeRequests()
+        for request in requests { try? consumers.carryOut(request, on: isGone ? nil : connection) }
+        return !requests.isEmpty
     }
 
     private func send(_ items: [Outbox.Item]) {
@@ -131,35 +143,29 @@ final class SimulatedWorker {
     }
 
     private func answerFetches() -> Bool {
-        let fetches = engine.takeFetches()
+        let fetches = connection.takeFetches()
         for fetch in fetches {
             guard let entry = world.servers.broker({ $0.take(from: fetch.queue) }) else {
-                engine.fetchedNothing(fetch)
+                engine.fetchedNothing(fetch.id)
                 continue
             }
-            deliver(entry, lane: fetch.lane, in: .init(queue: fetch.queue, consumer: 0, origin: .fetch(id: fetch.id)))
+            deliver(entry, lane: fetch.lane, to: nil, origin: .fetch(id: fetch.id))
         }
         return !fetches.isEmpty
     }
 
-    private func deliver(to consumers: [Engine.Consumer]) -> Bool {
+    private func deliver() -> Bool {
         guard world.servers.broker({ !$0.ready.isEmpty }) else { return false }
         var hasDelivered = false
-        for consumer in consumers {
-            var windows = consumer.queues.map { SimulatedConnection.Window(queue: $0, consumer: consumer.number) }
-            if world.scenario.focus != .order {
-                windows.insert(
-                    .init(queue: consumer.queues[0], consumer: consumer.number, origin: world.dueOrigin),
-                    at: 0
-                )
-            }
-            for window in windows {
-                while connection.count(in: window) < consumer.prefetch,
+        // The memory broker keeps due messages in their queue, so the delay queue's consumer must get them first.
+        for source in [SimulatedConnection.Consumer.Source.delays, .queue] {
+            for consumer in connection.consumers where consumer.source == source {
+                while connection.hasRoom(consumer),
                     let entry = world.servers.broker({
-                        window.origin == .queue ? $0.take(from: window.queue) : $0.takeDue(from: window.queue)
+                        source == .queue ? $0.take(from: consumer.queue) : $0.takeDue(from: consumer.queue)
                     })
                 {
-                    deliver(entry, lane: consumer.lane, in: window)
+                    deliver(entry, lane: consumer.lane, to: consumer, origin: source == .queue ? .queue : world.dueOrigin)
                     hasDelivered = true
                     if world.dice.chance(50) { return true }
                 }
@@ -168,20 +174,26 @@ final class SimulatedWorker {
         return hasDelivered
     }
 
-    private func deliver(_ entry: MemoryQueues.Entry, lane: Int, in window: SimulatedConnection.Window) {
+    private func deliver(
+        _ entry: MemoryQueues.Entry,
+        lane: Int,
+        to consumer: SimulatedConnection.Consumer?,
+        origin: BrokerDelivery.Origin
+    ) {
         world.logger.debug(
-            "worker \(number) gets \(Ledger.Attempt(entry.message).id) from \(window.queue) at \(world.clock.elapsed)"
+            "worker \(number) gets \(Ledger.Attempt(entry.message).id) from \(entry.queue) at \(world.clock.elapsed)"
         )
-        let tag = connection.deliver(entry, on: BrokerChannel.first + UInt16(lane), in: window)
+        let tag = connection.deliver(entry, lane: lane, to: consumer, origin: origin)
         acknowledgements.trackers[lane].received(tag)
-        engine.deliver(entry.message, redelivered: entry.isRedelivered, origin: window.origin, tag: tag, lane: lane)
+        engine.deliver(entry.message, redelivered: entry.isRedelivered, origin: origin, tag: tag, lane: lane)
     }
 
     func loseConnection() {
         connection.close()
+        consumers.forgetChannels()
         engine.connectionLost()
-        acknowledgements.trackers = acknowledgements.trackers.map { _ in DeliveryTracker() }
         send([])
+        if !isGone { try? consumers.serveAll(on: connection) }
     }
 
     func shutDown() {

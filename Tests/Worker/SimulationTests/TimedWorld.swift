@@ -32,10 +32,14 @@ struct PlainTask: CeleryTask {
 }
 
 /// Real engines without faults or random choices, on which nothing takes time but a sleep. Times are milliseconds.
+///
+/// Its broker ignores the prefetch and all answers, and counts one consumer for each queue.
 final class TimedWorld {
     private struct Worker {
         let engine: Engine
         let link: MemoryLink
+        let connection: SimulatedConnection
+        let consumers: ConsumerDriver
         let loops: [Task<Void, Never>]
     }
 
@@ -148,7 +152,10 @@ final class TimedWorld {
         let queues = configuration.consumedQueues.filter { names?.contains($0.name) ?? true }
         let engine = try Engine(celery, queues: queues, nodename: "w@\(tag)", options: options)
         let loops = [clock.spawn { await engine.keepFlow() }, clock.spawn { await engine.keepLeases() }]
-        workers.append(Worker(engine: engine, link: link, loops: loops))
+        let connection = SimulatedConnection(servers)
+        let consumers = engine.makeConsumers(engine.makeAcknowledgements())
+        try consumers.serveAll(on: connection)
+        workers.append(Worker(engine: engine, link: link, connection: connection, consumers: consumers, loops: loops))
     }
 
     /// Cuts the oldest worker off from the servers for good.
@@ -211,38 +218,39 @@ final class TimedWorld {
     private func settle() {
         servers.broker { $0.advance(to: clock.wallTime) }
         repeat {
-            while clock.step(choice: 0) || workers.contains(where: { $0.engine.step() || exchange($0.engine) }) {}
+            while clock.step(choice: 0) || workers.contains(where: { $0.engine.step() || exchange($0) }) {}
             nextLook = workers.map { $0.engine.lookAtWaiting() }.min() ?? .distantFuture
         } while clock.step(choice: 0)
     }
 
     /// One turn of a worker's connection. Returns whether anything moved.
-    private func exchange(_ engine: Engine) -> Bool {
+    private func exchange(_ worker: Worker) -> Bool {
         guard !isBrokerStalled else { return false }
+        let engine = worker.engine
+        let requests = engine.takeRequests()
+        for request in requests { try? worker.consumers.carryOut(request, on: worker.connection) }
         let output = engine.takeOutput()
         for document in output.documents { servers.results { $0.store(document) } }
         states += output.documents.map(\.status)
         for answer in output.answers { engine.cleanUp(answer.cleanup, isConfirmed: true) }
-        let fetches = engine.takeFetches()
+        let fetches = worker.connection.takeFetches()
         for fetch in fetches {
             guard let entry = servers.broker({ $0.take(from: fetch.queue) }) else {
-                engine.fetchedNothing(fetch)
+                engine.fetchedNothing(fetch.id)
                 continue
             }
             tag += 1
             engine.deliver(entry.message, redelivered: false, origin: .fetch(id: fetch.id), tag: tag, lane: fetch.lane)
         }
-        for consumer in engine.consumers {
-            for queue in consumer.queues {
-                guard let entry = servers.broker({ $0.take(from: queue) }) else { continue }
-                tag += 1
-                let origin: BrokerDelivery.Origin = entry.isDue ? .due : .queue
-                engine.deliver(entry.message, redelivered: false, origin: origin, tag: tag, lane: consumer.lane)
-                // The test confirms the acknowledgement.
-                isBrokerStalled = hasLeases
-                return true
-            }
+        for consumer in worker.connection.consumers where consumer.source == .queue {
+            guard let entry = servers.broker({ $0.take(from: consumer.queue) }) else { continue }
+            tag += 1
+            let origin: BrokerDelivery.Origin = entry.isDue ? .due : .queue
+            engine.deliver(entry.message, redelivered: false, origin: origin, tag: tag, lane: consumer.lane)
+            // The test confirms the acknowledgement.
+            isBrokerStalled = hasLeases
+            return true
         }
-        return !output.documents.isEmpty || !output.answers.isEmpty || !fetches.isEmpty
+        return !requests.isEmpty || !output.documents.isEmpty || !output.answers.isEmpty || !fetches.isEmpty
     }
 }

@@ -20,22 +20,16 @@ extension ConsumerLoop {
 
     /// Begins to hand a partition over. The lane is marked as releasing and not consumed already.
     func release(_ lane: Lane) {
-        guard channels[lane.index] != nil, session.connection != nil else {
+        guard consumers.isOpen(lane.index), session.connection != nil else {
             return lane.isReleasing.store(false, ordering: .relaxed)
         }
         releases.begin(lane.index)
         setWaitingAside(lane)
     }
 
-    /// It waits for the running task. That is pointless if tasks overlap, and one with a lease may outlast the broker's timeout.
-    func mustPause(_ lane: Lane) -> Bool {
-        lane.isPartition && lane.queue.concurrency == 1 && parts.pool.isHeldUp(lane)
-            && (lane.isPaused.load(ordering: .relaxed) || !parts.pool.isFull(lane))
-    }
-
     /// Returns its messages together, which keeps their order. Its channel then opens again, without a consumer.
     func pausePartition(_ lane: Lane) {
-        guard let hasConsumer = channels[lane.index], hasConsumer || trackers[lane.index].unanswered > 0 else { return }
+        guard consumers.hasConsumer(lane.index) || trackers[lane.index].unanswered > 0 else { return }
         lane.isReleasing.store(true, ordering: .relaxed)
         release(lane)
         releases.reopen(lane.index)
@@ -81,7 +75,9 @@ extension ConsumerLoop {
         if let connection = session.connection, !connection.hasInput {
             for index in releases.takeReopening() {
                 let lane = parts.pool.lanes[index]
-                if lane.isConsumed.load(ordering: .relaxed) { consume(lane) }
+                if lane.isConsumed.load(ordering: .relaxed) { pursue(consumers.goal(of: lane), lane) }
+                // The session has had its turn, and a consumer on Redis fetches in the next one.
+                parts.broker.waker.wake()
             }
         }
         return releases.isBusy ? now.advanced(byNanoseconds: Self.look) : .distantFuture
@@ -90,9 +86,7 @@ extension ConsumerLoop {
     /// The lane's channel is closed; what had been delivered is the broker's again.
     func endRelease(_ lane: Lane) {
         let count = releases.setAside(of: lane.index)
-        channels[lane.index] = nil
-        trackers[lane.index] = DeliveryTracker()
-        lane.epoch.add(1, ordering: .relaxed)
+        consumers.forgetChannel(of: lane)
         releases.end(lane.index)
         lane.isReleasing.store(false, ordering: .relaxed)
         logger.info("partition \(lane.queue.name) handed over; requeued \(count.counted("message"))")

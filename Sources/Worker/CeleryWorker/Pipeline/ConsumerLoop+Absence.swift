@@ -38,13 +38,11 @@ extension ConsumerLoop {
     func serve(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
         guard absent.hanging[lane.index]?.responds(lane.queue, parts.site.celery.broker) ?? true else { return }
         do throws(BrokerError) {
-            try connection.prepare(lane.queue)
-            try open(lane, connection)
+            try consumers.serve(lane, on: connection)
+            if consumers.isOpen(lane.index) { releases.opened(lane.index) }
             if absent.remove(lane.index) { logger.info("queue \(lane.queue.name) is available again") }
         } catch  where error.kind == .notFound {
             // To declare what is not there makes it. Not found is only what is there, on a node that is not.
-            if channels.removeValue(forKey: lane.index) != nil { connection.closeChannel(lane.channel) }
-            dueConsumers[lane.index] = nil
             leaveOut(lane, error)
         } catch  where error.kind == .timedOut && !lane.isPartition {
             // The connection is lost. The next one serves the other queues first.

@@ -23,7 +23,7 @@ extension ConsumerLoop {
     func confirmAcknowledgements(_ now: MonotonicTime) -> MonotonicTime {
         defer { removeReceipts() }
         do throws(BrokerError) {
-            return try acknowledgements.confirm(on: session.connection, now: now) { channels[$0] != nil }
+            return try acknowledgements.confirm(on: session.connection, now: now, isOpen: consumers.isOpen)
         } catch {
             session.lose(error)
             return now

@@ -54,8 +54,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
     /// What came while the consumer was being cancelled.
     func giveBackOfFullLanes(_ lanes: [Lane]) {
         let isBusy = parts.pool.areChildrenBusy
-        for lane in lanes where (isBusy || parts.pool.isFull(lane)) && channels[lane.index] == false {
-            _ = giveBackWaiting(lane: lane.index)
+        for lane in lanes where (isBusy || parts.pool.isFull(lane)) && !consumers.hasConsumer(lane.index) {
+            giveBackWaiting(lane: lane.index)
         }
     }
 
@@ -109,7 +109,7 @@ extension ConsumerLoop: BrokerSessionDelegate {
         }
         parts.broker.disconnected(error)
         parts.broker.fetches.abandon(lane: nil)
-        _ = giveBackWaiting(lane: nil)
+        giveBackWaiting(lane: nil)
     }
 
     func sessionDidResume(_ connection: any BrokerConnection) {
@@ -128,17 +128,10 @@ extension ConsumerLoop: BrokerSessionDelegate {
 
     /// What came over the last connection was given back by the broker.
     private func forgetDeliveries() {
-        let lanes = parts.pool.lanes.all
         interruption = nil
-        channels = [:]
-        dueConsumers = [:]
-        parts.broker.fetches.abandon(lane: nil)
+        consumers.forgetChannels()
         releases.removeAll()
-        trackers = lanes.map { _ in DeliveryTracker() }
-        for lane in lanes {
-            lane.epoch.add(1, ordering: .relaxed)
-            lane.isReleasing.store(false, ordering: .relaxed)
-        }
+        for lane in parts.pool.lanes.all { lane.isReleasing.store(false, ordering: .relaxed) }
     }
 
     private func consumedLane(_ channel: UInt16) -> Lane? {
@@ -149,137 +142,60 @@ extension ConsumerLoop: BrokerSessionDelegate {
 
     /// Opens a lane's channel anew; what it had delivered was given back by the broker.
     private func reopen(_ lane: Lane, _ connection: any BrokerConnection) throws(BrokerError) {
-        connection.closeChannel(lane.channel)
-        channels[lane.index] = nil
-        dueConsumers[lane.index] = nil
-        parts.broker.fetches.abandon(lane: lane.index)
-        lane.epoch.add(1, ordering: .relaxed)
-        trackers[lane.index] = DeliveryTracker()
-        _ = parts.intake.removeWaiting(lane: lane.index)
+        consumers.close(lane, on: connection)
         try serve(lane, connection)
     }
 
     // MARK: Requests
 
+    /// Handles what concerns partitions, unavailable queues and results. ``ConsumerDriver`` does the rest.
     func carryOut(_ request: Request) {
         switch request {
-        case .drain(let done): drain(done)
-        case .giveBack(let index, let epoch, let tag):
-            let lane = parts.pool.lanes[index]
-            guard lane.epoch.load(ordering: .relaxed) == epoch else { return }
+        case .adjust(let lane): return adjust(lane)
+        case .release(let lane): return release(lane)
+        case .store(let token): return storeAgain(token)
+        case .start(let renewed): return start(renewed)
+        case .giveBack(let index, let epoch, _) where releases.contains(index):
             // A partition's messages return together, or the later ones would be in front of this one.
-            if releases.contains(index) { releases.setAside(1, lane: index) } else { giveBack(tag, channel: lane.channel) }
-        case .consume(let lane): consume(lane)
-        case .cancelConsumer(let lane): cancelConsumer(lane)
-        case .changePrefetch(let lane): changePrefetch(lane)
-        case .release(let lane): release(lane)
-        case .adjust(let lane): adjust(lane)
-        case .resubscribe(let lane): resubscribe(lane)
-        case .fetch(let id, let queue, let lane): fetch(id, from: queue, lane)
-        case .store(let token): storeAgain(token)
-        case .start(let renewed): start(renewed)
-        case .answer(let body): body()
+            if parts.pool.lanes[index].epoch.load(ordering: .relaxed) == epoch { releases.setAside(1, lane: index) }
+            return
+        case .drain: parts.broker.returnedCount.add(releasePartitions(), ordering: .relaxed)
+        case .giveBack, .fetch, .answer: break
         }
+        losingOnError { () throws(BrokerError) in try consumers.carryOut(request, on: session.connection) }
     }
 
-    private func drain(_ done: @Sendable () -> Void) {
-        isDraining = true
-        parts.broker.returnedCount.add(releasePartitions(), ordering: .relaxed)
-        if let connection = session.connection {
-            do throws(BrokerError) {
-                for lane in parts.pool.consumed where channels[lane.index] == true {
-                    try endConsumer(lane, connection)
-                }
-            } catch {
-                session.lose(error)
-            }
-        }
-        parts.broker.fetches.abandon(lane: nil)
-        _ = giveBackWaiting(lane: nil)
-        done()
-    }
-
-    /// Gives back what has not started, of one lane or of all; returns how many that were.
-    private func giveBackWaiting(lane only: Int?) -> Int {
-        var count = 0
-        for delivery in parts.intake.removeWaiting(lane: only) where delivery.isCurrent {
-            giveBack(delivery.frame.deliveryTag, channel: delivery.frame.channel)
-            count += 1
-        }
-        return count
-    }
-
-    /// Begins to consume a queue while the worker runs (`add_consumer`). What ran before its consumer was cancelled is
-    /// still answered on the same channel.
-    func consume(_ lane: Lane) {
-        while trackers.count <= lane.index { trackers.append(DeliveryTracker()) }
-        if releases.contains(lane.index) { return releases.reopen(lane.index) }
-        parts.flow.followPause(of: lane)
-        guard !isDraining, let connection = session.connection, channels[lane.index] != true else { return }
-        do throws(BrokerError) {
-            try connection.prepare(lane.queue)
-            try open(lane, connection)
-            logger.info("Started consuming from \(lane.queue.name)")
-        } catch  where !error.endsConnection {
-            channels[lane.index] = nil
-            lane.isConsumed.store(false, ordering: .relaxed)
-            logger.error("consuming from queue \(lane.queue.name): \(error)")
-        } catch {
-            session.lose(error)
-        }
-    }
-
-    /// Ends the consumer of a queue (`cancel_consumer`). What runs goes on; what waits goes back to the queue.
-    private func cancelConsumer(_ lane: Lane) {
-        guard !isDraining, let connection = session.connection, channels[lane.index] != nil else { return }
-        do throws(BrokerError) {
-            if channels[lane.index] == true { try endConsumer(lane, connection) }
-        } catch {
-            return session.lose(error)
-        }
-        let count = giveBackWaiting(lane: lane.index)
-        logger.info("no longer consuming from \(lane.queue.name); requeued \(count.counted("message"))")
-    }
-
-    /// The prefetch of a live consumer cannot be changed; another takes its place.
-    private func changePrefetch(_ lane: Lane) {
-        guard !isDraining, let connection = session.connection, channels[lane.index] == true else { return }
-        do throws(BrokerError) {
-            try endConsumer(lane, connection)
-            try open(lane, connection)
-        } catch {
-            session.lose(error)
-        }
-    }
-
-    /// A message that would wait for hours here is another worker's: while tasks with leases have all slots of a lane,
-    /// nothing is consumed. The broker waits for no answer to theirs, so its prefetch does not see to that; nor to the
-    /// results of what is acknowledged before it runs, when Redis is away.
     private func adjust(_ lane: Lane) {
-        guard !isDraining, let connection = session.connection, lane.isConsumed.load(ordering: .relaxed) else { return }
-        guard !releases.contains(lane.index) else { return }
-        if mustPause(lane) { return pausePartition(lane) }
-        do throws(BrokerError) {
-            if parts.pool.isHeldUp(lane) {
-                if channels[lane.index] == true { try endConsumer(lane, connection) }
-                _ = giveBackWaiting(lane: lane.index)
-            } else if channels[lane.index] == false {
-                try open(lane, connection)
-            } else {
-                try consumeDue(lane, connection)
-            }
-        } catch {
-            session.lose(error)
+        let goal = consumers.goal(of: lane)
+        guard !isDraining, !absent.contains(lane.index) else { return }
+        if releases.skipped.contains(lane.index) {
+            if goal.isServed { releases.reopen(lane.index) }
+        } else if goal.prefetched == .requeueInOrder, consumers.isOpen(lane.index) {
+            // A partition that is no longer consumed gets the request `release`.
+            if goal.isServed { pausePartition(lane) }
+        } else {
+            pursue(goal, lane)
         }
+    }
+
+    func pursue(_ goal: ConsumerGoal, _ lane: Lane) {
+        guard let connection = session.connection else { return }
+        losingOnError { () throws(BrokerError) in try consumers.adjust(lane, to: goal, on: connection) }
+        if consumers.isOpen(lane.index) { releases.opened(lane.index) }
+    }
+
+    private func giveBackWaiting(lane: Int?) {
+        losingOnError { () throws(BrokerError) in try consumers.requeueWaiting(lane: lane, on: session.connection) }
     }
 
     func giveBack(_ tag: UInt64, channel: UInt16) {
-        guard let connection = session.connection, let lane = Lane.index(ofChannel: channel) else { return }
+        guard let lane = Lane.index(ofChannel: channel) else { return }
+        losingOnError { () throws(BrokerError) in try consumers.requeue(tag, lane: lane, on: session.connection) }
+    }
+
+    private func losingOnError(_ body: () throws(BrokerError) -> Void) {
         do throws(BrokerError) {
-            try connection.requeue(tag, channel: channel)
-            trackers[lane].answered(tag)
-            // Also what a runner or the broker's buffers held when the worker began to end.
-            if isDraining { parts.broker.returnedCount.add(1, ordering: .relaxed) }
+            try body()
         } catch {
             session.lose(error)
         }

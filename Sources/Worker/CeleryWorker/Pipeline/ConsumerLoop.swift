@@ -47,13 +47,7 @@ final class ConsumerLoop: ReactorSource {
     let session: any BrokerSession
     let redis: (any RedisLink)?
     let acknowledgements: Acknowledgements
-    /// Lanes whose channel is open, and whether a consumer is on it.
-    var channels: [Int: Bool] = [:]
-    /// By lane.
-    var dueConsumers: [Int: DueConsumers] = [:]
-    /// The lanes whose turn queue the broker's user may not read.
-    var deniedTurnQueues: Set<Int> = []
-    var isDraining = false
+    let consumers: ConsumerDriver
     /// Since when the broker has been unavailable while it keeps this worker's deliveries.
     var interruption: (start: MonotonicTime, error: BrokerError)?
     var releases = PartitionReleases()
@@ -85,6 +79,7 @@ final class ConsumerLoop: ReactorSource {
         self.session = session
         self.redis = redis
         acknowledgements = Acknowledgements(parts.pool, parts.broker)
+        consumers = ConsumerDriver(parts.pool, parts.broker, acknowledgements, intake: parts.intake, flow: parts.flow)
         session.delegate = self
         redis?.handler = { [unowned self] reply in stored(reply) }
         redis?.onStateChange = { [logger] state in
@@ -121,12 +116,10 @@ final class ConsumerLoop: ReactorSource {
 
     func shutDown() { session.close() }
 
+    var isDraining: Bool { consumers.isDraining }
     var unanswered: Int { acknowledgements.unanswered }
 
-    var trackers: [DeliveryTracker] {
-        _read { yield acknowledgements.trackers }
-        _modify { yield &acknowledgements.trackers }
-    }
+    var trackers: [DeliveryTracker] { acknowledgements.trackers }
 
     // MARK: Results
 

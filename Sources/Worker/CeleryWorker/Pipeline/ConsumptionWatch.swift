@@ -58,7 +58,7 @@ extension ConsumerLoop {
     fileprivate func checkQuorum(on connection: any BrokerConnection) throws(BrokerError) {
         guard parts.site.celery.broker.capabilities.contains(.quorumQueues) else { return }
         let lanes = parts.pool.consumed.filter { $0.queue.kind == .quorum && !$0.isPartition }
-        guard let lane = lanes.first(where: { channels[$0.index] == true }) else { return }
+        guard let lane = lanes.first(where: { consumers.hasConsumer($0.index) }) else { return }
         let tag = "\(parts.site.nodename).probe"
         try connection.consume(lane.queue.name, consumerTag: tag, channel: lane.channel)
         try connection.cancelConsumer(tag, channel: lane.channel)

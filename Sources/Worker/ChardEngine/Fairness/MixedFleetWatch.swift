@@ -33,7 +33,7 @@ final class MixedFleetWatch: EngineComponent {
 
     /// Returning a backlog is expensive, so the workers confirm the broker's counts if they can be asked.
     private func hasCelery(_ lane: Lane, isKnown: Bool) async throws -> Bool {
-        let check = CeleryConsumerCheck(resources: resources)
+        let check = CeleryConsumerCheck(context: context)
         if celery.broker.capabilities.contains(.celeryConsumers) {
             let count = try await check.consumers(of: lane.queue.name) ?? 0
             guard try await check.isAmong(count, of: lane) == true else { return false }
@@ -51,20 +51,10 @@ final class MixedFleetWatch: EngineComponent {
         guard hasCelery else { return }
         if readsAhead {
             logger.notice("a Celery worker consumes \(lane.queue.name) too, so only prefetched tasks start fairly")
-            await returnPrefetched(of: lane)
+            // They may wait behind a long task.
+            await pool.returnPrefetched(of: lane)
         }
         try await returnBacklog(of: lane)
-    }
-
-    /// They may wait behind a long task. The lane has no consumer meanwhile, which would take them again.
-    private func returnPrefetched(of lane: Lane) async {
-        lane.isYielding.store(true, ordering: .relaxed)
-        broker.submit(.resubscribe(lane))
-        await broker.waitForRequests()
-        for (entry, _) in pool.runners.removeWaiting(lane: lane.index) { broker.giveBack(Delivery(entry, lane: lane)) }
-        await broker.waitForRequests()
-        lane.isYielding.store(false, ordering: .relaxed)
-        broker.submit(.resubscribe(lane))
     }
 
     private func returnBacklog(of lane: Lane) async throws {

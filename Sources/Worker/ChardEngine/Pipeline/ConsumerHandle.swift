@@ -9,15 +9,10 @@ package final class ConsumerHandle: Sendable {
         case drain(@Sendable () -> Void)
         /// Requeue a delivery.
         case giveBack(lane: Int, epoch: Int, tag: UInt64)
-        case consume(Lane)
-        case cancelConsumer(Lane)
-        case changePrefetch(Lane)
         /// Hand a partition over when its running task has ended.
         case release(Lane)
-        /// Consume or not, as the lane's slots allow.
+        /// The lane's ``QueueFacts`` may have changed. This is the only way to start, change or end its consumer.
         case adjust(Lane)
-        /// Cancel the lane's consumers, and start new ones unless it is yielding. Nothing is requeued.
-        case resubscribe(Lane)
         /// Request one message of another queue, on the lane's channel.
         case fetch(id: UInt32, queue: String, lane: Lane)
         /// Store a batch again whose states could not be compared with what was there.

@@ -47,9 +47,11 @@ package final class Lane: Sendable {
     let isFair = Atomic<Bool>(false)
     /// Whether its backlog may be parked for that.
     let readsAhead = Atomic<Bool>(false)
-    /// See `PrefetchWatch`. A narrow window of 0 stands for the prefetch.
+    /// See ``QueueFacts`` and ``PrefetchFacts`` for these four.
+    let isReturning = Atomic<Bool>(false)
     let isYielding = Atomic<Bool>(false)
     let narrowWindow = Atomic<Int>(0)
+    let generation = Atomic<Int>(0)
 
     /// Messages that wait here for long: until their time, or until somebody mends what they need. Others come beside them.
     let kept = Atomic<Int>(0)
@@ -101,39 +103,28 @@ package final class Lane: Sendable {
         return tasks[task]?.rules.parksForRate == false
     }
 
-    /// Whether such messages fill a whole window. A new consumer would get a new window, and take more of the backlog.
-    var isFullOfRateLimited: Bool { prefetch > 0 && rateLimitedCount.load(ordering: .relaxed) >= prefetch }
-
     var dropsMessages: Bool { ["x-message-ttl", "x-max-length", "x-max-length-bytes"].contains { queue.arguments[$0] != nil } }
 
     /// The prefetch of its next consumer.
-    package var window: UInt16 {
-        let narrow = narrowWindow.load(ordering: .relaxed)
-        return narrow == 0 ? prefetch : UInt16(clamping: narrow + keptPlaces)
-    }
+    package var window: UInt16 { prefetchFacts.window }
 
     /// Whether the order of its messages is to be kept.
     package var isPartition: Bool { queue.partition != nil }
 
-    /// Unacknowledged messages at the worker: never fewer than slots, or some of them could not be filled.
-    ///
-    /// Where all tasks have leases, no more either: their messages are answered when they start.
-    package var prefetch: UInt16 {
-        if rules.isLeased { return UInt16(clamping: slots) }
-        return queue.prefetch == 0 ? 0 : UInt16(clamping: max(queue.prefetch, slots) + keptPlaces + table.asyncPlaces)
-    }
+    /// How many unacknowledged messages it may have while its window is wide.
+    package var prefetch: UInt16 { prefetchFacts.prefetch }
 
-    /// In powers of two, as a consumer must begin anew for each change.
-    var keptPlaces: Int {
-        let kept = kept.load(ordering: .relaxed)
-        return kept <= 0 ? 0 : 1 << (Int.bitWidth - (kept - 1).leadingZeroBitCount)
-    }
+    var keptPlaces: Int { PrefetchFacts.places(for: kept.load(ordering: .relaxed)) }
 
-    /// Notes that messages begin or cease to wait here for long; returns whether the prefetch is another one now.
-    func keeps(_ count: Int) -> Bool {
-        let before = prefetch
-        kept.add(count, ordering: .relaxed)
-        return prefetch != before
+    var prefetchFacts: PrefetchFacts {
+        PrefetchFacts(
+            configured: queue.prefetch,
+            slots: slots,
+            isLeased: rules.isLeased,
+            asyncPlaces: table.asyncPlaces,
+            kept: kept.load(ordering: .relaxed),
+            narrowWindow: narrowWindow.load(ordering: .relaxed)
+        )
     }
 
     /// The number of the lane that a channel belongs to.

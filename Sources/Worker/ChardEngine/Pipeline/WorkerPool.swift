@@ -89,13 +89,13 @@ package final class WorkerPool: WorkerComponent {
         if isNew { prepare(lane) }
         if !isNew { lane.isConsumed.store(true, ordering: .relaxed) }
         lane.wasCancelledByPause.store(false, ordering: .relaxed)
-        broker.submit(.consume(lane))
+        broker.submit(.adjust(lane))
     }
 
     /// Cancels the consumer of a queue. Running tasks continue, and prefetched messages are requeued.
     package func cancel(_ lane: Lane) {
         lane.isConsumed.store(false, ordering: .relaxed)
-        broker.submit(.cancelConsumer(lane))
+        broker.submit(.adjust(lane))
     }
 
     /// Whether the worker takes no new tasks, for example because it is draining.
@@ -104,9 +104,7 @@ package final class WorkerPool: WorkerComponent {
     /// Partitions are not affected here, because they must be handed over in order.
     package func setSuspended(_ isSuspended: Bool) {
         suspended.store(isSuspended, ordering: .relaxed)
-        let lanes = consumed.filter { !$0.isPartition && !$0.queue.isForStartup }
-        // A worker's own queue expires without a consumer, so it is declared again.
-        broker.submit(lanes.map { !isSuspended && $0.queue.broadcast != nil ? .consume($0) : .adjust($0) })
+        adjustAll()
     }
 
     package var hasProcessTasks: Bool {
@@ -134,31 +132,68 @@ package final class WorkerPool: WorkerComponent {
         let lanes = lanes.all
         let extra = max(0, size - configuredSize)
         state.withLock { $0.total = size }
-        for lane in lanes {
-            let before = lane.prefetch
-            lane.extraSlots.store(extra, ordering: .relaxed)
-            if lane.prefetch != before, lane.isConsumed.load(ordering: .relaxed) {
-                broker.submit(.changePrefetch(lane))
-            }
-            if lane.leased.load(ordering: .relaxed) > 0 { broker.submit(.adjust(lane)) }
-        }
+        for lane in lanes { lane.extraSlots.store(extra, ordering: .relaxed) }
         runners.setSlots(lanes.map(\.slots), total: size)
         processes.resize(to: processes.initialLimit + extra)
         python?.resize(to: size)
-        if disablesPrefetch { adjustAll() }
+        adjustAll()
+    }
+
+    // MARK: Consumers
+
+    /// Whoever changes one of these submits `adjust` afterwards.
+    func facts(of lane: Lane) -> QueueFacts {
+        // First, so that the end of a yield is never seen together with the earlier window.
+        let isYielding = lane.isYielding.load(ordering: .acquiring)
+        return QueueFacts(
+            kind: QueueFacts.Kind(lane.queue),
+            prefetch: lane.prefetchFacts,
+            isConsumed: lane.isConsumed.load(ordering: .relaxed),
+            isPaused: lane.isPaused.load(ordering: .relaxed),
+            isSuspended: isSuspended,
+            isFullOfLeases: isFull(lane),
+            areChildrenBusy: areChildrenBusy,
+            hasResultBacklog: hasBacklog.load(ordering: .relaxed) && lane.hasEarlyAcknowledgements,
+            readsAhead: lane.readsAhead.load(ordering: .relaxed),
+            isReturning: lane.isReturning.load(ordering: .relaxed),
+            isYielding: isYielding,
+            generation: lane.generation.load(ordering: .relaxed),
+            takesTurns: lane.takesTurns.load(ordering: .relaxed),
+            hasDelays: lane.hasDelays.load(ordering: .relaxed)
+        )
     }
 
     /// Whether the lane must not consume now, because a message or its result would wait here for long.
-    /// No other worker could start a partition's messages sooner.
-    package func isHeldUp(_ lane: Lane) -> Bool {
-        lane.isPaused.load(ordering: .relaxed)
-            || (isFull(lane) || areChildrenBusy && !lane.isPartition) && !lane.readsAhead.load(ordering: .relaxed)
-            || lane.hasEarlyAcknowledgements && hasBacklog.load(ordering: .relaxed)
-            || isSuspended && !lane.isPartition && !lane.queue.isForStartup
-    }
+    package func isHeldUp(_ lane: Lane) -> Bool { facts(of: lane).isHeldUp }
 
     /// Whether the lane should have a consumer now.
-    package func takesMessages(_ lane: Lane) -> Bool { !isHeldUp(lane) && !lane.isYielding.load(ordering: .relaxed) }
+    package func takesMessages(_ lane: Lane) -> Bool { facts(of: lane).goal.consumer != nil }
+
+    /// Cancels the lane's consumer until `subscribe`. Its prefetched messages stay.
+    func yield(_ lane: Lane) {
+        lane.isYielding.store(true, ordering: .relaxed)
+        broker.submit(.adjust(lane))
+    }
+
+    /// Gives the lane a new, empty window: a narrow one, or the whole prefetch for 0.
+    func subscribe(_ lane: Lane, narrowWindow: Int) {
+        lane.narrowWindow.store(narrowWindow, ordering: .relaxed)
+        lane.generation.add(1, ordering: .relaxed)
+        lane.isYielding.store(false, ordering: .releasing)
+        broker.submit(.adjust(lane))
+    }
+
+    /// Requeues the lane's prefetched messages. It has no consumer meanwhile, which would take them again.
+    func returnPrefetched(of lane: Lane) async {
+        lane.isReturning.store(true, ordering: .relaxed)
+        // The second time is for messages that were on their way.
+        for _ in 0..<2 {
+            broker.submit(.adjust(lane))
+            await broker.waitForRequests()
+        }
+        lane.isReturning.store(false, ordering: .relaxed)
+        broker.submit(.adjust(lane))
+    }
 
     /// As under Celery, a Python app's queues have one prefetch limit together, unless `queues.yaml` gives one its own.
     package func sharesPrefetch(_ lane: Lane) -> Bool {
@@ -243,7 +278,8 @@ package final class WorkerPool: WorkerComponent {
 
     /// Counts the messages that wait here for long, and raises the prefetch by that number.
     func keeps(_ count: Int, _ lane: Lane) {
-        if lane.keeps(count) { broker.submit(.changePrefetch(lane)) }
+        let (before, after) = lane.kept.add(count, ordering: .relaxed)
+        if PrefetchFacts.places(for: before) != PrefetchFacts.places(for: after) { broker.submit(.adjust(lane)) }
     }
 
     // MARK: Scaling

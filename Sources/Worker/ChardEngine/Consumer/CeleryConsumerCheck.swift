@@ -1,8 +1,8 @@
 import CeleryProtocol
 
 /// Finds out whether a Celery worker consumes a lane's queue too.
-struct CeleryConsumerCheck: EngineComponent {
-    let resources: EngineResources
+struct CeleryConsumerCheck: WorkerComponent {
+    let context: WorkerContext
 
     /// For a broker that counts Celery's consumers. Only Chard's consume the turn queue. Nil if there is none.
     /// A quorum queue also counts Chard's cancelled consumers while they hold messages.
@@ -13,8 +13,10 @@ struct CeleryConsumerCheck: EngineComponent {
         return try await chard < consumers(of: lane.queue.name) ?? 0
     }
 
-    func consumers(of queue: String) async throws(BrokerError) -> Int? {
-        try await celery.publisher.status(of: queue, timeout: .seconds(3))?.consumers
+    func consumers(of queue: String) async throws(BrokerError) -> Int? { try await status(of: queue)?.consumers }
+
+    func status(of queue: String) async throws(BrokerError) -> QueueStatus? {
+        try await celery.publisher.status(of: queue, timeout: .seconds(3))
     }
 
     /// False unless one of them replies.

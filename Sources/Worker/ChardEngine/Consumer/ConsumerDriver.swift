@@ -1,0 +1,212 @@
+import Logging
+import Synchronization
+
+/// Carries out the engine's requests on a broker connection, with one ``ConsumerMachine`` for each queue.
+///
+/// Only the thread that owns the connection uses it: `ConsumerLoop`, or a worker of the simulation.
+package final class ConsumerDriver {
+    package private(set) var isDraining = false
+    private let context: WorkerContext
+    private let pool: WorkerPool
+    private let broker: ConsumerHandle
+    private let acknowledgements: Acknowledgements
+    private let intake: Intake
+    private let flow: FlowSupervisor
+    /// By lane.
+    private var machines: [Int: ConsumerMachine] = [:]
+
+    package init(
+        _ pool: WorkerPool,
+        _ broker: ConsumerHandle,
+        _ acknowledgements: Acknowledgements,
+        intake: Intake,
+        flow: FlowSupervisor
+    ) {
+        context = pool.context
+        self.pool = pool
+        self.broker = broker
+        self.acknowledgements = acknowledgements
+        self.intake = intake
+        self.flow = flow
+    }
+
+    package func isOpen(_ lane: Int) -> Bool { machines[lane]?.isOpen == true }
+    package func hasConsumer(_ lane: Int) -> Bool { machines[lane]?.hasConsumer == true }
+
+    // MARK: Requests
+
+    /// - Parameter connection: Nil while there is none. The next one starts from the facts of that time.
+    package func carryOut(_ request: ConsumerHandle.Request, on connection: (any BrokerConnection)?) throws(BrokerError)
+    {
+        switch request {
+        case .adjust(let lane):
+            let goal = goal(of: lane)
+            if let connection, !isDraining { try adjust(lane, to: goal, on: connection) }
+        case .drain(let done):
+            defer { done() }
+            isDraining = true
+            broker.fetches.abandon(lane: nil)
+            if let connection { try serveAll(on: connection) }
+            try requeueWaiting(lane: nil, on: connection)
+        case .giveBack(let index, let epoch, let tag):
+            if pool.lanes[index].epoch.load(ordering: .relaxed) == epoch {
+                try requeue(tag, lane: index, on: connection)
+            }
+        case .fetch(let id, let queue, let lane):
+            guard !broker.isDraining.load(ordering: .relaxed), isOpen(lane.index), let connection,
+                !connection.isInterrupted
+            else {
+                broker.fetches.answer(id, .unavailable)
+                return
+            }
+            try connection.fetch(from: queue, id: id, channel: lane.channel)
+        case .answer(let body): body()
+        // `ConsumerLoop` submits and handles these itself.
+        case .release, .store, .start: break
+        }
+    }
+
+    package func goal(of lane: Lane) -> ConsumerGoal {
+        // A queue that was added just now may have been paused before.
+        if machines[lane.index]?.isServed != true, lane.isConsumed.load(ordering: .relaxed) {
+            flow.followPause(of: lane)
+        }
+        var facts = pool.facts(of: lane)
+        if isDraining { facts.isConsumed = false }
+        return facts.goal
+    }
+
+    /// Follows a change while the worker runs. A queue that cannot be added is logged, and is no longer consumed.
+    package func adjust(_ lane: Lane, to goal: ConsumerGoal, on connection: any BrokerConnection) throws(BrokerError) {
+        let wasServed = machines[lane.index]?.isServed == true
+        let isAdded = goal.isServed && !wasServed
+        do throws(BrokerError) {
+            let count = try handle(.wanted(goal), lane, connection)
+            if isAdded { context.logger.info("Started consuming from \(lane.queue.name)") }
+            if wasServed, !goal.isServed {
+                context.logger.info("no longer consuming from \(lane.queue.name); requeued \(count.counted("message"))")
+            }
+        } catch  where isAdded && !error.endsConnection {
+            lane.isConsumed.store(false, ordering: .relaxed)
+            context.logger.error("consuming from queue \(lane.queue.name): \(error)")
+        }
+    }
+
+    /// Brings a queue to its goal on a new connection or channel.
+    package func serve(_ lane: Lane, on connection: any BrokerConnection) throws(BrokerError) {
+        try handle(.wanted(goal(of: lane)), lane, connection)
+    }
+
+    package func serveAll(on connection: any BrokerConnection) throws(BrokerError) {
+        for lane in pool.consumed { try serve(lane, on: connection) }
+    }
+
+    // MARK: Requeueing
+
+    package func requeue(_ tag: UInt64, lane: Int, on connection: (any BrokerConnection)?) throws(BrokerError) {
+        guard let connection else { return }
+        try connection.requeue(tag, channel: pool.lanes[lane].channel)
+        acknowledgements.trackers[lane].answered(tag)
+        if isDraining { broker.returnedCount.add(1, ordering: .relaxed) }
+    }
+
+    /// Requeues the messages that have not started, of one lane or of all. Returns their number.
+    @discardableResult
+    package func requeueWaiting(lane: Int?, on connection: (any BrokerConnection)?) throws(BrokerError) -> Int {
+        let deliveries = intake.removeWaiting(lane: lane).filter(\.isCurrent)
+        for delivery in deliveries {
+            try requeue(delivery.frame.deliveryTag, lane: delivery.lane.index, on: connection)
+        }
+        return deliveries.count
+    }
+
+    // MARK: Channels
+
+    /// Closes a lane's channel, so that the broker requeues its deliveries.
+    package func close(_ lane: Lane, on connection: any BrokerConnection) {
+        connection.closeChannel(lane.channel)
+        forgetChannel(of: lane)
+        _ = intake.removeWaiting(lane: lane.index)
+    }
+
+    /// Call it when the channel has closed. Its deliveries can no longer be answered.
+    package func forgetChannel(of lane: Lane) {
+        _ = machines[lane.index]?.handle(.channelClosed)
+        lane.epoch.add(1, ordering: .relaxed)
+        resetTracker(of: lane)
+        broker.fetches.abandon(lane: lane.index)
+    }
+
+    /// Call it when the connection has ended.
+    package func forgetChannels() {
+        for lane in pool.lanes.all { forgetChannel(of: lane) }
+    }
+
+    private func resetTracker(of lane: Lane) {
+        while acknowledgements.trackers.count <= lane.index { acknowledgements.trackers.append(DeliveryTracker()) }
+        acknowledgements.trackers[lane.index] = DeliveryTracker()
+    }
+
+    // MARK: Actions
+
+    /// Returns the number of messages that it has requeued.
+    @discardableResult
+    private func handle(
+        _ event: ConsumerMachine.Event,
+        _ lane: Lane,
+        _ connection: any BrokerConnection
+    ) throws(BrokerError) -> Int {
+        let before = machines[lane.index]
+        var requeued = 0
+        for action in machines[lane.index, default: ConsumerMachine()].handle(event) {
+            do throws(BrokerError) {
+                requeued += try perform(action, lane, connection)
+            } catch {
+                if action == .declareQueue {
+                    // It comes first, and does not use the lane's channel.
+                    machines[lane.index] = before
+                } else if !error.endsConnection, isOpen(lane.index) {
+                    close(lane, on: connection)
+                }
+                throw error
+            }
+        }
+        return requeued
+    }
+
+    /// Returns the number of messages that it has requeued.
+    private func perform(
+        _ action: ConsumerMachine.Action,
+        _ lane: Lane,
+        _ connection: any BrokerConnection
+    ) throws(BrokerError) -> Int {
+        let channel = LaneChannel(lane: lane, connection: connection, context: context)
+        switch action {
+        case .declareQueue: try connection.prepare(lane.queue)
+        case .openChannel:
+            resetTracker(of: lane)
+            try connection.openChannel(lane.channel)
+        case .sharePrefetch:
+            guard pool.sharesPrefetch(lane) else { break }
+            try connection.sharePrefetch(pool.sharedPrefetch, of: lane.queue.name, channel: lane.channel)
+        case .consume(let prefetch, let waits): try channel.consume(.queue, prefetch: prefetch, waits: waits)
+        case .declareTurnQueue: try handle(.declaredTurnQueue(try channel.declareTurnQueue()), lane, connection)
+        case .consumeTurns(let prefetch, let waits):
+            do throws(BrokerError) {
+                try channel.consume(.turns, prefetch: prefetch, waits: waits)
+            } catch  where error.kind == .denied {
+                // That has closed the lane's channel. The next connection does without the turn queue.
+                try handle(.turnQueueDenied, lane, connection)
+                throw BrokerError(kind: .unavailable, attempt: error.attempt, reason: error.reason)
+            }
+        case .consumeDelays(let waits):
+            let exists = try channel.consumeDelays(waits: waits)
+            lane.hasDelays.store(exists, ordering: .relaxed)
+            try handle(.consumedDelays(exists), lane, connection)
+        case .cancel(let source, let waits): try channel.cancel(source, waits: waits)
+        case .requeuePrefetched: return try requeueWaiting(lane: lane.index, on: connection)
+        case .announce: flow.didOpen(lane)
+        }
+        return 0
+    }
+}

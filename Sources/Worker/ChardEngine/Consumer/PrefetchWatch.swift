@@ -1,0 +1,159 @@
+import CeleryProtocol
+import ChardIO
+import Logging
+import Synchronization
+
+/// Runs a ``YieldPolicy`` for each lane that may yield: reports the lane's load to it, and carries out its actions.
+package final class PrefetchWatch: WorkerComponent {
+    package let context: WorkerContext
+    private let pool: WorkerPool
+    private let broker: ConsumerHandle
+    private let intake: Intake
+    /// By lane.
+    private let policies = Mutex<[Int: YieldPolicy]>([:])
+    private let nextLook = Atomic<Int64>(.min)
+    private let isAnyYielding = Atomic(false)
+
+    init(_ pool: WorkerPool, _ broker: ConsumerHandle, _ intake: Intake) {
+        context = pool.context
+        self.pool = pool
+        self.broker = broker
+        self.intake = intake
+    }
+
+    convenience init(_ resources: EngineResources, _ intake: Intake) { self.init(resources.pool, resources.broker, intake) }
+
+    /// Whether a lane that shares its prefetch has yielded. The others would then fetch past its more urgent messages.
+    package var isSharedLaneYielding: Bool {
+        isAnyYielding.load(ordering: .relaxed)
+            && pool.consumed.contains { $0.isYielding.load(ordering: .relaxed) && pool.sharesPrefetch($0) }
+    }
+
+    /// Call it after any change of the slots, and while tasks run. Returns when it wants to be called again.
+    package func look() -> MonotonicTime {
+        let now = clock.now
+        guard now.nanoseconds >= nextLook.load(ordering: .relaxed) || isAnyYielding.load(ordering: .relaxed) else {
+            return MonotonicTime(nanoseconds: nextLook.load(ordering: .relaxed))
+        }
+        guard !broker.isDraining.load(ordering: .relaxed) else { return .distantFuture }
+        var next = MonotonicTime.distantFuture
+        var yields = false
+        for lane in pool.consumed where lane.mayYield {
+            let (request, deadline) = handle(.looked, lane, now)
+            if let request { clock.spawn { await self.run(request, lane) } }
+            next = min(next, deadline)
+            yields = yields || lane.isYielding.load(ordering: .relaxed)
+        }
+        isAnyYielding.store(yields, ordering: .relaxed)
+        if next != .distantFuture {
+            nextLook.store(now.advanced(by: YieldPolicy.interval).nanoseconds, ordering: .relaxed)
+        }
+        return next
+    }
+
+    /// Changes the lane's facts as the policy says, and returns the rest of its decision.
+    private func handle(
+        _ event: YieldPolicy.Event,
+        _ lane: Lane,
+        _ now: MonotonicTime
+    ) -> (request: YieldPolicy.Request?, deadline: MonotonicTime) {
+        let load = load(of: lane)
+        return policies.withLock { policies in
+            var policy = policies[lane.index] ?? YieldPolicy()
+            var request: YieldPolicy.Request?
+            for action in policy.handle(event, load, now: now) {
+                switch action {
+                case .cancelConsumer:
+                    isAnyYielding.store(true, ordering: .relaxed)
+                    pool.yield(lane)
+                case .subscribe(let window): pool.subscribe(lane, narrowWindow: window)
+                case .ask(let next): request = next
+                }
+            }
+            policies[lane.index] = policy
+            return (request, policy.deadline)
+        }
+    }
+
+    private func load(of lane: Lane) -> YieldPolicy.Load {
+        let load = pool.runners.load(lane: lane.index)
+        let facts = pool.facts(of: lane)
+        return YieldPolicy.Load(
+            slots: facts.prefetch.slots,
+            prefetch: Int(facts.prefetch.prefetch),
+            running: load.running,
+            freeSlots: load.freeSlots,
+            waiting: load.waiting,
+            oldest: load.oldest,
+            rateLimited: lane.rateLimitedCount.load(ordering: .relaxed),
+            starts: load.starts,
+            progress: load.progress,
+            isHeldUp: facts.isHeldUp,
+            hasEarlyAcknowledgements: lane.hasEarlyAcknowledgements
+        )
+    }
+
+    // MARK: Requests
+
+    private func run(_ first: YieldPolicy.Request, _ lane: Lane) async {
+        var next: YieldPolicy.Request? = first
+        while let request = next {
+            let event: YieldPolicy.Event
+            do throws(BrokerError) {
+                event = try await perform(request, lane)
+            } catch {
+                logger.debug("checking whether other workers can take the tasks of \(lane.queue.name): \(error)")
+                event = .failed(isDenied: error.kind == .denied)
+            }
+            next = handle(event, lane, clock.now).request
+        }
+        nextLook.store(.min, ordering: .relaxed)
+        broker.waker.wake()
+    }
+
+    private func perform(_ request: YieldPolicy.Request, _ lane: Lane) async throws(BrokerError) -> YieldPolicy.Event {
+        let check = CeleryConsumerCheck(context: context)
+        switch request {
+        case .count:
+            guard let status = try await check.status(of: lane.queue.name) else { return .queueMissing }
+            return .counted(messages: status.messages, consumers: status.consumers)
+        case .checkForCelery(let consumers):
+            guard celery.broker.capabilities.contains(.celeryConsumers) else {
+                return .checkedForCelery(isFound: false)
+            }
+            return .checkedForCelery(isFound: try await check.isAmong(consumers, of: lane) ?? true)
+        case .giveAway:
+            await broker.waitForRequests()
+            guard pool.runners.load(lane: lane.index).waiting > 0 else { return .moved(0) }
+            return try await move(from: lane) { pool.runners.removeWaiting(lane: lane.index).map(\.entry) }
+        case .shareRateLimited(let part):
+            await broker.waitForRequests()
+            return try await move(from: lane) { intake.parts.lines.removeRateLimited(in: lane, keeping: part) }
+        }
+    }
+
+    private func move(
+        from lane: Lane,
+        _ remove: () -> [PriorityDispatch.Entry]
+    ) async throws(BrokerError) -> YieldPolicy.Event {
+        try await checkBrokerAccepts()
+        broker.movingCount.add(1, ordering: .relaxed)
+        defer { broker.movingCount.subtract(1, ordering: .releasing) }
+        let entries = remove()
+        await intake.giveAway(entries, lane: lane.index)
+        return .moved(entries.count)
+    }
+
+    /// A message that is being moved cannot start. So first see that the broker accepts messages, and from this user.
+    private func checkBrokerAccepts() async throws(BrokerError) {
+        guard !celery.broker.capabilities.contains(.deduplication) else { return }
+        let probe = BrokerMessage(
+            exchange: "",
+            routingKey: "chard.nowhere",
+            mandatory: false,
+            properties: [0, 0],
+            body: []
+        )
+        try await celery.publisher.publish([probe], timeout: .seconds(2))
+    }
+}
