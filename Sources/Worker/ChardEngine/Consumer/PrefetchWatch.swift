@@ -21,8 +21,6 @@ package final class PrefetchWatch: WorkerComponent {
         self.intake = intake
     }
 
-    convenience init(_ resources: EngineResources, _ intake: Intake) { self.init(resources.pool, resources.broker, intake) }
-
     /// Whether a lane that shares its prefetch has yielded. The others would then fetch past its more urgent messages.
     package var isSharedLaneYielding: Bool {
         isAnyYielding.load(ordering: .relaxed)

@@ -79,6 +79,6 @@ package final class Pipeline: EngineComponent {
         )
         intake = Intake(context, parts)
         screening = Screening(resources, intake, flowParts.keys)
-        prefetchWatch = PrefetchWatch(resources, intake)
+        prefetchWatch = PrefetchWatch(resources.pool, resources.broker, intake)
     }
 }
