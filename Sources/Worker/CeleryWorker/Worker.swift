@@ -33,6 +33,7 @@ public final class Worker: Service {
     private let logger: Logger
     private var shutdown: Shutdown { core.shutdown }
     private var coldShutdown: Shutdown { core.coldShutdown }
+    private var changes: ChangeSignal { core.changes }
     let follower: SettingsFollower
 
     /// - Throws: `CeleryError` or `ConfigurationError` for settings that cannot work.
@@ -48,7 +49,10 @@ public final class Worker: Service {
         let core = core
         core.pool.runners.connect(
             handle: { entry, lane, task, next in await core.intake.handle(entry, lane: lane, in: task, before: next) },
-            idle: { if !core.outbox.isEmpty { core.outbox.flush() } }
+            idle: { [outbox = core.outbox, changes = core.changes] in
+                if !outbox.isEmpty { outbox.flush() }
+                changes.notify()
+            }
         )
     }
 
@@ -66,6 +70,20 @@ public final class Worker: Service {
         BrokenPipes.ignore()
         // A program may come here without WorkerCommand.
         try await PoolServer.serveIfChild(core.celery)
+        // A shutdown has to wait for tasks and call servers, which a cancelled task cannot do.
+        let life = Task { try await live() }
+        return try await withTaskCancellationHandler {
+            try await withGracefulShutdownHandler {
+                try await life.value
+            } onGracefulShutdown: {
+                self.stop()
+            }
+        } onCancel: {
+            self.stop()
+        }
+    }
+
+    private func live() async throws -> Report {
         async let flow: Void = core.flow.start()
         await core.revocations.start()
         await flow
@@ -77,32 +95,14 @@ public final class Worker: Service {
             core.revocations.stop()
             throw error
         }
-        await withGracefulShutdownHandler {
-            await core.startPython()
-        } onGracefulShutdown: {
-            self.stop()
-        }
+        await core.startPython()
         let reactor = startReactor()
-        var pythonSignals: Task<Void, Never>?
-        let leaseKeeping = Task { await core.leases.keep() }
-        let flowKeeping = Task { await core.flow.run() }
-        let signingWatch = Task { await core.suspendWhilePythonCannotSign() }
-        let memoryGuard = Task { await core.guardMemory() }
-        let poolGrowth = Task { await core.growPoolWithinLimits() }
-        let review = Task {
-            guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }
-            ProcessUsage.letGoOfCode()
-            repeat { core.troubles.review() } while (try? await Task.sleep(for: .seconds(5))) != nil
-        }
+        addBackgroundWork()
+        let background = Task { await core.background.run() }
         defer {
-            leaseKeeping.cancel()
-            flowKeeping.cancel()
+            // Not awaited, because a request to an unavailable server must not delay the exit.
+            background.cancel()
             core.flow.close()
-            signingWatch.cancel()
-            memoryGuard.cancel()
-            poolGrowth.cancel()
-            review.cancel()
-            pythonSignals?.cancel()
             core.pool.processes.kill()
             core.pool.python?.kill()
             core.revocations.stop()
@@ -111,37 +111,42 @@ public final class Worker: Service {
             reactor.stop()
         }
         do {
-            try await withGracefulShutdownHandler {
-                try await waitForConnection()
-                _ = await waitUntil(.seconds(2)) { core.control.isReady(core) }
-                guard await core.finishPythonStartup() else { return }
-                pythonSignals = Task { await core.keepPythonInformed() }
-                guard await core.passStartupChecks() else { return }
-                await core.partitions?.start()
-                logger.notice("\(nodename) ready.")
-                ServiceManager.notifyReady()
-                ProcessUsage.letGoOfCode()
-                await shutdown.wait()
-            } onGracefulShutdown: {
-                self.stop()
-            }
+            try await waitForConnection()
         } catch {
             core.drainPython()
             await core.stopPython(since: .now)
             guard error is ShutdownBeforeStart else { throw error }
             return Report()
         }
-        let start = ContinuousClock.now
-        let (report, returning) = await drain()
-        pythonSignals?.cancel()
-        await core.pool.processes.stop()
-        await core.stopPython(since: start)
-        reactor.stop()
-        core.control.stop()
-        // Its last act is to close the connection in order.
-        _ = await waitUntil(.seconds(5)) { reactor.hasEnded && core.control.hasEnded }
-        await returnWaitingTasks(after: returning, since: start)
-        return report
+        if await becomeReady() { await shutdown.wait() }
+        return await WorkerShutdown(core, reactor).run()
+    }
+
+    private func addBackgroundWork() {
+        let core = core
+        core.background.add { await core.leases.keep() }
+        core.background.add { await core.flow.run() }
+        core.background.add { await core.suspendWhilePythonCannotSign() }
+        core.background.add { await core.guardMemory() }
+        core.background.add { await core.growPoolWithinLimits() }
+        core.background.add {
+            guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }
+            ProcessUsage.letGoOfCode()
+            repeat { core.troubles.review() } while (try? await Task.sleep(for: .seconds(5))) != nil
+        }
+    }
+
+    /// False if a shutdown begins first.
+    private func becomeReady() async -> Bool {
+        await changes.wait(atMost: .seconds(2)) { core.control.isReady(core) }
+        guard await core.finishPythonStartup() else { return false }
+        core.background.add { [core] in await core.keepPythonInformed() }
+        guard await core.passStartupChecks() else { return false }
+        await core.partitions?.start()
+        logger.notice("\(nodename) ready.")
+        ServiceManager.notifyReady()
+        ProcessUsage.letGoOfCode()
+        return true
     }
 
     /// Begins a warm shutdown; `run` then returns.
@@ -192,91 +197,16 @@ public final class Worker: Service {
 
     /// Waits until the worker consumes; throws what the broker refused it with.
     private func waitForConnection() async throws {
+        let isDecided = { self.core.broker.firstOutcome != nil || self.shutdown.hasBegun }
         // The worker waits for its broker without limit, but systemd would kill it after 90 s. A rejected login is
         // known sooner, and still fails `systemctl start`.
-        let notice = Task {
-            guard (try? await Task.sleep(for: .seconds(5))) != nil else { return false }
+        if await !changes.wait(atMost: .seconds(5), until: isDecided) {
             ServiceManager.notifyStatus("waiting for the broker")
             ServiceManager.notifyReady()
-            return true
+            await changes.wait(until: isDecided)
+            ServiceManager.notifyStatus("")
         }
-        let result = await withCheckedContinuation { continuation in
-            let once = Once<Result<Void, any Error>> { continuation.resume(returning: $0) }
-            core.broker.onFirstConnection { once.call($0.mapError { $0 }) }
-            shutdown.onBegin { once.call(.failure(ShutdownBeforeStart())) }
-        }
-        notice.cancel()
-        if await notice.value { ServiceManager.notifyStatus("") }
-        try result.get()
-    }
-
-    /// Once more, for the messages that the closed connection has requeued. A large backlog may take the whole grace period.
-    private func returnWaitingTasks(after first: Task<Void, Never>, since start: ContinuousClock.Instant) async {
-        let (waitingTasks, finished) = (core.flow.waitingTasks, Shutdown())
-        let last = Task {
-            await first.value
-            await waitingTasks.run()
-            finished.begin()
-        }
-        let left = core.configuration.worker.gracePeriod - (ContinuousClock.now - start)
-        if await !waitUntil(.seconds(2), { finished.hasBegun }), core.broker.connection.isConnected {
-            _ = await waitUntil(left) { finished.hasBegun || coldShutdown.hasBegun }
-        }
-        for task in [first, last] { task.cancel() }
-    }
-
-    private func drain() async -> (Report, returning: Task<Void, Never>) {
-        var report = Report()
-        let end = ContinuousClock.now + core.configuration.worker.gracePeriod
-        await core.partitions?.stop()
-        core.broker.isDraining.store(true, ordering: .relaxed)
-        await withCheckedContinuation { continuation in core.broker.submit(.drain { continuation.resume() }) }
-        core.drainPython()
-        // Now, because this worker may be killed before its tasks end.
-        let returning = Task { [core] in await core.flow.waitingTasks.run() }
-        // Another worker goes on with them; why wait?
-        for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
-        if await !runningTasksEnded() {
-            for run in core.runs.running.all { run.stop(.shutdown) }
-            _ = await waitUntil(.seconds(2)) { core.runs.running.count == 0 }
-            await core.waitForSignalledPythonTasks(until: end)
-            await core.killPythonTasks()
-            core.settlement.handBackLeases()
-            await core.settlement.abandonRuns()
-            _ = await waitUntil(.seconds(5)) { !core.runs.running.all.contains { $0.delivery.hold?.isHeld == true } }
-        }
-        _ = await waitUntil(.seconds(2)) { !core.broker.hasWorkWithoutSlot }
-        _ = await waitUntil(.seconds(10)) { core.outbox.isEmpty && core.broker.isSettled.load(ordering: .acquiring) }
-        _ = await waitUntil(Receipt.confirmationTime) { core.broker.hasCleanedUp }
-        _ = await waitUntil(.seconds(1)) { core.celery.results?.echoes.isEmpty ?? true }
-        report.abandoned = core.runs.running.count + core.runs.totals.interrupted.load(ordering: .relaxed)
-        report.finished = core.runs.totals.finished
-        report.returned = core.broker.returnedCount.load(ordering: .relaxed)
-        return (report, returning)
-    }
-
-    /// Waits for what runs as long as the kind of shutdown allows; whether it has ended.
-    private func runningTasksEnded() async -> Bool {
-        let core = core
-        let settings = core.configuration.worker
-        let isIdle = {
-            core.runs.running.count == 0 && core.pool.runners.counts.running == 0
-                && core.broker.movingCount.load(ordering: .acquiring) == 0
-        }
-        if !coldShutdown.hasBegun {
-            // The longest grace period stands for Celery's, which has no limit.
-            let limit = settings.gracePeriod < .seconds(30 * 86400) ? ", at most \(settings.gracePeriod.secondsText) s" : ""
-            logger.notice(
-                "worker: Warm shutdown (MainProcess): waiting for \(core.runs.running.count) running tasks\(limit)"
-            )
-            _ = await waitUntil(settings.gracePeriod) { isIdle() || coldShutdown.hasBegun }
-        }
-        if coldShutdown.hasBegun, !isIdle(), settings.softShutdownTimeout > .zero {
-            logger.warning(
-                "Initiating Soft Shutdown, terminating in \(settings.softShutdownTimeout.secondsText) seconds"
-            )
-            _ = await waitUntil(settings.softShutdownTimeout, isIdle)
-        }
-        return isIdle()
+        guard let outcome = core.broker.firstOutcome else { throw ShutdownBeforeStart() }
+        try outcome.get()
     }
 }

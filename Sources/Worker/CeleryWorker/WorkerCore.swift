@@ -18,6 +18,7 @@ final class WorkerCore: WorkerComponent {
     let shutdown = Shutdown()
     let coldShutdown = Shutdown()
     let suspension = Mutex(Suspension())
+    let background = BackgroundWork()
 
     init(
         celery: Celery,
@@ -35,10 +36,12 @@ final class WorkerCore: WorkerComponent {
             observers: Pipeline.Observers(clock: control.clock, waker: control.waker, roster: control.roster)
         )
         partitions = PartitionMember(pipeline.context, pipeline.pool, pipeline.broker)
+        for stage in [shutdown, coldShutdown] { stage.onBegin { [changes] in changes.notify() } }
     }
 
     var context: WorkerContext { pipeline.context }
     var broker: ConsumerHandle { pipeline.broker }
+    var changes: ChangeSignal { broker.changes }
     var pool: WorkerPool { pipeline.pool }
     var intake: Intake { pipeline.intake }
     var runs: Runs { pipeline.runs }

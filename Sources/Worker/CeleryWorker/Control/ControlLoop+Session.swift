@@ -42,13 +42,18 @@ extension ControlLoop: BrokerSessionDelegate {
 
     func sessionDidLose(_ error: BrokerError) { reset() }
 
-    func sessionCannotConnect(_ error: BrokerError) { core.control.inbox.store(.away, ordering: .releasing) }
+    func sessionCannotConnect(_ error: BrokerError) {
+        core.control.inbox.store(.away, ordering: .releasing)
+        core.changes.notify()
+    }
 
     // MARK: Channels
 
     /// Opens the channel of a part with all that belongs to it; an error that leaves the connection whole is told once,
     /// and the part is tried again later.
     func open(_ part: Part, on connection: any BrokerConnection) throws(BrokerError) {
+        // The worker's startup waits for the inbox.
+        defer { if part == .inbox { core.changes.notify() } }
         do throws(BrokerError) {
             try connection.openChannel(part.rawValue)
             switch part {

@@ -92,6 +92,8 @@ final class ControlLoop: ReactorSource {
         }
         core.control.isListening.store(false, ordering: .relaxed)
         session.close()
+        core.control.isRunning.store(false, ordering: .releasing)
+        core.changes.notify()
     }
 
     /// A new connection begins with nothing.

@@ -32,6 +32,8 @@ final class ControlPlane: Sendable {
     let roster = Roster()
     let state = ControlState()
     let actions: WorkerControls
+    /// Whether the thread was started, and has not closed its connection yet.
+    let isRunning = Atomic<Bool>(false)
     /// Whether requests reach the worker now.
     let isListening = Atomic<Bool>(false)
     /// Whether the first search for neighbours is over.
@@ -51,6 +53,7 @@ final class ControlPlane: Sendable {
         // The consumer's connection to the same brokers tells of ups and downs.
         var quiet = core.logger
         quiet.logLevel = max(.error, quiet.logLevel)
+        isRunning.store(true, ordering: .relaxed)
         let new = Reactor(name: "chard-control", waker: waker) { [quiet] waker in
             let session = core.celery.broker.session(name: "\(core.nodename) control", logger: quiet, waker: waker)
             return [ControlLoop(core: core, session: session)]
@@ -62,7 +65,7 @@ final class ControlPlane: Sendable {
     func stop() { reactor.withLock { $0 }?.stop() }
 
     /// Whether the thread has ended, or was never started.
-    var hasEnded: Bool { reactor.withLock { $0 }?.hasEnded ?? true }
+    var hasEnded: Bool { !isRunning.load(ordering: .acquiring) }
 
     /// Whether all that may come over the wire finds somebody, as far as the settings want it.
     func isReady(_ core: WorkerCore) -> Bool {

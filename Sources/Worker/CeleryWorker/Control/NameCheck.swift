@@ -28,9 +28,8 @@ extension WorkerCore {
     /// The broker keeps a dead worker's mailbox for a few heartbeats. That worker does not reply, so its successor can start.
     func ensureNameIsFree() async throws {
         guard configuration.worker.remoteControl else { return }
-        let end = ContinuousClock.now + Self.timeout
-        while control.inbox.load(ordering: .acquiring) == .untried, ContinuousClock.now < end, !shutdown.hasBegun {
-            try? await Task.sleep(for: .milliseconds(2))
+        await changes.wait(atMost: Self.timeout) {
+            control.inbox.load(ordering: .acquiring) != .untried || shutdown.hasBegun
         }
         guard control.inbox.load(ordering: .acquiring) == .taken else { return }
         let options = ControlClient.Options(to: [nodename], timeout: .seconds(1))

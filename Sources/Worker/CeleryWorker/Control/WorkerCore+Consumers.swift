@@ -16,7 +16,7 @@ extension WorkerCore {
         if let partitions, partitions.settings.exchange == queue { return partitions.pause(true) }
         guard let lane = pool.lanes.all.first(where: { $0.queue.isCalled(queue) }) else { return }
         pool.cancel(lane)
-        Task {
+        background.add { [self] in
             // This worker may not have loaded the pause yet.
             try? await flow.followPauses()
             if lane.isPaused.load(ordering: .relaxed) {
@@ -24,7 +24,7 @@ extension WorkerCore {
             }
             await broker.waitForRequests()
             // Messages that are being parked now would arrive in their holding queues afterwards, and stay there.
-            _ = await waitUntil(.seconds(10)) { !broker.hasWorkWithoutSlot }
+            await changes.wait(atMost: .seconds(10)) { !broker.hasWorkWithoutSlot }
             await flow.waitingTasks.run(in: [lane])
         }
     }

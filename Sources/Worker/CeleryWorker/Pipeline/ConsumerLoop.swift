@@ -111,10 +111,16 @@ final class ConsumerLoop: ReactorSource {
         parts.broker.isConfirming.store(isConfirming, ordering: .releasing)
         deadline = min(deadline, watch.turn(now, self), autoscale.turn(now, parts.pool), lookForAbsent(now))
         deadline = min(deadline, parts.screening.look())
-        return min(deadline, lookAfterRunners(now, isBusy: hasSent || ready.contains(.read)))
+        deadline = min(deadline, lookAfterRunners(now, isBusy: hasSent || ready.contains(.read)))
+        parts.broker.changes.notify()
+        return deadline
     }
 
-    func shutDown() { session.close() }
+    func shutDown() {
+        session.close()
+        parts.broker.hasEnded.store(true, ordering: .releasing)
+        parts.broker.changes.notify()
+    }
 
     var isDraining: Bool { consumers.isDraining }
     var unanswered: Int { acknowledgements.unanswered }

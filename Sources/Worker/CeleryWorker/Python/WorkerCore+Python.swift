@@ -107,14 +107,13 @@ extension WorkerCore {
                 settlement.end(run, .shutdown, as: .interrupted)
             }
         }
-        for _ in 0..<200 where runs.running.count > 0 { try? await Task.sleep(for: .milliseconds(10)) }
+        await changes.wait(atMost: .seconds(2)) { runs.running.count == 0 }
     }
 
     /// Kills the tasks that ignore a cold shutdown, while the main process can still store their state.
     func killPythonTasks() async {
-        let isRunning = { self.runs.running.all.contains(where: \.known.rules.isPython) }
         for run in runs.running.all where run.known.rules.isPython { settlement.end(run, .shutdown, as: .interrupted) }
-        for _ in 0..<500 where isRunning() { try? await Task.sleep(for: .milliseconds(10)) }
+        await changes.wait(atMost: .seconds(5)) { !runs.running.all.contains(where: \.known.rules.isPython) }
     }
 
     var pythonVerdict: ProcessHealth.Verdict? {

@@ -135,8 +135,8 @@ package final class PrefetchWatch: WorkerComponent {
         _ remove: () -> [PriorityDispatch.Entry]
     ) async throws(BrokerError) -> YieldPolicy.Event {
         try await checkBrokerAccepts()
-        broker.movingCount.add(1, ordering: .relaxed)
-        defer { broker.movingCount.subtract(1, ordering: .releasing) }
+        broker.movingCount.add(1)
+        defer { broker.movingCount.subtract(1) }
         let entries = remove()
         await intake.giveAway(entries, lane: lane.index)
         return .moved(entries.count)

@@ -32,10 +32,14 @@ package final class ConsumerHandle: Sendable {
         var problem: String?
         /// The broker that the worker is, or was last, connected to.
         var url: BrokerURL?
-        var onFirstConnection: (@Sendable (Result<Void, BrokerError>) -> Void)?
     }
 
     package let waker = Waker()
+    /// For startup and shutdown. It is notified after each turn of the thread, when a runner becomes idle, and when the
+    /// work without a slot has ended.
+    package let changes = ChangeSignal()
+    /// Whether the thread has closed its connection for good.
+    package let hasEnded = Atomic<Bool>(false)
     /// Whether the worker is shutting down, so that no task may start.
     package let isDraining = Atomic<Bool>(false)
     /// Whether everything taken from the outbox is stored and acknowledged. Set by the thread.
@@ -43,14 +47,19 @@ package final class ConsumerHandle: Sendable {
     /// Whether acknowledgements wait for the broker's confirmation, or receipts for their removal; kept by the thread.
     package let isConfirming = Atomic<Bool>(false)
     /// Messages on their way to another queue: they have no slot any more, and are not acknowledged yet.
-    package let movingCount = Atomic<Int>(0)
-    private let backgroundCount = Atomic<Int>(0)
+    package let movingCount: WorkCount
+    private let backgroundCount: WorkCount
     /// Messages that were requeued without starting since the shutdown began.
     package let returnedCount = Atomic<Int>(0)
     package let fetches = Fetches()
     private let probe = ThreadProbe()
     private let requests = Mutex<[Request]>([])
     private let state = Mutex(State())
+
+    init() {
+        movingCount = WorkCount(changes)
+        backgroundCount = WorkCount(changes)
+    }
 
     package func submit(_ request: Request) {
         requests.withLock { $0.append(request) }
@@ -77,16 +86,14 @@ package final class ConsumerHandle: Sendable {
     package var hasCleanedUp: Bool { !isConfirming.load(ordering: .acquiring) && !hasWorkWithoutSlot }
 
     /// Whether messages are being moved, or work from `inBackground` is under way.
-    package var hasWorkWithoutSlot: Bool {
-        backgroundCount.load(ordering: .acquiring) > 0 || movingCount.load(ordering: .acquiring) > 0
-    }
+    package var hasWorkWithoutSlot: Bool { backgroundCount.load() > 0 || movingCount.load() > 0 }
 
     /// Starts work that a shutdown waits for, but only briefly, because it may need a server that is unavailable.
     package func inBackground(_ clock: any EngineClock, _ work: @escaping @Sendable () async -> Void) {
-        backgroundCount.add(1, ordering: .relaxed)
+        backgroundCount.add(1)
         clock.spawn {
             await work()
-            self.backgroundCount.subtract(1, ordering: .releasing)
+            self.backgroundCount.subtract(1)
         }
     }
 
@@ -113,16 +120,8 @@ package final class ConsumerHandle: Sendable {
 
     // MARK: The connection
 
-    /// Calls `body` once, when the worker first consumes or when the broker refuses it.
-    ///
-    /// If that has happened already, `body` is called at once.
-    package func onFirstConnection(_ body: @escaping @Sendable (Result<Void, BrokerError>) -> Void) {
-        let outcome = state.withLock { state in
-            if state.firstOutcome == nil { state.onFirstConnection = body }
-            return state.firstOutcome
-        }
-        if let outcome { body(outcome) }
-    }
+    /// Nil until the worker first consumes, or the broker rejects it.
+    package var firstOutcome: Result<Void, BrokerError>? { state.withLock(\.firstOutcome) }
 
     /// Whether the worker is connected to a broker, and if not, why.
     package var connection: (isConnected: Bool, problem: String?) { state.withLock { ($0.isConnected, $0.problem) } }
@@ -133,14 +132,12 @@ package final class ConsumerHandle: Sendable {
     package var url: BrokerURL? { state.withLock(\.url) }
 
     package func connected(to url: BrokerURL) {
-        let first = state.withLock { state in
+        state.withLock { state in
             (state.isConnected, state.problem, state.url) = (true, nil, url)
             state.connections += 1
             if state.firstOutcome == nil { state.firstOutcome = .success(()) }
-            defer { state.onFirstConnection = nil }
-            return state.onFirstConnection
         }
-        first?(.success(()))
+        changes.notify()
     }
 
     package func disconnected(_ error: BrokerError) {
@@ -151,13 +148,8 @@ package final class ConsumerHandle: Sendable {
     package func cannotConnect(_ error: BrokerError) {
         disconnected(error)
         guard error.kind == .loginRefused || error.kind == .invalid || error.closesChannel else { return }
-        let first = state.withLock { state -> (@Sendable (Result<Void, BrokerError>) -> Void)? in
-            guard state.firstOutcome == nil else { return nil }
-            state.firstOutcome = .failure(error)
-            defer { state.onFirstConnection = nil }
-            return state.onFirstConnection
-        }
-        first?(.failure(error))
+        state.withLock { $0.firstOutcome = $0.firstOutcome ?? .failure(error) }
+        changes.notify()
     }
 }
 

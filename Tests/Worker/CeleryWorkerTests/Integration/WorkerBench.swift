@@ -15,6 +15,7 @@ import Logging
 struct WorkerBench: Sendable {
     let celery: Celery
     let worker: Worker
+    let running: Task<Worker.Report, any Error>
     let queue: QueueSettings
     /// What the worker logs.
     let lines: Tally<String>
@@ -37,8 +38,9 @@ struct WorkerBench: Sendable {
         let celery = Celery(configuration: configuration, logger: .telling(lines))
         defer { celery.close() }
         register(celery)
-        let bench = WorkerBench(celery: celery, worker: try Worker(celery), queue: queue, lines: lines)
-        let running = Task { try await bench.worker.runUntilStopped() }
+        let worker = try Worker(celery)
+        let running = Task { try await worker.runUntilStopped() }
+        let bench = WorkerBench(celery: celery, worker: worker, running: running, queue: queue, lines: lines)
         let outcome = await Result<Void, any Error>.catching { try await body(bench) }
         bench.worker.stop()
         let report = try await running.value

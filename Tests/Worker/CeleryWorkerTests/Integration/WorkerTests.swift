@@ -220,6 +220,26 @@ struct WorkerTests {
         #expect(report.abandoned == 1)
     }
 
+    @Test func cancellationIsAWarmShutdown() async throws {
+        let started = Tally<Int>()
+        let released = Tally<Int>()
+        let report = try await WorkerBench.run { celery in
+            celery.register(Step.self) { task, _ in
+                started.add(task.number)
+                try await released.wait(for: 1)
+                return task.number
+            }
+        } _: { bench in
+            let result = try await bench.celery.send(Step(number: 1))
+            try await started.wait(for: 1)
+            bench.running.cancel()
+            try await bench.logged("waiting for 1 running tasks")
+            released.add(1)
+            #expect(try await result.value() == 1)
+        }
+        #expect(report == Worker.Report(finished: 1))
+    }
+
     @Test func aSoftLimitCancelsAndAHardLimitSettles() async throws {
         let release = DispatchSemaphore(value: 0)
         defer { release.signal() }

@@ -1,0 +1,130 @@
+import CeleryProtocol
+import ChardIO
+import ChardServices
+import Logging
+import Synchronization
+
+/// The steps of a shutdown, in their order. Each waits for an event, and only for a limited time.
+final class WorkerShutdown: Sendable {
+    private let core: WorkerCore
+    private let reactor: Reactor
+    private let start = ContinuousClock.now
+    private let isDisconnected = Atomic(false)
+    private let hasReturnedTasks = Atomic(false)
+
+    private var changes: ChangeSignal { core.changes }
+    private var settings: WorkerSettings { core.configuration.worker }
+    private var isCold: Bool { core.coldShutdown.hasBegun }
+
+    /// - Parameter reactor: The thread that consumes.
+    init(_ core: WorkerCore, _ reactor: Reactor) {
+        self.core = core
+        self.reactor = reactor
+    }
+
+    func run() async -> Worker.Report {
+        await stopConsuming()
+        core.drainPython()
+        core.background.add { await self.returnWaitingTasks() }
+        // Another worker continues the tasks with leases, so they stop now.
+        for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
+        if await !waitForRunningTasks() { await interruptRunningTasks() }
+        await waitForSettlement()
+        let report = Worker.Report(
+            finished: core.runs.totals.finished,
+            returned: core.broker.returnedCount.load(ordering: .relaxed),
+            abandoned: core.runs.running.count + core.runs.totals.interrupted.load(ordering: .relaxed)
+        )
+        await core.pool.processes.stop()
+        await core.stopPython(since: start)
+        await disconnect()
+        await waitForReturnedTasks()
+        return report
+    }
+
+    private func stopConsuming() async {
+        await core.partitions?.stop()
+        core.broker.isDraining.store(true, ordering: .relaxed)
+        await withCheckedContinuation { continuation in core.broker.submit(.drain { continuation.resume() }) }
+    }
+
+    // MARK: Running tasks
+
+    private var isIdle: Bool {
+        core.runs.running.count == 0 && core.pool.runners.counts.running == 0 && core.broker.movingCount.load() == 0
+    }
+
+    /// Waits as long as the kind of shutdown allows. Returns whether all have ended.
+    private func waitForRunningTasks() async -> Bool {
+        if !isCold {
+            // The longest grace period stands for Celery's, which has no limit.
+            let isLimited = settings.gracePeriod < .seconds(30 * 86400)
+            let limit = isLimited ? ", at most \(settings.gracePeriod.secondsText) s" : ""
+            core.logger.notice(
+                "worker: Warm shutdown (MainProcess): waiting for \(core.runs.running.count) running tasks\(limit)"
+            )
+            await changes.wait(atMost: settings.gracePeriod) { isIdle || isCold }
+        }
+        if isCold, !isIdle, settings.softShutdownTimeout > .zero {
+            core.logger.warning(
+                "Initiating Soft Shutdown, terminating in \(settings.softShutdownTimeout.secondsText) seconds"
+            )
+            await changes.wait(atMost: settings.softShutdownTimeout) { isIdle }
+        }
+        return isIdle
+    }
+
+    private func interruptRunningTasks() async {
+        let running = core.runs.running
+        for run in running.all { run.stop(.shutdown) }
+        await changes.wait(atMost: .seconds(2)) { running.count == 0 }
+        await core.waitForSignalledPythonTasks(until: start + settings.gracePeriod)
+        await core.killPythonTasks()
+        core.settlement.handBackLeases()
+        await core.settlement.abandonRuns()
+        await changes.wait(atMost: .seconds(5)) { !running.all.contains { $0.delivery.hold?.isHeld == true } }
+    }
+
+    // MARK: Connections
+
+    private func waitForSettlement() async {
+        let broker = core.broker
+        await changes.wait(atMost: .seconds(2)) { !broker.hasWorkWithoutSlot }
+        await changes.wait(atMost: .seconds(10)) { core.outbox.isEmpty && broker.isSettled.load(ordering: .acquiring) }
+        await changes.wait(atMost: Receipt.confirmationTime) { broker.hasCleanedUp }
+        // `ResultEchoes` signals nothing.
+        for _ in 0..<100 where core.celery.results?.echoes.isEmpty == false {
+            try? await Task.sleep(for: .milliseconds(10))
+        }
+    }
+
+    private func disconnect() async {
+        reactor.stop()
+        core.control.stop()
+        await changes.wait(atMost: .seconds(5)) {
+            core.broker.hasEnded.load(ordering: .acquiring) && core.control.hasEnded
+        }
+        isDisconnected.store(true, ordering: .releasing)
+        changes.notify()
+    }
+
+    // MARK: Parked and delayed tasks
+
+    /// Returns them now, because the worker may be killed before its tasks end. Then once more, for the messages that the
+    /// closed connection has requeued.
+    private func returnWaitingTasks() async {
+        await core.flow.waitingTasks.run()
+        guard await changes.wait(until: { isDisconnected.load(ordering: .acquiring) }) else { return }
+        await core.flow.waitingTasks.run()
+        hasReturnedTasks.store(true, ordering: .releasing)
+        changes.notify()
+    }
+
+    /// A large backlog may take the rest of the grace period, unless the broker is unavailable.
+    private func waitForReturnedTasks() async {
+        let left = settings.gracePeriod - (ContinuousClock.now - start)
+        let isDone = await changes.wait(atMost: .seconds(2)) { hasReturnedTasks.load(ordering: .acquiring) }
+        guard !isDone, core.broker.connection.isConnected else { return }
+        await changes.wait(atMost: left) { hasReturnedTasks.load(ordering: .acquiring) || isCold }
+    }
+}
