@@ -160,7 +160,11 @@ package final class Engine: Sendable {
     // MARK: Running
 
     /// Does one piece of work of a stepped engine. Returns false if there was none.
-    package func step() -> Bool { core.pool.runners.step() }
+    package func step() -> Bool {
+        guard core.pool.runners.step() else { return false }
+        core.broker.changes.notify()
+        return true
+    }
 
     /// Follows pauses and renews holds, until it is cancelled.
     package func keepFlow() async {
@@ -202,6 +206,12 @@ package final class Engine: Sendable {
 
     /// See `WaitingTaskReturn`.
     package func returnWaitingTasks() async { await core.flow.waitingTasks.run() }
+
+    /// As `cancel_consumer` does for a queue that is not paused.
+    package func cancelConsumer(lane: Int) async {
+        core.pool.cancel(core.pool.lanes[lane])
+        await core.flow.waitingTasks.run(afterCancelling: core.pool.lanes[lane])
+    }
 
     /// The grace period is over.
     package func interrupt() {

@@ -1,5 +1,4 @@
 import ChardIO
-import ChardMemory
 import ChardTestClock
 import ChardTestSettings
 import ChardTestWaiting
@@ -7,6 +6,7 @@ import Synchronization
 
 @testable import ChardConfig
 @testable import ChardEngine
+@testable import ChardMemory
 @testable import ChardSettings
 
 struct TimedTask: CeleryTask {
@@ -191,6 +191,21 @@ final class TimedWorld {
         servers.broker { $0.routing.queues["q"] = 0 }
         clock.spawn { await engine.returnWaitingTasks() }
         settle()
+    }
+
+    /// Cancels the oldest worker's consumer of the queue, which then has none.
+    func cancelConsumer() {
+        servers.broker { $0.routing.assumesWorkers = false }
+        servers.broker { $0.routing.queues["q"] = 0 }
+        clock.spawn { [engine] in await engine.cancelConsumer(lane: 0) }
+        settle()
+    }
+
+    /// The queue rejects messages beyond this length.
+    func limitQueue(to length: Int32) {
+        var queue = QueueSettings(name: "q")
+        queue.arguments = ["x-overflow": .string("reject-publish"), "x-max-length": .integer(length)]
+        servers.broker { $0.routing.declare(queue) }
     }
 
     func state(of id: String) -> TaskState? { servers.results { $0.documents[id]?.status } }

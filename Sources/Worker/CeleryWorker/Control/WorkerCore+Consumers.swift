@@ -22,10 +22,7 @@ extension WorkerCore {
             if lane.isPaused.load(ordering: .relaxed) {
                 return lane.wasCancelledByPause.store(true, ordering: .relaxed)
             }
-            await broker.waitForRequests()
-            // Messages that are being parked now would arrive in their holding queues afterwards, and stay there.
-            await changes.wait(atMost: .seconds(10)) { !broker.hasWorkWithoutSlot }
-            await flow.waitingTasks.run(in: [lane])
+            await flow.waitingTasks.run(afterCancelling: lane)
         }
     }
 

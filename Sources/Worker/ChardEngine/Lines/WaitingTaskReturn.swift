@@ -1,3 +1,4 @@
+import ChardIO
 import Logging
 import Synchronization
 
@@ -10,18 +11,54 @@ package struct WaitingTaskReturn: EngineComponent {
     init(_ resources: EngineResources, _ flow: FlowState) { (self.resources, self.flow) = (resources, flow) }
 
     /// Call it after the consumers were cancelled. It can be repeated, and cancelled between two steps.
-    package func run(in lanes: [Lane]? = nil) async {
-        for lane in lanes ?? pool.lanes.all where lane.queue.broadcast == nil && !lane.isPartition {
-            var count = 0
+    package func run() async {
+        for lane in pool.lanes.all {
             do {
-                try await restore(lane, &count)
+                try await run(in: lane)
             } catch  where !Task.isCancelled {
-                logger.warning(
-                    "cannot return the waiting tasks to queue \(lane.queue.name): \(error); the next Chard worker runs them"
-                )
+                logger.warning("\(failure(lane, error)); the next Chard worker runs them")
             } catch {}
+        }
+    }
+
+    /// For `cancel_consumer`. Returns the tasks now, and again when the queue's running tasks have ended, because those may
+    /// park or delay more. A failed attempt is repeated, until the queue is consumed again or paused.
+    package func run(afterCancelling lane: Lane) async {
+        let isWanted = { !lane.isConsumed.load(ordering: .relaxed) && !lane.isPaused.load(ordering: .relaxed) }
+        let isQuiet = { pool.runners.running(lane: lane.index) == 0 && !broker.hasWorkWithoutSlot }
+        await broker.waitForRequests()
+        if !isQuiet() {
+            await run(in: lane, repeatingWhile: isWanted)
+            guard await broker.changes.wait(until: { isQuiet() || !isWanted() }) else { return }
+        }
+        await run(in: lane, repeatingWhile: isWanted)
+    }
+
+    private func run(in lane: Lane, repeatingWhile isWanted: () -> Bool) async {
+        var backoff = Backoff()
+        var hasFailed = false
+        while isWanted(), !Task.isCancelled {
+            do {
+                return try await run(in: lane)
+            } catch {
+                if !hasFailed, !Task.isCancelled { logger.warning("\(failure(lane, error)); retrying until it works") }
+                hasFailed = true
+                await backoff.sleep(clock)
+            }
+        }
+    }
+
+    private func failure(_ lane: Lane, _ error: any Error) -> String {
+        "cannot return the waiting tasks to queue \(lane.queue.name): \(error)"
+    }
+
+    private func run(in lane: Lane) async throws {
+        guard lane.queue.broadcast == nil, !lane.isPartition else { return }
+        var count = 0
+        defer {
             if count > 0 { logger.notice("returned \(count.counted("waiting task")) to queue \(lane.queue.name)") }
         }
+        try await restore(lane, &count)
     }
 
     private func restore(_ lane: Lane, _ count: inout Int) async throws {
