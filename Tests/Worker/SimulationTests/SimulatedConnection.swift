@@ -68,7 +68,12 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
     func takeFetches() -> [Fetch] { exchange(&fetches, with: []) }
 
     /// Returns its delivery tag. A fetched message has no consumer.
-    func deliver(_ entry: MemoryQueues.Entry, lane: Int, to consumer: Consumer?, origin: BrokerDelivery.Origin) -> UInt64 {
+    func deliver(
+        _ entry: MemoryQueues.Entry,
+        lane: Int,
+        to consumer: Consumer?,
+        origin: BrokerDelivery.Origin
+    ) -> UInt64 {
         let channel = BrokerChannel.first + UInt16(lane)
         lastTags[channel, default: 0] += 1
         let tag = Tag(channel: channel, number: lastTags[channel, default: 0])
@@ -170,10 +175,15 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
     private func add(_ source: Consumer.Source, of queue: String, tag: String, channel: UInt16) {
         if consumers.contains(where: { $0.tag == tag }) { onProblem("consumer \(tag) was started twice") }
         consumerCount += 1
-        let prefetch = prefetches[channel] ?? 0
-        consumers.append(
-            Consumer(number: consumerCount, tag: tag, channel: channel, queue: queue, source: source, prefetch: prefetch)
+        let consumer = Consumer(
+            number: consumerCount,
+            tag: tag,
+            channel: channel,
+            queue: queue,
+            source: source,
+            prefetch: prefetches[channel] ?? 0
         )
+        consumers.append(consumer)
     }
 
     func cancelConsumer(_ consumerTag: String, channel: UInt16) {

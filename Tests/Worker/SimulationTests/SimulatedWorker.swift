@@ -159,13 +159,14 @@ final class SimulatedWorker {
         var hasDelivered = false
         // The memory broker keeps due messages in their queue, so the delay queue's consumer must get them first.
         for source in [SimulatedConnection.Consumer.Source.delays, .queue] {
+            let origin = source == .queue ? .queue : world.dueOrigin
             for consumer in connection.consumers where consumer.source == source {
                 while connection.hasRoom(consumer),
                     let entry = world.servers.broker({
                         source == .queue ? $0.take(from: consumer.queue) : $0.takeDue(from: consumer.queue)
                     })
                 {
-                    deliver(entry, lane: consumer.lane, to: consumer, origin: source == .queue ? .queue : world.dueOrigin)
+                    deliver(entry, lane: consumer.lane, to: consumer, origin: origin)
                     hasDelivered = true
                     if world.dice.chance(50) { return true }
                 }

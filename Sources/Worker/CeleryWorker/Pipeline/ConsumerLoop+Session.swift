@@ -54,8 +54,8 @@ extension ConsumerLoop: BrokerSessionDelegate {
     /// What came while the consumer was being cancelled.
     func giveBackOfFullLanes(_ lanes: [Lane]) {
         let isBusy = parts.pool.areChildrenBusy
-        for lane in lanes where (isBusy || parts.pool.isFull(lane)) && !consumers.hasConsumer(lane.index) {
-            giveBackWaiting(lane: lane.index)
+        for lane in lanes where (isBusy || parts.pool.isFull(lane)) && consumers.isOpen(lane.index) {
+            if !consumers.hasConsumer(lane.index) { giveBackWaiting(lane: lane.index) }
         }
     }
 
