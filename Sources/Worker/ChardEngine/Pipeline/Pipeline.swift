@@ -81,7 +81,7 @@ package final class Pipeline: EngineComponent {
         screening = Screening(intake: intake, classifier: flowParts.classifier, events: resources.events)
         let driver = SchedulerDriver(intake, screening, Parking(resources, intake))
         resources.pool.runners.connect { driver.perform($0) }
-        prefetchWatch = PrefetchWatch(resources, intake)
+        prefetchWatch = PrefetchWatch(resources.pool, resources.broker, intake)
         flow.followRules()
     }
 }
