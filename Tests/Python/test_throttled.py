@@ -1,13 +1,16 @@
 """The exception `Throttled`, and the options that tasks share."""
 
+import asyncio
+import contextlib
 import pickle
 import time
 from datetime import timedelta
 from email.utils import formatdate
 
 import pytest
-from celery import Celery
+from celery import Celery, Task
 from celery.app.task import Context
+from celery.exceptions import Ignore
 from chard_worker import Throttled
 from chard_worker._patches import waits
 from chard_worker.options import InvalidOptions, check_app
@@ -46,6 +49,141 @@ def test_an_eager_call_runs_again_at_once_and_then_fails():
     assert call.apply((2,)).get() == 2
     with pytest.raises(Throttled):
         call.apply((3,)).get()
+
+
+BUSY = (TimeoutError, Throttled)
+
+
+def logs(task, call):
+    try:
+        call()
+    except BaseException:
+        pass
+
+
+def retries(task, call):
+    try:
+        call()
+    except Exception as error:
+        raise task.retry(exc=error, args=("other",)) from error
+
+
+def replaces(task, call):
+    try:
+        call()
+    except Exception:
+        return task.replace(task.s("other"))
+
+
+def converts(task, call):
+    try:
+        call()
+    except Exception as error:
+        raise KeyError from error
+
+
+def ignores(task, call):
+    try:
+        call()
+    except Exception:
+        raise Ignore from None
+
+
+def passes_it_to_a_general_handler(task, call):
+    with contextlib.suppress(Exception):
+        try:
+            call()
+        except Throttled:
+            raise
+
+
+def names_it_elsewhere(task, call):
+    with contextlib.suppress(Throttled):
+        pass
+    with contextlib.suppress(Exception):
+        call()
+
+
+def names_it(task, call):
+    try:
+        call()
+    except Throttled:
+        pass
+
+
+def names_a_tuple(task, call):
+    try:
+        call()
+    except BUSY:
+        pass
+
+
+def suppresses_it(task, call):
+    with contextlib.suppress(Throttled):
+        call()
+
+
+def only_creates_it(task, call):
+    Throttled(1)
+
+
+class Server:
+    """It throttles the first request."""
+
+    def __init__(self):
+        self.runs = []
+
+    def __call__(self):
+        if len(self.runs) == 1:
+            raise Throttled(3600)
+
+
+def runs_with(handler, **options):
+    app, server = Celery("shop", broker="amqp://broker.invalid"), Server()
+
+    @app.task(bind=True, shared=False, **options)
+    def call(self, name):
+        server.runs.append(name)
+        handler(self, server)
+
+    assert call.apply(("own",)).state == "SUCCESS"
+    return server.runs
+
+
+@pytest.mark.parametrize("options", [{}, {"autoretry_for": (Exception,), "retry_kwargs": {"args": ("other",)}}])
+@pytest.mark.parametrize(
+    "handler", [logs, retries, replaces, converts, ignores, passes_it_to_a_general_handler, names_it_elsewhere]
+)
+def test_it_takes_effect_after_a_general_handler(handler, options):
+    assert runs_with(handler, **options) == ["own", "own"]
+
+
+@pytest.mark.parametrize("handler", [names_it, names_a_tuple, suppresses_it, only_creates_it])
+def test_it_has_no_effect_if_it_is_handled_by_name_or_never_raised(handler):
+    assert runs_with(handler) == ["own"]
+
+
+def test_it_takes_effect_after_a_handler_in_a_base_class():
+    class Logging(Task):
+        def __call__(self, *args):
+            with contextlib.suppress(Exception):
+                self.run(*args)
+
+    assert runs_with(lambda task, call: call(), base=Logging) == ["own", "own"]
+
+
+def test_it_takes_effect_after_gather_has_returned_it():
+    app, server = Celery("shop", broker="amqp://broker.invalid"), Server()
+
+    async def request():
+        server()
+
+    @app.task(shared=False)
+    async def call():
+        server.runs.append("own")
+        await asyncio.gather(request(), return_exceptions=True)
+
+    assert call.apply().state == "SUCCESS" and len(server.runs) == 2
 
 
 def test_tasks_must_agree_on_a_shared_rule():

@@ -68,6 +68,8 @@ package enum PythonFrame {
         package static let reportsStart = Flags(rawValue: 32)
         /// An earlier delivery may have made the task's writes. Python does not see the headers that say so.
         package static let mayRepeat = Flags(rawValue: 64)
+        /// After `Throttled`, the worker keeps the message, so the child must not send a retry.
+        package static let waitsInPlace = Flags(rawValue: 128)
     }
 
     /// Where the job's number is in an order.

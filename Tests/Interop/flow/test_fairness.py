@@ -51,6 +51,36 @@ def call(self, account, delay=0):
     raise KeyError(account)
 """
 
+CAUGHT = """
+from chard_worker import Throttled
+
+def request(name):
+    note("request", name)
+    if open(FOLDER + "/notes").read().count(f'"{name}"') == 1 and not name.startswith("later"):
+        raise Throttled(float(os.environ.get("DELAY", 0.2)))
+
+@app.task(name="logs", acks_late=True)
+def logs(name, owner=None):
+    try:
+        request(name)
+    except Exception:
+        return "swallowed"
+
+@app.task(name="retries", bind=True, max_retries=1, default_retry_delay=3600)
+def retries(self, name):
+    try:
+        request(name)
+    except Exception as error:
+        raise self.retry(exc=error)
+
+@app.task(name="awaits")
+async def awaits(name):
+    try:
+        request(name)
+    except Exception:
+        return "swallowed"
+"""
+
 
 def waiting(proj):
     """The rows of `chard flow`, as lists of words."""
@@ -138,3 +168,40 @@ def test_throttled_uses_no_retry(proj, worker):
         eventually(lambda: parked in waiting(proj), WAIT, every=0.5, what="the paused key's task to be parked")
         assert proj.run("flow", "release", "pull").stdout == "Resumed 1 throttled key.\n"
         held.get(timeout=WAIT)
+
+
+@pytest.mark.any_broker
+@pytest.mark.parametrize("worker, pool", [("chard", "prefork"), ("chard", "threads"), ("chard", "solo"),
+                                          ("chard", "gevent"), ("celery", "prefork"), ("celery", "solo")])
+def test_throttled_takes_effect_after_a_general_handler(proj, worker, pool):
+    command = CELERY if worker == "celery" else None
+    proj.write(CAUGHT).start("-c", "1", "-P", pool, command=command, PYTHONPATH=str(ROOT / "python"))
+    names = "logs", "retries", "awaits"
+    assert [proj.call(name, name) for name in names] == [None] * 3
+    assert proj.notes("request") == [[name] for name in names for _ in range(2)]
+
+
+def send_in_order(proj, *names):
+    proj.configure(partitions={"routes": ["logs"], "agent": "owner", "count": 1}).write(CAUGHT)
+    proj.client.conf.task_routes = (PartitionRouter("logs", agent="owner", count=1),)
+    return [proj.client.send_task("logs", (name,), {"owner": "a"}) for name in names]
+
+
+@pytest.mark.both_brokers
+def test_a_throttled_ordered_task_keeps_its_place(proj):
+    results = send_in_order(proj, "a", "b", "later")
+    proj.start("-c", "2")
+    assert [result.get(timeout=WAIT) for result in results] == [None] * 3
+    assert proj.notes("request") == [["a"], ["a"], ["b"], ["b"], ["later"]]
+
+
+@pytest.mark.both_brokers
+def test_a_throttled_ordered_task_is_handed_over_at_shutdown(proj):
+    first, later = send_in_order(proj, "a", "later")
+    worker = proj.start("-c", "1", DELAY="3600")
+    eventually(lambda: first.state == "RETRY", WAIT)
+    assert proj.call("add", 1, 2) == 3
+    worker.end(WAIT)
+    proj.start("-c", "1")
+    later.get(timeout=WAIT)
+    assert proj.notes("request") == [["a"], ["a"], ["later"]]

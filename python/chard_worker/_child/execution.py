@@ -32,7 +32,17 @@ from kombu.utils.encoding import safe_repr
 from .. import signing
 from .._common.job import Job, current_job
 from .._common.throttled import Throttled
-from .._patches import chords, full_server, outages, owner, raised_classes, retry_state, shortcuts, waits
+from .._patches import (
+    caught_throttles,
+    chords,
+    full_server,
+    outages,
+    owner,
+    raised_classes,
+    retry_state,
+    shortcuts,
+    waits,
+)
 from .._protocol import channel
 from .._protocol.channel import End
 from . import gateway_ends, handover, ignored_steps, monitor_log, publishing
@@ -67,6 +77,8 @@ class Executor:
         full_server.install(app.backend)
         shortcuts.install()
         waits.install()
+        for task in app.tasks.values():
+            caught_throttles.watch(task.__trace__)
 
     def run(self, job: Job) -> End:
         order, job.thread = job.order, threading.get_ident()
@@ -86,6 +98,7 @@ class Executor:
         owner.task_starts(request)
         if waits.HEADER in request:
             waits.hide(request)
+        job.waits_in_place = bool(flags & channel.WAITS_IN_PLACE)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:

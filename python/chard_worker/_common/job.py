@@ -44,6 +44,8 @@ class Job:
     #: Whether the worker may store a plain success, and that result as JSON.
     may_hand_over = False
     result = b""
+    #: Whether the worker keeps the message after `Throttled`, so that no retry is sent.
+    waits_in_place = False
     #: SOFT_LIMIT or STOP, once the worker has ordered it.
     interruption = 0
     #: The signals that the worker has sent to its child for it.

@@ -1,6 +1,7 @@
 """The exception with which a task reports that a server has throttled it."""
 
 import contextlib
+from contextvars import ContextVar
 from datetime import datetime, timedelta, timezone
 from email.utils import parsedate_to_datetime
 from typing import Any
@@ -8,6 +9,8 @@ from typing import Any
 from celery.exceptions import Retry
 
 _LONGEST = 31 * 86_400.0
+#: Those that the running task has created, for `_patches/caught_throttles.py`.
+created: "ContextVar[list[Throttled] | None]" = ContextVar("chard_throttled", default=None)
 
 
 class Throttled(Retry):  # type: ignore[misc]
@@ -15,6 +18,8 @@ class Throttled(Retry):  # type: ignore[misc]
 
     The task starts again after `delay`, without using a retry. No task with the key of its throttle starts until then.
     `delay` is a number of seconds, a timedelta, or the value of the header `Retry-After`. It is at most 31 days.
+
+    It also takes effect if `except Exception` catches it. To handle it yourself, catch it by name.
     """
 
     __module__ = "chard_worker"
@@ -25,6 +30,8 @@ class Throttled(Retry):  # type: ignore[misc]
             raise ValueError(f"Throttled waits for at most 31 days, not {delay!r:.60}; from a timestamp, subtract now")
         super().__init__(when=self.seconds)
         self.args = (self.seconds,)
+        if (errors := created.get()) is not None:
+            errors.append(self)
 
     def __str__(self) -> str:
         return f"throttled for {self.seconds:g}s"

@@ -184,6 +184,8 @@ _PUBLISH = "publish through the worker"
 _TRACER = (
     Entry("celery:Task.signature_from_request", "keep a task's tenant in its retries", "self request"),
     Entry("celery.app.trace:TraceInfo.handle_retry", "send a throttled task again", "self task req", uses="retval"),
+    Entry("celery:Task.retry", "send a throttled task only once", "self", keywords="throw"),
+    Entry("celery:Task.replace", "send a throttled task only once", "self sig"),
     Entry("celery.app.trace:get_actual_ignore_result", "store the ends of the gateway's tasks", since=(5, 7)),
     Entry("celery.app.trace:build_tracer", "run tasks", "name task loader hostname", keywords="app"),
     Entry(
@@ -191,7 +193,7 @@ _TRACER = (
         "run tasks and store their results",
         "uuid args kwargs request",
         exact=True,
-        uses="trace_ok_t mark_as_done saferepr",
+        uses="trace_ok_t mark_as_done saferepr fun",
         frame=True,
     ),
     Entry("celery.app.trace:trace_ok_t", "read a task's outcome", shape=_fields("retval", "info", "runtime", "retstr")),

@@ -10,7 +10,9 @@ from typing import Any
 from celery import Task, states
 from celery.app import trace
 
+from .._common.job import current_job
 from .._common.throttled import Throttled
+from . import caught_throttles
 
 #: Not `x-chard-waits`, because the worker hides its own headers from Python.
 HEADER = "chard_waits"
@@ -35,6 +37,7 @@ def attempt(request: Any) -> int:
 
 @functools.cache
 def install() -> None:
+    caught_throttles.install()
     original_signature, original_handler = Task.signature_from_request, trace.TraceInfo.handle_retry
 
     @functools.wraps(original_signature)
@@ -52,7 +55,7 @@ def install() -> None:
                 self.state = states.FAILURE
                 return self.handle_failure(task, req, *args, **options)
             self.retval.sig = task.signature_from_request(req)
-        elif isinstance(self.retval, Throttled):
+        elif isinstance(self.retval, Throttled) and not ((job := current_job.get()) and job.waits_in_place):
             signature = task.signature_from_request(req, countdown=self.retval.seconds)
             _add(signature, 1, total=_of(req) + 1)
             signature.apply_async()

@@ -13,7 +13,7 @@ import click
 from celery import Task, current_app, signals
 
 from .._common.job import current_job
-from .._patches import owner, raised_classes, waits
+from .._patches import caught_throttles, owner, raised_classes, waits
 from . import startup_context
 from .direct_pool import DirectPool
 
@@ -93,6 +93,8 @@ def _task_starts(task: Any, **_: object) -> None:
         return
     owner.task_starts(task.request)
     waits.hide(task.request)
+    # The consumer may have imported `build_tracer` before it was patched.
+    caught_throttles.watch(task.__trace__)
     current_job.set(DirectPool(task, task.request).job)
     if (event_loop := _loaded("event_loop")) and event_loop.is_shared() and task.name not in _async_tasks:
         _is_paused = event_loop.pause()

@@ -19,7 +19,7 @@ from celery.exceptions import Retry
 from kombu.utils import json
 
 from .._common.job import current_job
-from .._patches import owner, request_stacks
+from .._patches import owner, request_stacks, waits
 from .._runtime import async_tasks, event_loop, inline_calls, lifespans
 from .._runtime.calls import step_name
 from .._runtime.coroutine_run import CoroutineRun
@@ -141,6 +141,8 @@ class Chard:
             self._is_redelivering = False
 
     def __enter__(self) -> "Chard":
+        # Before the patches below, because undoing them would also undo this.
+        waits.install()
         build_tracer, call, backend, memory = trace.build_tracer, Task.__call__, Celery.backend, self._memory
         memory_backend = functools.cache(lambda app: CacheBackend(app=app, backend="memory"))
 

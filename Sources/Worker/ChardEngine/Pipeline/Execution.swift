@@ -13,6 +13,7 @@ package enum Execution {
                 } else {
                     try await run.known.task.body(context)
                 }
+            if let throttled = run.requestedThrottle { return wait(after: throttled, run) }
             guard value.count < maxResultBytes else { return tooLarge(value.count, run) }
             return .succeeded(value)
         } catch {
@@ -25,7 +26,7 @@ package enum Execution {
 
     private static func outcome(of error: any Error, _ run: TaskRun) -> Outcome {
         let stop = run.state.withLock { $0.stop }
-        switch error {
+        switch run.requestedThrottle ?? error {
         case _ where stop == .shutdown: return .interrupted
         case let crash as TaskCrashed: return .crashed(crash.reason)
         case let rejected as TaskRejected: return .rejected(rejected)
@@ -35,9 +36,7 @@ package enum Execution {
         case is TaskIgnored: return .ignored
         case let replaced as TaskReplaced: return .replaced(replaced.signature)
         case let retry as TaskRetry: return outcome(of: retry, run)
-        case let throttled as Throttled:
-            run.waitNext()
-            return throttled.outcome()
+        case let throttled as Throttled: return wait(after: throttled, run)
         case is CancellationError where stop != nil:
             return failed(.softTimeLimitExceeded(), run)
         default:
@@ -58,7 +57,16 @@ package enum Execution {
         ExceptionRecord(module: "celery.exceptions", type: "Ignore", message: ["the step was ignored, so it has no result"])
     }
 
+    private static func wait(after throttled: Throttled, _ run: TaskRun) -> Outcome {
+        run.waitNext()
+        return throttled.outcome()
+    }
+
     private static func outcome(of retry: TaskRetry, _ run: TaskRun) -> Outcome {
+        // A `catch` of all errors has passed it on. With its own limit or arguments, the retry is deliberate.
+        if let throttled = retry.cause as? Throttled, retry.maxRetries == nil, retry.arguments == nil {
+            return wait(after: throttled, run)
+        }
         let policy = run.known.rules.retry
         let retries = run.message.countedRetries
         let exception = retry.cause.map { ExceptionRecord($0, run) }

@@ -17,7 +17,6 @@ final class FollowUps: EngineComponent {
     /// - Returns: Nil if the message went back to the broker meanwhile.
     func publishCanvas(after ending: RunReport, of run: TaskRun) async -> (RunReport, SettlementPlan)? {
         var report = ending
-        if let throttled = Throttled(ending.outcome) { await pauseThrottle(of: run, for: throttled.delay) }
         if report.record == nil, let runner = runners.other(for: run.known.rules) {
             guard let recorded = await runner.record(report.outcome, of: run) else { return nil }
             report = recorded
@@ -40,7 +39,7 @@ final class FollowUps: EngineComponent {
         }
     }
 
-    private func pauseThrottle(of run: TaskRun, for time: Duration) async {
+    func pauseThrottle(of run: TaskRun, for time: Duration) async {
         guard let scope = run.holds?.current.throttle, let store = celery.holdStore else { return }
         if time >= .seconds(60) {
             logger.notice(

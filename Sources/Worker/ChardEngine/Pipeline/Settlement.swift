@@ -34,6 +34,10 @@ package final class Settlement: EngineComponent {
     func carryOut(_ ending: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
         runs.takeBackSlot(of: run)
         if isCodeRunning { await runs.release.markStopping(run) }
+        if let throttled = Throttled(ending.outcome) {
+            await followUps.pauseThrottle(of: run, for: throttled.delay)
+            if run.waitsInPlace(resources) { return await keepMessage(of: run, ending, for: throttled.delay) }
+        }
         guard let (report, plan) = await followUps.publishCanvas(after: ending, of: run) else { return }
         switch report.outcome {
         case .ignored, .replaced: await celery.noteDelegation(of: run.message)
@@ -52,5 +56,17 @@ package final class Settlement: EngineComponent {
         else { return }
         if !waitsForCode { reporter.stored(run, report) }
         if !report.outcome.returnsMessage { run.markFinal() }
+    }
+
+    /// Reports a retry, but neither publishes nor acknowledges anything.
+    private func keepMessage(of run: TaskRun, _ report: RunReport, for delay: Duration) async {
+        reporter.ended(run, report)
+        await pool.runners.uncancelled {
+            await self.results.storeEarly(SettlementPlan(report, of: run), of: run)
+            await StartCounter(context: self.context).uncount(run)
+        }
+        guard await runs.release.settle(run, as: .retrying(after: delay)) else { return }
+        reporter.stored(run, report)
+        restart(run.delivery, after: delay)
     }
 }

@@ -44,6 +44,7 @@ final class PythonRunner: TaskRunner {
         if run.known.rules.ignoreResult, run.ignoresResult { flags.insert(.ignoresResult) }
         if sharesBackend, start.celery.results?.fullServer != nil { flags.insert(.backendIsBroker) }
         if run.mayRepeatWrites { flags.insert(.mayRepeat) }
+        if run.waitsInPlace(start.services.resources) { flags.insert(.waitsInPlace) }
         return flags
     }
 

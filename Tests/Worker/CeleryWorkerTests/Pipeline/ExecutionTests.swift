@@ -37,6 +37,26 @@ struct ExecutionTests {
         return Self.text(await Execution.execute(run, TaskContext(run: run, services: try TestRun.core().services)))
     }
 
+    @Test func throttledTakesEffectAfterACatchOfAllErrors() async throws {
+        let plain = try await outcome(retries: 99) { _ in throw Throttled(.seconds(7)) }
+        let bodies: [RegisteredTask.Body] = [
+            { context in
+                do { throw context.throttled(for: .seconds(7)) } catch { return [] }
+            },
+            { context in
+                do { throw context.throttled(for: .seconds(7)) } catch { throw Boom() }
+            },
+            { context in
+                do { throw Throttled(.seconds(7)) } catch { throw context.retry(after: .seconds(5), cause: error) }
+            },
+        ]
+        for body in bodies { #expect(try await outcome(retries: 99, body) == plain) }
+        let handled = try await outcome { _ in
+            do { throw Throttled(.seconds(7)) } catch is Throttled { return [] }
+        }
+        #expect(try await outcome { _ in [] } == handled)
+    }
+
     private static func text(_ outcome: Outcome) -> String {
         switch outcome {
         case .succeeded(let json): "succeeded \(String(decoding: json, as: UTF8.self))"

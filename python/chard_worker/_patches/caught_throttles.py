@@ -1,0 +1,124 @@
+"""Makes `Throttled` end a task even if a general handler, such as `except Exception`, has caught it.
+
+Each `Throttled` that a task creates is recorded. One that has a traceback was raised, and that traceback begins at the
+function which caught it. A handler that names `Throttled` has dealt with it, so the task then goes on as usual.
+"""
+
+import ast
+import functools
+import inspect
+from collections.abc import Callable, Iterator
+from types import FrameType
+from typing import Any
+
+from celery import Task
+from celery.app import trace
+from celery.exceptions import Retry
+
+from .._common.definitions import definition_of
+from .._common.throttled import Throttled, created
+
+
+def install() -> None:
+    """Tracers that exist already need `watch`."""
+    original = trace.build_tracer
+
+    @functools.wraps(original)
+    def build_tracer(*args: Any, **options: Any) -> Any:
+        tracer = original(*args, **options)
+        watch(tracer)
+        return tracer
+
+    trace.build_tracer = build_tracer
+    # Each sends a message at once, so the task would run twice.
+    Task.retry = _unless_throttled(Task.retry)
+    Task.replace = _unless_throttled(Task.replace)
+
+
+def watch(tracer: Any) -> None:
+    """Wraps what the tracer calls. That includes a custom `__call__`, and leaves the task itself unchanged."""
+    function = inspect.unwrap(tracer)
+    names = function.__code__.co_freevars if inspect.isfunction(function) else ()
+    if "fun" in names:
+        cell = function.__closure__[names.index("fun")]
+        if getattr(cell.cell_contents, "__globals__", None) is not globals():
+            cell.cell_contents = _watched(cell.cell_contents)
+
+
+def _watched(body: Callable[..., Any]) -> Callable[..., Any]:
+    def run(*args: Any, **kwargs: Any) -> Any:
+        token = created.set([])
+        try:
+            result = body(*args, **kwargs)
+        except Exception as error:
+            # A retry has been sent already, or is itself a `Throttled`.
+            if not isinstance(error, Retry) and (throttled := _caught()):
+                raise throttled from None
+            # The task's traceback stays as it is under Celery.
+            BaseException.with_traceback(error, error.__traceback__ and error.__traceback__.tb_next)
+            raise
+        else:
+            if throttled := _caught():
+                raise throttled
+            return result
+        finally:
+            created.reset(token)
+
+    return run
+
+
+def _unless_throttled(method: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(method)
+    def call(*args: Any, **options: Any) -> Any:
+        if not (throttled := _caught()):
+            return method(*args, **options)
+        if options.get("throw", True):
+            raise throttled
+        return throttled
+
+    return call
+
+
+def _caught() -> Throttled | None:
+    """The one with the longest delay, among those that the running task has raised and not handled by name."""
+    if not (errors := created.get()):
+        return None
+    raised = [one for one in errors if one.__traceback__ and not _is_handled_by_name(one)]
+    return max(raised, key=lambda one: one.seconds, default=None)
+
+
+def _is_handled_by_name(error: Throttled) -> bool:
+    place = error.__traceback__
+    if place is None:
+        return False
+    frame = place.tb_frame
+    definition = definition_of(frame.f_code, frame.f_code.co_filename)
+    for handler in _handlers_around(place.tb_lineno, definition) if definition else ():
+        called = [node.func for node in ast.walk(handler) if isinstance(node, ast.Call)]
+        if any(_names(error, node, frame) for node in ast.walk(handler) if node not in called):
+            return True
+    return False
+
+
+def _handlers_around(line: int, definition: ast.AST) -> Iterator[ast.AST]:
+    """The `except` clauses that do not end by raising it again, and context managers such as `suppress`."""
+    for node in ast.walk(definition):
+        if not isinstance(node, ast.Try | ast.With):
+            continue
+        if not node.body[0].lineno <= line <= (node.body[-1].end_lineno or 0):
+            continue
+        if isinstance(node, ast.With):
+            yield from node.items
+            continue
+        for clause in node.handlers:
+            if not isinstance(last := clause.body[-1], ast.Raise) or last.exc:
+                yield clause
+
+
+def _names(error: Throttled, node: ast.AST, frame: FrameType) -> bool:
+    """Whether the node is the error's class, or a global alias or tuple that has it."""
+    name = node.attr if isinstance(node, ast.Attribute) else node.id if isinstance(node, ast.Name) else ""
+    value = frame.f_globals.get(name)
+    values = value if type(value) is tuple else (value,)
+    classes = [one for one in type(error).__mro__ if issubclass(one, Throttled)]
+    return any(one.__name__ == name or any(one is other for other in values) for one in classes)
