@@ -8,6 +8,8 @@ struct Attempt: Sendable {
         case succeeded, failed, retried
         /// `self.retry()` while no exception is handled, which is how a task waits for something.
         case polled
+        /// It raised `Throttled`, which is no failure.
+        case throttled
         /// Its child process was killed for memory, or by SIGKILL for an unknown reason.
         case killed(isForMemory: Bool)
     }
@@ -66,6 +68,11 @@ struct Attempt: Sendable {
     private mutating func findCause(_ text: String?, _ traceback: String?) {
         let text = text.map(RetryCause.unwrapped) ?? "None"
         exception = Traceback.type(of: text)
+        // Celery's prefork pool names it only in the traceback.
+        let lastLine = outcome == .retried ? traceback?.suffix(200).split(separator: "\n").last : nil
+        if outcome == .retried, exception == "Throttled" || lastLine?.hasPrefix("chard_worker.Throttled:") == true {
+            outcome = .throttled
+        }
         guard outcome == .retried, text == "None" || exception == "Retry" else { return }
         exception = traceback.flatMap(Traceback.context)
         if exception == nil { outcome = .polled }

@@ -93,6 +93,7 @@ struct RecentAttempts: Sendable {
         case .failed: tally.failed = 1
         case .retried: tally.retried = 1
         case .polled: tally.polled = 1
+        case .throttled: tally = Tally()
         // A killed child may be another task's fault, which `ChildMemory` decides.
         case .killed: tally = Tally()
         }

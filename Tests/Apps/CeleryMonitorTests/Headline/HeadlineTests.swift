@@ -86,6 +86,26 @@ struct HeadlineTests {
         #expect(later.last == Self.green)
     }
 
+    @Test(arguments: [true, false]) func aThrottledTaskIsNotFailing(isCelery: Bool) async throws {
+        let fleet = try fleet([nil], isCelery: isCelery)
+        let traceback = """
+            Traceback (most recent call last):
+            HTTPError: 429
+
+            During handling of the above exception, another exception occurred:
+
+            Traceback (most recent call last):
+            chard_worker.Throttled: throttled for 2s
+
+            """
+        let fields: CeleryMap =
+            isCelery ? ["exception": "None", "traceback": .string(traceback)] : ["exception": "Throttled(2.0)"]
+        let titles = try await fleet.play(seconds: 60) { _ in
+            for _ in 1...20 { fleet.run("crm.push", on: "w1", "retried", fields) }
+        }
+        #expect(Set(titles) == [Self.green])
+    }
+
     @Test(arguments: [true, false]) func aHealthyFleetStaysGreen(isCelery: Bool) async throws {
         let fleet = try fleet([nil, nil, nil], isCelery: isCelery)
         let titles = try await fleet.play(seconds: 120) { step in
