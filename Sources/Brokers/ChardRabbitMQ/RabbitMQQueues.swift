@@ -197,8 +197,14 @@ extension QueueStatus {
 extension QueueSettings {
     /// The arguments of a queue that holds this queue's messages for a while, and is as safe as this one.
     fileprivate var holdingArguments: [String: QueueArgument] {
-        if kind == .quorum || replication == .mirrored { return ["x-queue-type": .string("quorum")] }
-        return maxPriority.map { ["x-max-priority": .integer(Int32(clamping: $0))] } ?? [:]
+        // RabbitMQ applies the timeout of the queue that has delivered a message.
+        var holding = arguments.filter { $0.key == "x-consumer-timeout" }
+        if kind == .quorum || replication == .mirrored {
+            holding["x-queue-type"] = .string("quorum")
+        } else {
+            holding["x-max-priority"] = maxPriority.map { .integer(Int32(clamping: $0)) }
+        }
+        return holding
     }
 }
 
