@@ -112,9 +112,9 @@ let sources: Layers = [
     ],
     "Worker": [
         "CeleryWorker": """
-        CeleryProtocol ChardBeat ChardChildProcesses ChardConfig ChardEngine ChardIO ChardPython ChardRedis
-        ChardServices ChardState ChardStores ChardTelemetry ArgumentParser DequeModule Instrumentation Logging
-        OrderedCollections ServiceLifecycle Tracing UnixSignals
+        CeleryProtocol ChardBeat ChardChildProcesses ChardConfig ChardEngine ChardIO ChardPython
+        ChardRabbitMQManagement ChardRedis ChardServices ChardState ChardStores ChardTelemetry ArgumentParser
+        DequeModule Instrumentation Logging OrderedCollections ServiceLifecycle Tracing UnixSignals
         """,
         "ChardBeat": """
         CeleryProtocol ChardClient ChardConsul ChardCrypto ChardHTTP ChardIO ChardKubernetes ChardRedis ChardServices
@@ -243,9 +243,9 @@ let tests: Layers = [
     ],
     "Worker": [
         "CeleryWorkerTests": """
-        CeleryProtocol CeleryWorker ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardConfig ChardEngine ChardIO
-        ChardRabbitMQ ChardRedis ChardServices ChardSettings ChardTestSettings ChardTestWaiting Logging
-        OrderedCollections
+        CeleryProtocol CeleryWorker ChardAMQP ChardBeat ChardChildProcesses ChardClient ChardConfig ChardEngine
+        ChardHTTP ChardIO ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings
+        ChardTestSettings ChardTestWaiting Logging OrderedCollections
         """,
         "ChardBeatTests": """
         CeleryProtocol ChardBeat ChardClient ChardConfig ChardConsul ChardHTTP ChardMemory ChardRedis ChardSchedules

@@ -82,6 +82,8 @@ public final class Worker: Service {
         } onGracefulShutdown: {
             self.stop()
         }
+        let limitWatch = await QueueLimitWatch(core).start()
+        defer { limitWatch.cancel() }
         let reactor = startReactor()
         var pythonSignals: Task<Void, Never>?
         let leaseKeeping = Task { await core.leases.keep() }

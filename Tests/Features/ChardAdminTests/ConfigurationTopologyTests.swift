@@ -139,6 +139,27 @@ struct ConfigurationTopologyTests {
         #expect(unknown.policies.last?.definition["consumer-timeout"] == nil)
     }
 
+    @Test(arguments: ["time_limit: 1h, prefetch: 8", "arguments: {x-consumer-timeout: 7200000}"])
+    func holdingQueuesGetTheConsumerTimeout(settings: String) throws {
+        let policies = try plan("queues: {t: {\(settings)}}", version: RabbitMQVersion(4, 0)).policies
+        let policy = try #require(policies.first { $0.name == "chard-t.waiting" })
+        #expect(policy.definition == ["consumer-timeout": .integer(7_200_000)])
+        let pattern = try Regex(policy.pattern)
+        let names = ["t", "chard.waiting.t.12", "chard.waiting.t.u.0", "chard.turn.t", "chard.turn.tu"]
+        #expect(names.filter { $0.contains(pattern) } == ["chard.waiting.t.12", "chard.turn.t"])
+    }
+
+    @Test func aHoldingQueueWithAShorterConsumerTimeoutIsReported() {
+        func report(_ holding: RabbitMQManagement.Queue) -> String {
+            let queue = RabbitMQManagement.Queue(name: "t", effectivePolicy: ["consumer-timeout": .integer(7_200_000)])
+            return SettingsCheck.holdingQueueTimeouts([queue, holding]).map { "\($0)" }.joined()
+        }
+        let name = "chard.waiting.t.0"
+        #expect(report(.init(name: name)).contains("set consumer-timeout to 7200000 in a policy"))
+        #expect(report(.init(name: name, arguments: ["x-consumer-timeout": .integer(1000)])).contains("delete"))
+        #expect(report(.init(name: name, arguments: ["x-consumer-timeout": .integer(7_200_000)])).isEmpty)
+    }
+
     @Test(
         "Versions",
         arguments: [

@@ -94,6 +94,7 @@ enum CheckBroker {
         return SettingsCheck.nodes(nodes) + SettingsCheck.declarations(configuration.catalogue.queues, found: found)
             + SettingsCheck.replication(configuration.catalogue.queues, found: found, nodes: nodes)
             + SettingsCheck.delays(version: version, nodes: nodes) + stuck
+            + SettingsCheck.holdingQueueTimeouts(found.queues)
             + differences(
                 TopologyDiff(plan: plan, found: found, defaultQueueType: configuration.management.defaultQueueType)
             )

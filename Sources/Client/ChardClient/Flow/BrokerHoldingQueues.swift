@@ -40,7 +40,8 @@ package final class BrokerHoldingQueues: Sendable {
         for (message, queue) in all {
             let name = message.routingKey
             guard !known.withLock({ $0.contains(name) }) else { continue }
-            try await celery.publisher.perform { (queues) throws(BrokerError) in try queues.declare(name, like: queue) }
+            let model = celery.consumerTimeouts.applied(to: queue)
+            try await celery.publisher.perform { (queues) throws(BrokerError) in try queues.declare(name, like: model) }
             known.withLock { _ = $0.insert(name) }
         }
         let failures = await celery.publisher.failures(
@@ -64,8 +65,9 @@ package final class BrokerHoldingQueues: Sendable {
             return false
         }
         guard !isKnown else { return }
+        let model = celery.consumerTimeouts.applied(to: queue)
         try await celery.publisher.perform(timeout: .seconds(3)) { (queues) throws(BrokerError) in
-            try queues.declare(name, like: queue)
+            try queues.declare(name, like: model)
         }
         seen.withLock { $0[name] = now }
     }

@@ -117,6 +117,12 @@ package struct TopologyPlan: Sendable, Hashable {
             }
         }
         let definition = Self.definition(of: queue, version).merging(mirroring) { a, _ in a }
+        // RabbitMQ applies the timeout of the queue that has delivered a message.
+        let timeout = queue.arguments["x-consumer-timeout"].map(JSONValue.init) ?? definition["consumer-timeout"]
+        if let timeout, queue.partition == nil, version?.hasConsumerTimeoutPolicy ?? false {
+            let pattern = Self.holdingPattern(of: queue.name)
+            policies.append(Self.policy(for: queue.name + ".waiting", ["consumer-timeout": timeout], pattern: pattern))
+        }
         if !definition.isEmpty {
             let partitions = queue.partition.map { "^\(Self.escaped($0.exchange))\\.[0-9]+$" }
             policies.append(Self.policy(for: queue.exchange, definition, pattern: partitions))
@@ -175,6 +181,11 @@ package struct TopologyPlan: Sendable, Hashable {
             appliesTo: "queues",
             definition: definition
         )
+    }
+
+    /// Matches the queue's holding queues and its turn queue.
+    static func holdingPattern(of queue: String) -> String {
+        #"^chard\.(waiting\.\#(escaped(queue))\.[0-9]+|turn\.\#(escaped(queue)))$"#
     }
 
     /// The name as a regular expression that matches nothing else.

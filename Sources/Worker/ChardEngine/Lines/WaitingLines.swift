@@ -93,8 +93,7 @@ package final class WaitingLines: EngineComponent {
     /// to their queue's TTL or maximum length.
     private func mayPark(_ line: FlowLine, _ lane: Lane) -> Bool {
         guard !lane.waitsInWindow(line) else { return false }
-        let isRate = line.keyed.map { $0.limit == nil && $0.throttle == nil } ?? line.isRate
-        return lane.queue.broadcast == nil && (table.mayPark || lane.isPartition) && !(isRate && lane.dropsMessages)
+        return lane.isPartition || lane.mayPark && table.mayPark
     }
 
     /// It runs under the table's lock. Otherwise a message that joins on another thread could be parked before these.

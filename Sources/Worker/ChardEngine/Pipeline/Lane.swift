@@ -20,6 +20,8 @@ package final class Lane: Sendable {
     package let isConsumed = Atomic<Bool>(true)
     /// Whether the partition is being handed over: what runs goes on, nothing else of it starts here.
     package let isReleasing = Atomic<Bool>(false)
+    /// Whether the queue has a TTL, a maximum length or a single active consumer.
+    let isRestricted: Atomic<Bool>
 
     /// How many of its slots hold runs with a lease, for which the broker need not wait.
     let leased = Atomic<Int>(0)
@@ -90,11 +92,6 @@ package final class Lane: Sendable {
     /// Whether other workers may get its messages at any time, and it has a turn queue when it needs one.
     package var isShared: Bool { !isPartition && queue.broadcast == nil && !queue.isForStartup }
 
-    /// Not if the queue would hand over to another consumer or be deleted, or could drop a message that returns.
-    var mayYield: Bool {
-        isShared && !queue.isAutoDeleted && (queue.arguments.isEmpty || !dropsMessages && queue.arguments["x-single-active-consumer"] == nil)
-    }
-
     /// Whether the line's messages keep their places in the prefetch window, as under Celery.
     func waitsInWindow(_ line: FlowLine) -> Bool {
         guard case .rate(let task, isDue: false) = line else { return false }
@@ -103,8 +100,6 @@ package final class Lane: Sendable {
 
     /// Whether such messages fill a whole window. A new consumer would get a new window, and take more of the backlog.
     var isFullOfRateLimited: Bool { prefetch > 0 && rateLimitedCount.load(ordering: .relaxed) >= prefetch }
-
-    var dropsMessages: Bool { ["x-message-ttl", "x-max-length", "x-max-length-bytes"].contains { queue.arguments[$0] != nil } }
 
     /// The prefetch of its next consumer.
     package var window: UInt16 {
@@ -144,6 +139,7 @@ package final class Lane: Sendable {
         self.index = index
         let queue = queue.ofOneWorker
         self.queue = queue
+        isRestricted = Atomic(queue.isRestricted)
         turnQueue = Array(ParkedMessage.turns(of: queue.name).utf8)
         nameBytes = Array(queue.name.utf8)
         channel = Self.firstChannel + UInt16(index)

@@ -1,0 +1,67 @@
+import ChardRabbitMQManagement
+import Logging
+
+/// Learns which limits the broker applies to the consumed queues. AMQP reveals neither policies nor the arguments of a
+/// queue that exists already.
+struct QueueLimitWatch: WorkerComponent {
+    /// Nil if the queue does not exist.
+    typealias Lookup = @Sendable (_ name: String) async throws -> RabbitMQManagement.Queue?
+
+    private static let interval = Duration.seconds(30)
+
+    let context: WorkerContext
+    let pool: WorkerPool
+    /// Nil without `management.url`.
+    var lookup: Lookup?
+
+    init(_ core: WorkerCore) {
+        context = core.context
+        pool = core.pool
+        let settings = configuration.management
+        guard let url = settings.url else { return }
+        let management = RabbitMQManagement(url: url, timeout: min(settings.timeout, .seconds(5)))
+        let virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
+        lookup = { try await management.queue($0, virtualHost: virtualHost) }
+    }
+
+    /// Returns after the first look, so that a backlog is not parked before its queue's policy is known.
+    func start() async -> Task<Void, Never> {
+        await look()
+        return Task {
+            while (try? await Task.sleep(for: Self.interval)) != nil { await look() }
+        }
+    }
+
+    /// After a failure, the last known limits stay in force.
+    func look() async {
+        let lanes = pool.consumed.filter(\.isShared)
+        if configuration.broker.isRedis {
+            // This is the only such limit that a Redis broker applies.
+            for lane in lanes {
+                let arguments = lane.queue.arguments
+                let rejects = arguments["x-overflow"] == .string("reject-publish")
+                _ = lane.setRestricted(rejects && arguments["x-max-length"] != nil)
+            }
+        } else if let lookup {
+            do {
+                for lane in lanes { try await look(at: lane, lookup) }
+            } catch {
+                guard !Task.isCancelled else { return }
+                celery.troubles.note("reading the queues' policies", error, isBypassed: true)
+            }
+        }
+    }
+
+    private func look(at lane: Lane, _ lookup: Lookup) async throws {
+        let name = lane.queue.name
+        guard let found = try await lookup(name) else { return }
+        let isRestricted = found.isRestricted || lane.queue.isRestricted
+        if lane.setRestricted(isRestricted), isRestricted {
+            logger.info("queue \(name) has a TTL, a maximum length or a single active consumer, so no task is parked")
+        }
+        var timeout = found.consumerTimeout
+        // A policy that covers Chard's queues too needs no argument, which would keep it from being raised.
+        if timeout != nil, try await lookup(ParkedMessage.turns(of: name))?.policyTimeout == timeout { timeout = nil }
+        celery.consumerTimeouts.set(timeout, of: name)
+    }
+}
