@@ -35,6 +35,8 @@ package enum RedisPermissions {
         // In a cluster, keys that are used together begin with a hash tag.
         if settings.url?.isCluster == true, !RedisSlot.hasTag(commands.prefix) {
             names.append("{" + commands.prefix + "chard-")
+            // The claims on tokens have theirs after the prefix.
+            if !commands.prefix.isEmpty { names.append(commands.prefix + "{chard-") }
         }
         if !configuration.beat.entries.isEmpty { names.append(settings.keyPrefix + configuration.beat.keyPrefix) }
         if let partitions = configuration.catalogue.partitions {

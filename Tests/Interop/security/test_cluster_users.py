@@ -234,6 +234,12 @@ def test_health_and_check_name_a_missing_permission(site):
     assert "lacks permissions: keys {chard-*" in site.chard("check", status=1)
 
 
+def test_check_names_the_key_of_the_tokens_behind_a_prefix_without_a_hash_tag(site):
+    rules = "on >secret ~shop_celery* ~shop_chard* ~{shop* ~shopchard* &* +@all -@dangerous +info +role"
+    site.add_users({"app": rules.split()}, "shop")
+    assert "lacks permissions: keys shop_{chard-*" in site.chard("check", status=1)
+
+
 def test_a_worker_that_lacks_only_an_optional_permission_stays_ready(site):
     site.add_users({"app": [rule for rule in redis_users.of_the_manual() if "metrics:" not in rule]}, "")
     site.settings["inference"] = {"instances": [site.services.store("models1")]}
