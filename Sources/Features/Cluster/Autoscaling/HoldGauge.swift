@@ -6,14 +6,17 @@ enum HoldGauge {
     ///   - all: The queues of the virtual host, by name.
     ///   - paused: The queues that are paused as a whole.
     ///   - backlogs: The holding queues whose tasks wait only for a worker.
+    /// - Returns: The holding queues and turn queues that it has counted as backlog.
+    @discardableResult
     static func add(
         _ names: [String],
         of all: [String: QueueMetrics],
         paused: Set<String>,
         backlogs: Set<String> = [],
         to sample: inout ServiceSample
-    ) {
+    ) -> [QueueMetrics] {
         var uncounted: String?
+        var counted: [QueueMetrics] = []
         // A queue that does not exist is empty. One that exists may not have been counted yet.
         func ready(_ name: String) -> Double {
             if let queue = all[name], queue.ready == nil { uncounted = name }
@@ -36,6 +39,7 @@ enum HoldGauge {
                 parked += held
                 // These only need a worker.
                 sample.queueLength? += turns
+                counted += (holding.intersection(backlogs) + [ParkedMessage.turns(of: name)]).compactMap { all[$0] }
                 // The broker counts a parked task as finished.
                 let growth = holding.intersection(backlogs).reduce(0) { $0 + (all[$1]?.growthRate ?? 0) }
                 sample.finishRate = sample.finishRate.map { max(0, $0 - growth) }
@@ -46,6 +50,7 @@ enum HoldGauge {
         } else {
             (sample.paused, sample.parked) = (stopped, parked)
         }
+        return counted
     }
 
     /// Adds the messages that workers have fetched and not acknowledged.

@@ -40,8 +40,14 @@ struct QueueGauge: Sendable {
         }
         sample.arrivalRate = queues.reduce(0) { $0 + ($1.arrivalRate ?? 0) }
         sample.finishRate = queues.reduce(0) { $0 + ($1.finishRate ?? 0) }
+        sample.oldestMessage = 0
+        addAges(of: queues, to: &sample, now: now, time: time)
+    }
+
+    /// Raises the sample's age to that of the oldest message in these queues. An unknown age stays unknown.
+    mutating func addAges(of queues: [QueueMetrics], to sample: inout ServiceSample, now: Double, time: Double) {
         let ages = queues.map { age(of: $0, finished: $0.finishRate ?? 0, now: now, time: time) }
-        sample.oldestMessage = (ages + queues.compactMap(\.observedWait)).max() ?? 0
+        sample.oldestMessage = sample.oldestMessage.map { (ages + queues.compactMap(\.observedWait)).reduce($0, max) }
     }
 
     /// Of the message at the queue's head, where its sender wrote the time. Celery writes none: then it is how long those

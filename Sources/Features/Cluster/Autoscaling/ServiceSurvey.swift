@@ -63,7 +63,8 @@ struct ServiceSurvey: Sendable {
             if let all = metrics {
                 let flowing = service.queues.filter { !paused.contains($0) }
                 self.queues.add(flowing, of: all, to: &sample, now: now, time: WallClock.seconds)
-                HoldGauge.add(service.queues, of: all, paused: paused, backlogs: backlogs, to: &sample)
+                let parked = HoldGauge.add(service.queues, of: all, paused: paused, backlogs: backlogs, to: &sample)
+                self.queues.addAges(of: parked, to: &sample, now: now, time: WallClock.seconds)
                 HoldGauge.addFetched(service.queues, of: all, to: &sample)
                 if !knowsPauses { sample.paused = nil }
             } else {

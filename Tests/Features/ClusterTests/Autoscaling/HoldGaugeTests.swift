@@ -67,6 +67,24 @@ struct HoldGaugeTests {
         #expect(sample.finishRate == 2)
     }
 
+    @Test(arguments: [("chard.waiting.q.0", 35.0), ("chard.turn.q", 35), ("chard.waiting.q.1", 0)])
+    func tasksThatWaitOnlyForAWorkerHaveAnAge(name: String, age: Double) {
+        var all: [String: QueueMetrics] = [:]
+        for one in ["q", "chard.waiting.q.0", "chard.waiting.q.1", "chard.turn.q"] {
+            var queue = QueueMetrics(name: one)
+            queue.ready = one == name ? 70 : 0
+            queue.arrivalRate = 0
+            queue.finishRate = 2
+            all[one] = queue
+        }
+        var sample = ServiceSample(replicas: 1, running: 1)
+        var gauge = QueueGauge()
+        gauge.add(["q"], of: all, to: &sample, now: 0, time: 0)
+        let parked = HoldGauge.add(["q"], of: all, paused: [], backlogs: ["chard.waiting.q.0"], to: &sample)
+        gauge.addAges(of: parked, to: &sample, now: 0, time: 0)
+        #expect(sample.oldestMessage == age)
+    }
+
     @Test func tasksWithASlotAreBacklog() {
         #expect(need(replicas: 1, paused: [], ["q": 2, "chard.turn.q": 3]).0.queueLength == 5)
     }
