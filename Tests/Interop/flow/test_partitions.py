@@ -195,6 +195,24 @@ def test_nothing_moves_when_redis_has_lost_a_part_of_the_table(partitions, redis
     assert [one.log().count(SERVING) for one in workers] == [2, 1], "a worker has served others meanwhile"
 
 
+def test_an_unchanged_table_is_not_read_again(partitions, redis):
+    def calls(command):
+        return redis.info("commandstats").get(f"cmdstat_{command}", {}).get("calls", 0)
+
+    def beats_without_reading():
+        """Only this table is read with ZRANGEBYSCORE here, and only a heartbeat calls ZCOUNT, twice."""
+        reads, beats = calls("zrangebyscore"), calls("zcount")
+        eventually(lambda: calls("zcount") >= beats + 6, what="three heartbeats")
+        return calls("zrangebyscore") == reads
+
+    shared = partitions(expires=3)
+    first, second = shared.start(), shared.start()
+    shared.owners(first, second)
+    eventually(beats_without_reading, 30)
+    second.kill()
+    shared.owners(first)
+
+
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
 def test_without_redis_the_broker_alone_keeps_the_order(partitions, kind):
     shared = partitions(type=kind)

@@ -22,6 +22,8 @@ final class PartitionMember: Sendable {
         var isRedisAway = false
         /// What the table said last, or was made to say.
         var known: (assignment: PartitionAssignment, version: Int) = (PartitionAssignment(), 0)
+        /// The table's mark at the last heartbeat, if only a change of the table can move a partition.
+        var settledMark: String?
         var serves: Set<Int>?
         var loop: Task<Void, Never>?
     }
@@ -103,9 +105,15 @@ final class PartitionMember: Sendable {
         guard hasBroker() else { return }
         do {
             for _ in 0..<3 {
-                let view = try await table.beat(name, expires: settings.expires, serving: servedPartitions)
+                let mark = state.withLock { $0.settledMark.take() }
+                let beat = try await table.beat(name, expires: settings.expires, serving: servedPartitions, since: mark)
                 beaten()
-                let assignment = shared(view)
+                guard let view = beat.view else {
+                    state.withLock { $0.settledMark = beat.mark }
+                    return confirm(state.withLock { $0.serves } ?? [], at: beat.time)
+                }
+                let (assignment, isFinal) = shared(view)
+                if isFinal, assignment == view.assignment { state.withLock { $0.settledMark = beat.mark } }
                 var version = view.version
                 if assignment != view.assignment {
                     // Somebody else was quicker: look again.
@@ -114,13 +122,16 @@ final class PartitionMember: Sendable {
                     log(assignment, over: view)
                 }
                 state.withLock { $0.known = (assignment, version) }
-                let own = assignment.partitions(of: name)
-                pool.celery.sessionHost.confirm(own, at: view.time)
-                return serve(own)
+                return confirm(assignment.partitions(of: name), at: beat.time)
             }
         } catch {
             missed(error)
         }
+    }
+
+    private func confirm(_ own: Set<Int>, at time: Int) {
+        pool.celery.sessionHost.confirm(own, at: time)
+        serve(own)
     }
 
     /// A worker that cannot consume leaves its partitions to others, once that has lasted as long as a silence may.
@@ -135,7 +146,9 @@ final class PartitionMember: Sendable {
     /// The assignment as it should be. Whoever has just come to Redis, or come back to it, calls nobody dead: the
     /// others may have been kept from it as well. A table that has gone back in time, or says something else under the
     /// same version, has lost its data or a part of them; then what was known before holds, so that nothing moves.
-    private func shared(_ view: PartitionTable.View) -> PartitionAssignment {
+    ///
+    /// - Returns: With it, whether the same table would give the same assignment later.
+    private func shared(_ view: PartitionTable.View) -> (PartitionAssignment, isFinal: Bool) {
         let now = ContinuousClock.now
         let (current, mayBury) = state.withLock { state in
             let (known, version) = state.known
@@ -144,7 +157,7 @@ final class PartitionMember: Sendable {
             return (isLost ? state.known.assignment : view.assignment, state.mayBuryFrom.map { $0 <= now } ?? false)
         }
         let workers = mayBury ? view.members : view.members + current.owners.values
-        return current.balanced(count: settings.count, workers: workers, claims: view.claims)
+        return (current.balanced(count: settings.count, workers: workers, claims: view.claims), mayBury)
     }
 
     /// A living worker may find Redis again this much later than others: its client pauses between attempts.
@@ -182,6 +195,7 @@ final class PartitionMember: Sendable {
         let canLeave = state.withLock { state in
             state.lastBeat = nil
             state.mayBuryFrom = nil
+            state.settledMark = nil
             return !state.isRedisAway
         }
         guard canLeave else { return }

@@ -22,6 +22,15 @@ package struct PartitionTable: Sendable {
         package init() {}
     }
 
+    /// The reply to a heartbeat.
+    package struct Beat: Sendable {
+        /// Nil if the table is the same as at the heartbeat whose `mark` was passed.
+        package var view: View?
+        package var mark: String
+        /// Redis's clock, in microseconds.
+        package var time: Int
+    }
+
     let client: RedisClient
     private let keys: [String]
     private static let patience = Duration.seconds(2)
@@ -44,12 +53,20 @@ package struct PartitionTable: Sendable {
 
     private static let readScript = RedisScript(viewSource + "return view()")
 
+    /// The mark has the counts of members, because a worker that joins or dies does not change the version. It also has
+    /// the worker's last heartbeat: if Redis has lost that, the same version may stand for other owners.
     private static let beatScript = RedisScript(
         viewSource + """
+            local function mark()
+              return table.concat({
+                redis.call('GET', KEYS[4]) or '0', redis.call('HLEN', KEYS[2]), redis.call('ZCARD', KEYS[1]),
+                redis.call('ZCOUNT', KEYS[1], now, '+inf'), redis.call('ZSCORE', KEYS[1], ARGV[1]) or ''}, ' ')
+            end
+            local isSame = mark() == ARGV[4]
             redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[1])
             redis.call('HSET', KEYS[3], ARGV[1], ARGV[3])
             for _, key in ipairs(KEYS) do redis.call('EXPIRE', key, 86400) end
-            return view()
+            return {mark(), time[1] * 1000000 + time[2], not isSame and view() or {}}
             """
     )
 
@@ -82,11 +99,19 @@ package struct PartitionTable: Sendable {
 
     package func read() async throws -> View { View(try await evaluate(Self.readScript, [])) }
 
-    /// Gives a sign of life and reads the table.
-    package func beat(_ worker: String, expires: Duration, serving: Set<Int>) async throws -> View {
+    /// Records a heartbeat, and reads the table unless it is unchanged since the heartbeat that returned `mark`.
+    package func beat(
+        _ worker: String,
+        expires: Duration,
+        serving: Set<Int>,
+        since mark: String?
+    ) async throws -> Beat {
         let milliseconds = String(Int(expires / .milliseconds(1)))
         let list = serving.sorted().map(String.init).joined(separator: ",")
-        return View(try await evaluate(Self.beatScript, [worker, milliseconds, list]))
+        let parts = try await evaluate(Self.beatScript, [worker, milliseconds, list, mark ?? ""]).array ?? []
+        guard parts.count == 3 else { return Beat(view: View(), mark: "", time: 0) }
+        let view = parts[2].array?.isEmpty == true ? nil : View(parts[2])
+        return Beat(view: view, mark: parts[0].text ?? "", time: parts[1].integer ?? 0)
     }
 
     /// Changes who has what, unless somebody else has changed it since the view; whether it was changed.
