@@ -96,6 +96,8 @@ public final class Worker: Service {
             throw error
         }
         await core.startPython()
+        // Before anything is consumed, so that a backlog is not parked before its queue's policy is known.
+        await QueueLimitWatch(core).look()
         let reactor = startReactor()
         addBackgroundWork()
         let background = Task { await core.background.run() }
@@ -126,6 +128,7 @@ public final class Worker: Service {
         let core = core
         core.background.add { await core.leases.keep() }
         core.background.add { await core.flow.run() }
+        core.background.add { await QueueLimitWatch(core).run() }
         core.background.add { await core.suspendWhilePythonCannotSign() }
         core.background.add { await core.guardMemory() }
         core.background.add { await core.growPoolWithinLimits() }

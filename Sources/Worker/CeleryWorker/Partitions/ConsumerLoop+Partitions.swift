@@ -93,8 +93,7 @@ extension ConsumerLoop {
     }
 
     private func setWaitingAside(_ lane: Lane) {
-        let epoch = lane.epoch.load(ordering: .relaxed)
-        let waiting = parts.pool.runners.removeWaiting(lane: lane.index).count { $0.entry.epoch == epoch }
+        let waiting = parts.intake.removeWaiting(lane: lane.index).count(where: \.isCurrent)
         if waiting > 0 { releases.setAside(waiting, lane: lane.index) }
     }
 }

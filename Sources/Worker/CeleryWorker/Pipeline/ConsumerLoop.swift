@@ -285,7 +285,8 @@ final class ConsumerLoop: ReactorSource {
         }
         nextLook = isBusy ? Pace.quick : min(nextLook * 2, Pace.slow)
         var deadline = min(againAt, now.advanced(byNanoseconds: nextLook))
-        if counts.waiting > 0 || counts.jobs > 0 {
+        // While no runner is at work, the messages wait for a limit and not for a thread.
+        if counts.jobs > 0 || counts.waiting > 0 && counts.running + counts.active > 0 {
             if now >= nextRelief {
                 parts.pool.runners.relieve()
                 nextRelief = now.advanced(byNanoseconds: Pace.relief)

@@ -37,8 +37,9 @@ struct LaneChannel {
     /// missing permission.
     func declareTurnQueue() throws(BrokerError) -> Bool {
         let queue = ParkedMessage.turns(of: lane.queue.name)
+        let model = context.celery.consumerTimeouts.applied(to: lane.queue)
         do throws(BrokerError) {
-            try connection.withQueues { (queues) throws(BrokerError) in try queues.declare(queue, like: lane.queue) }
+            try connection.withQueues { (queues) throws(BrokerError) in try queues.declare(queue, like: model) }
             return true
         } catch  where !error.endsConnection {
             context.logger.debug("\(error)")

@@ -123,7 +123,9 @@ package final class PrefetchWatch: WorkerComponent {
         case .giveAway:
             await broker.waitForRequests()
             guard pool.runners.load(lane: lane.index).waiting > 0 else { return .moved(0) }
-            return try await move(from: lane) { pool.runners.removeWaiting(lane: lane.index).map(\.entry) }
+            return try await move(from: lane) {
+                pool.runners.removeWaiting(lane: lane.index, isAll: false).map(\.entry)
+            }
         case .shareRateLimited(let part):
             await broker.waitForRequests()
             return try await move(from: lane) { intake.parts.lines.removeRateLimited(in: lane, keeping: part) }

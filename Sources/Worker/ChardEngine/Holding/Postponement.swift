@@ -144,21 +144,16 @@ package final class Postponement: EngineComponent {
         hold(run, for: wait, rank: .due) { [pool] in pool.keeps(-1, delivery.lane) }
     }
 
-    /// - Parameters:
-    ///   - rank: With `first`, it has kept its slot.
-    ///   - ended: Called when the wait is over.
-    /// - Returns: A task whose cancellation ends the wait early.
-    @discardableResult
+    /// - Parameter ended: Called when the wait is over.
     func hold(
         _ run: TaskRun,
         for wait: Duration,
         rank: PriorityDispatch.Entry.Rank = .queued,
         ended: @escaping @Sendable () -> Void = {}
-    ) -> Task<Void, Never> {
+    ) {
         let delivery = run.delivery
         pool.heldCount.add(1, ordering: .relaxed)
-        return clock.spawn { [self] in
-            defer { if rank == .first { pool.runners.setBlocked(false, lane: delivery.lane.index) } }
+        clock.spawn { [self] in
             try? await clock.sleep(for: max(wait, .zero))
             pool.heldCount.subtract(1, ordering: .relaxed)
             ended()

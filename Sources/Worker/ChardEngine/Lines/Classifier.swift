@@ -18,7 +18,8 @@ struct Classifier: Sendable {
         let fairKey = line.keyed?.fair
         if fairKey != nil { pool.noteFairness(in: lane) }
         let limit = rules?.concurrency?.limit
-        let perSecond = rate.map { Int(1_000_000_000 / max(1, $0.rate.interval)) + 1 }
+        let waitsInWindow = lane.waitsInWindow(line)
+        let perSecond = waitsInWindow ? nil : rate.map { Int(1_000_000_000 / max(1, $0.rate.interval)) + 1 }
         return try await keys.cost(of: run).map { cost in
             Needs(
                 line,
@@ -27,7 +28,7 @@ struct Classifier: Sendable {
                 burst: min(limit ?? .max, perSecond ?? .max),
                 weight: fairKey.flatMap { rules?.fair?.weight(of: $0) } ?? 1,
                 rank: rank(of: run),
-                waitsInWindow: lane.waitsInWindow(line)
+                waitsInWindow: waitsInWindow
             )
         }
     }

@@ -20,7 +20,8 @@ struct WaitingLines: Sendable {
         return Scheduler.LaneFacts(
             window: Int(lane.window),
             widensFrom: lane.mayYield && (1..<Scheduler.widePlaces).contains(prefetch) ? prefetch : nil,
-            mayPark: lane.queue.broadcast == nil && !lane.dropsMessages,
+            // A pause parks a partition's messages too, so that those of other keys go on.
+            mayPark: lane.mayPark || lane.isPartition,
             readsAhead: lane.readsAhead.load(ordering: .relaxed),
             isOrdered: lane.isPartition,
             hasTurns: hasTurns,
@@ -126,10 +127,17 @@ struct WaitingLines: Sendable {
         add(.putBack(PriorityDispatch.Entry(run), key, isFetched: true, .retry(after: time), facts(of: lane)), to: lane)
     }
 
-    /// Sends an event that adds messages to a line. A shutdown may have emptied the lines already.
+    /// Keeps a partition's message first for a while. Other lanes can use its slot meanwhile.
+    func holdInPlace(_ entry: PriorityDispatch.Entry, in lane: Lane, for time: Duration) {
+        // Such a line needs nothing, and its messages pass the gates again.
+        let key = LineKey(lane: lane.index, line: .stray(0))
+        add(.putBack(entry, key, isFetched: false, .retry(after: time), facts(of: lane)), to: lane)
+    }
+
+    /// Sends an event that adds messages to a line. A shutdown or a handover may have emptied the lines already.
     func add(_ event: Scheduler.Event, to lane: Lane) {
         pool.runners.send(event)
-        guard broker.isDraining.load(ordering: .relaxed), !lane.isPartition else { return }
+        guard broker.isDraining.load(ordering: .relaxed) || lane.isReleasing.load(ordering: .relaxed) else { return }
         for (entry, _) in pool.runners.removeWaiting(lane: lane.index, isAll: true) {
             broker.giveBack(Delivery(entry, lane: lane))
         }

@@ -14,10 +14,12 @@ package final class Runs: EngineComponent {
     /// Whether the program has a tracer; without one no run pays for traces.
     package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
     let release: HoldReleaser
+    let lines: WaitingLines
 
     init(_ resources: EngineResources, _ flow: FlowComponents) {
         self.resources = resources
         release = HoldReleaser(resources, flow)
+        lines = flow.lines
         stuck = StuckRuns(logger: resources.context.logger)
     }
 

@@ -25,16 +25,12 @@ struct VerdictHandler: EngineComponent {
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
         if let permit = run.state.withLock({ $0.permit.take() }) { lines.permits.giveBack(permit, in: run.delivery.lane) }
         await handleWithSlots(run, verdict)
-        // A partition's next message must not start while this one waits.
-        var keepsPlace = false
-        if case .wait(.here) = verdict, run.delivery.lane.isPartition { keepsPlace = true }
-        if keepsPlace { pool.runners.setBlocked(true, lane: run.delivery.lane.index) }
         // A run that was terminated meanwhile is finished by its settlement.
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }
         switch wait {
-        case .here(let time) where run.delivery.turn?.isFetched != true:
-            postponement.hold(run, for: time, rank: keepsPlace ? .first : .queued)
+        case .here(let time) where !run.delivery.lane.isPartition && run.delivery.turn?.isFetched != true:
+            postponement.hold(run, for: time)
         case .inBroker(let time, let headers):
             let headers = headers.merging(run.waitingHeaders(clock)) { own, _ in own }
             await postponement.delayInBroker(run, adding: headers, for: time, isFine: true)
@@ -54,6 +50,8 @@ struct VerdictHandler: EngineComponent {
                 run,
                 as: .postponed(for: .microseconds(eta.microsecondsSince1970 - clock.wallTime))
             )
+        case .wait(.here(let time)) where run.delivery.lane.isPartition:
+            lines.holdInPlace(PriorityDispatch.Entry(run), in: run.delivery.lane, for: time)
         case .wait(.here(let time)):
             if let turn = run.delivery.turn, turn.isFetched { lines.putBack(run, turn.key, for: time) }
         case .pass, .abandon, .wait: break

@@ -177,7 +177,7 @@ package final class RunnerPool: TaskExecutor, Sendable {
     /// Takes out what has not started, of one lane or of all.
     ///
     /// - Parameter isAll: Whether to include the messages that wait for a limit.
-    package func removeWaiting(lane: Int?, isAll: Bool = false) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
+    func removeWaiting(lane: Int?, isAll: Bool) -> [(entry: PriorityDispatch.Entry, lane: Int)] {
         change { $0.removeWaiting(lane: lane, isAll: isAll) }
     }
 
@@ -208,8 +208,6 @@ package final class RunnerPool: TaskExecutor, Sendable {
     func resumed(lane: Int) {
         state.withLock { $0.scheduler.dispatch.resumed(lane: lane) }
     }
-
-    func setBlocked(_ isBlocked: Bool, lane: Int) { wakeOne { $0.scheduler.dispatch.setBlocked(isBlocked, lane: lane) } }
 
     /// Adds a runner if work waits and nothing was handed out since the last look. To be called every few milliseconds
     /// while anything is in flight.

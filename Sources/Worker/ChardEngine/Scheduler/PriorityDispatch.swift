@@ -217,9 +217,6 @@ package struct PriorityDispatch {
         runningCount += 1
     }
 
-    /// Keeps the lane's next message from starting, or lets it start again. Other lanes can use the slot meanwhile.
-    mutating func setBlocked(_ isBlocked: Bool, lane: Int) { lanes[lane].running += isBlocked ? 1 : -1 }
-
     /// Keeps a partition's messages from passing one that waits in a line. That line's turn still starts.
     mutating func setHeldBack(_ isHeldBack: Bool, lane: Int) { lanes[lane].access = isHeldBack ? .none : .all }
 

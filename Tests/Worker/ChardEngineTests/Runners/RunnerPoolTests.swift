@@ -184,7 +184,7 @@ struct RunnerPoolTests {
         defer { bench.pool.stop() }
         bench.push(0..<5)
         try await bench.started.wait(for: 1)
-        #expect(bench.pool.removeWaiting(lane: 0).map(\.entry.index) == [1, 2, 3, 4])
+        #expect(bench.pool.removeWaiting(lane: 0, isAll: true).map(\.entry.index) == [1, 2, 3, 4])
         gate.open()
         #expect(try await bench.ended.wait(for: 1).count == 1)
         #expect(bench.pool.counts.waiting == 0)
