@@ -103,7 +103,9 @@ struct DispatchLane {
             entry.number = number
             queuedTurns.insert(entry, at: queuedTurns.lastIndex { $0.number < number }.map { $0 + 1 } ?? 0)
         case .due: due.append(entry)
-        case .fair: fairTurns.append(entry)
+        case .fair:
+            if let turn = entry.turn { shares.addTurn(of: turn.share, at: turn.time) }
+            fairTurns.append(entry)
         case .parked, nil: parkedTurns.append(entry)
         }
     }

@@ -2,7 +2,7 @@ import ChardIO
 
 /// How much run time each key has had in one lane of this worker. It is pure.
 ///
-/// This is start-time fair queuing: the key with the least weighted run time goes next, and a new key begins level with that
+/// This is start-time fair queuing: the key with the least weighted run time goes next, and an idle key begins level with that
 /// one, so that idleness earns no credit. Every worker can fetch from every line, so shares that are fair in each worker are
 /// fair over all of them, without a request to Redis. Times are seconds.
 struct FairShares {
@@ -19,6 +19,7 @@ struct FairShares {
         var usage: Double
         var time: Double
         var running = 0
+        var turns = 0
         /// How fast its running tasks add to `usage`.
         var rate = 0.0
         var isNew = true
@@ -26,7 +27,7 @@ struct FairShares {
         mutating func advance(to now: Double) { (usage, time) = (usage + rate * (now - time), now) }
     }
 
-    /// The most credit that a key keeps while it does not compete, for example because it is throttled.
+    /// The most credit that a key keeps, for example while its limit holds it to fewer slots than its share.
     private static let longestLag = 1.0
     /// Each running task counts as this much more, so that slots that become free together go to different keys.
     private static let startCost = 0.001
@@ -52,9 +53,18 @@ struct FairShares {
         return Standing(rank: share.rank ?? .max, usage: usage)
     }
 
+    /// A turn begins to wait. Its place is fixed now, so that keys with no lead start in the order of their arrival.
+    mutating func addTurn(of share: Share, at now: MonotonicTime) {
+        var account = accounts[share.key] ?? Account(usage: level, time: now.seconds)
+        if account.running + account.turns == 0 { account.usage = max(account.usage, level) }
+        account.turns += 1
+        accounts[share.key] = account
+    }
+
     /// The share has won a slot.
     mutating func begin(_ share: Share, at now: MonotonicTime) {
         var account = accounts[share.key] ?? Account(usage: level, time: now.seconds)
+        account.turns = max(0, account.turns - 1)
         account.advance(to: now.seconds)
         account.usage = max(account.usage, level - Self.longestLag)
         (account.running, account.rate) = (account.running + 1, account.rate + 1 / share.weight)
@@ -82,7 +92,7 @@ struct FairShares {
         nextSweep = now + Self.longestLag
         accounts = accounts.filter { _, account in
             let idleTime = now - account.time
-            return account.running > 0 || idleTime < Self.longestLag
+            return account.running + account.turns > 0 || idleTime < Self.longestLag
                 || account.usage > level && (!isIdle || idleTime < 60)
         }
     }
