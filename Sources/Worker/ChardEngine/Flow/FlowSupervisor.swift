@@ -120,7 +120,7 @@ package final class FlowSupervisor: EngineComponent {
 
     /// Lets the monitor and the autoscaler tell a line that waits for a limit from one that waits for a worker.
     private func reportExhaustedLimits() async throws {
-        for name in pool.runners.read(\.exhaustedLimits) {
+        for name in pool.runners.read(\.exhaustedLimits).sorted(by: { $0.text < $1.text }) {
             try await state.store?.pauseThrottle(KeyedLine.refusals(of: name), for: ThrottleRequest.patience)
         }
     }

@@ -30,7 +30,7 @@ package struct Screening: Sendable {
     /// Whatever fails here is left to the gates, which see the message when it has a slot.
     private func finding(of entry: PriorityDispatch.Entry, in batch: Scheduler.Batch) async -> Scheduler.Finding {
         guard let run = intake.slotlessRun(of: entry, lane: batch.lane) else { return Scheduler.Finding() }
-        var finding = Scheduler.Finding(message: run.message.sharesBytes(with: entry.batch) ? run.message : nil)
+        var finding = Scheduler.Finding(message: run.message.isCheapToKeep(with: entry) ? run.message : nil)
         let gates = intake.parts.gates
         // A slot that an earlier release has reserved for it is freed after the gates.
         guard gates.mayApply(to: run), run.holds?.current.turn == nil else { return finding }

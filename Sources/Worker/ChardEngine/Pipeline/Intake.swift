@@ -156,7 +156,7 @@ package final class Intake: WorkerComponent {
         parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
             let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
             guard let message = try? context.decode(delivery) else { return }
-            if message.sharesBytes(with: entry.batch) { entry.message = message }
+            if message.isCheapToKeep(with: entry) { entry.message = message }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }
             guard message.isNewToMonitors else { return }
             parts.runs.events.received(message, from: delivery.lane.queue.name)
@@ -168,8 +168,10 @@ extension TaskMessage {
     /// One that waits for a server is only checked, and stays a retry for monitors until that is back.
     var isNewToMonitors: Bool { awaitedServer == nil && (!isTold || retries > 0) }
 
-    /// If it does not, keeping it would keep a decompressed body in memory while the message waits.
-    func sharesBytes(with batch: DeliveryBatch) -> Bool {
-        if case .json(let bytes, _, _, _) = body { bytes.count == batch.bytes.count } else { false }
+    /// False if keeping it would keep a large second body in memory while the message waits.
+    func isCheapToKeep(with entry: PriorityDispatch.Entry) -> Bool {
+        let small = 16_384
+        if case .json(let bytes, _, _, _) = body { return bytes.count == entry.batch.bytes.count || bytes.count <= small }
+        return entry.batch.deliveries[entry.index].body.count <= small && header("compression") == nil
     }
 }

@@ -63,9 +63,8 @@ extension Scheduler {
 
     /// The lines of which this worker has a fetched message, and where that would return to.
     var linesWithFetched: [(key: LineKey, holdingQueue: Int)] {
-        keys().compactMap { key in
-            lines[key].flatMap { $0.fetchedRunning + $0.fetched.count > 0 ? (key, $0.source) : nil }
-        }
+        lines.values.filter { $0.fetchedRunning + $0.fetched.count > 0 }.sorted { $0.number < $1.number }
+            .map { ($0.key, $0.source) }
     }
 
     /// The holding queues of the lane's fair lines that no limit holds up.
@@ -77,11 +76,10 @@ extension Scheduler {
         }
     }
 
-    /// The rate limits and concurrency limits that hold up a line with a key.
+    /// The rate limits and concurrency limits that hold up a line with a key, in no order.
     var exhaustedLimits: [FlowLine] {
-        resourceNames.filter { name in
-            guard name.keyed == nil, !name.isPause, let resource = resources[name] else { return false }
-            return resource.waiters.contains { $0.key.line.keyed != nil }
+        resources.compactMap { name, resource in
+            name.keyed == nil && resource.waiters.contains { $0.key.line.keyed != nil } ? name : nil
         }
     }
 }
