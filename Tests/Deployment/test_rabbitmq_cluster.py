@@ -1,15 +1,18 @@
 """Nodes of a RabbitMQ cluster fail under load: accepted = finished + dead-lettered, and work goes on by itself."""
 import contextlib
+import functools
 import os
 import re
 import time
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 import pika
 import pytest
 import redis as redis_client
 
 from interop_fixtures import Command, Workers
+from support import messages
 from support.broker import Bare
 from support.cluster_load import ClusterLoad
 from support.ledger import key
@@ -114,6 +117,49 @@ def test_rolling_restart(cluster, new_load, replication, tell):
             cluster.heal(load.queue)
             load.goes_on()
     tell(load.report())
+
+
+@pytest.mark.parametrize("fault", [pytest.param("stop", marks=pytest.mark.short), "kill"])
+def test_a_worker_that_fetches_parked_tasks_outlasts_another_node(
+        cluster: RabbitCluster, new_load: Loads, fault: str) -> None:
+    """The holding queue's leader fails while the worker fetches from it."""
+    queue = f"parked-{uuid.uuid4().hex[:10]}"
+    holding, here = f"chard.waiting.{queue}.0", cluster.members["rabbit1"].describe()
+    bare, sent = Bare(here), []
+    bare.declare(queue, **{"x-queue-type": "quorum"})
+    start = functools.partial(new_load.workers, {queue: {"replication": "quorum", "routes": ["*"]}},
+                              top={"tasks": {"examples.sleep": {"concurrency": {"limit": 2}}}})
+
+    def runs() -> list[str]:
+        return [run for one in new_load.workers.all for run in re.findall(r"sleep\[(\S+)\] succeeded", one.log())]
+
+    def fill() -> bool:
+        # With confirms, the sender would be slower than the worker.
+        for number in range(len(sent), len(runs()) + 500):
+            sent.append(messages.new_id())
+            headers = messages.headers(sent[-1], "examples.sleep")
+            properties = pika.BasicProperties("application/json", "utf-8", headers, delivery_mode=2)
+            # Tasks are parked only behind slow ones.
+            bare.channel.basic_publish("", queue, messages.body([0.5 if number % 100 < 2 else 0.005]), properties)
+        return True
+
+    # The node of the worker that first parks a task leads the holding queue.
+    earlier = start(broker=cluster.members["rabbit2"].describe())
+    eventually(lambda: fill() and bare.ready(holding), 30, what="parked tasks")
+    process = start(broker=here)
+    eventually(lambda: cluster.is_whole(queue, holding), 60, 0.2, what="three copies of the queues")
+    assert cluster.leader(holding) == "rabbit2"
+    earlier.stop()
+    eventually(lambda: fill() and bare.ready(holding) and "succeeded" in process.log(), 30, what="the first fetches")
+    with ThreadPoolExecutor() as pool:
+        failure = pool.submit(cluster.services, fault, "rabbit2")
+        eventually(lambda: fill() and failure.done(), 120, what="the end of the node")
+        failure.result()
+    bare.close()
+    eventually(lambda: set(runs()) == set(sent), 120, what="all tasks")
+    assert "connection to the broker was lost" not in process.log()
+    assert sorted(runs()) == sorted(sent)
+    process.stop()
 
 
 def test_a_queue_that_went_with_its_node_holds_up_no_other(cluster, new_load, tmp_path):

@@ -68,8 +68,12 @@ extension AMQPConnection {
             }
             return try check(status: status, "cancelling consumer \(consumerTag)")
         }
-        _ = consumerTag.withAMQPBytes { amqp_basic_cancel(state, channel, $0) }
+        let reply = consumerTag.withAMQPBytes { amqp_basic_cancel(state, channel, $0) }
         try check(channel, "cancelling consumer \(consumerTag)")
+        // librabbitmq takes the first reply of this kind, which may be that of a `requestCancellation`.
+        if let tag = reply.map({ String($0.pointee.consumer_tag) }), tag != consumerTag {
+            receiver.append(.consumerEnded(consumerTag: tag))
+        }
     }
 
     /// Asks for the event `pong`, which shows that the broker has handled everything sent on the channel so far.

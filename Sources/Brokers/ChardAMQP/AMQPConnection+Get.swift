@@ -4,7 +4,8 @@ import ChardIO
 extension AMQPConnection {
     /// Takes the message at the head of a queue (`basic.get`), to be acknowledged; nil when the queue is empty.
     ///
-    /// The connection must have no consumers: their deliveries would get lost here.
+    /// The connection must have no consumers: their deliveries would get lost here. RabbitMQ closes the connection if a
+    /// quorum queue's leader is down, so nothing else should depend on it.
     /// - Returns: A batch of one, and how many messages still wait.
     package func get(
         _ queue: String,
@@ -25,19 +26,18 @@ extension AMQPConnection {
         return (batch, Int(answer.message_count))
     }
 
-    /// Sends `basic.get` without waiting. The reply comes through `receive`, as a delivery or as the event `gotNothing`.
-    package func requestMessage(from queue: String, id: UInt32, channel: UInt16) throws(AMQPError) {
+    /// Sends `basic.get` without waiting. The reply is a delivery or the event `gotNothing`.
+    private func requestMessage(from queue: String, channel: UInt16) throws(AMQPError) {
         let status = queue.withAMQPBytes { name in
             var get = amqp_basic_get_t(ticket: 0, queue: name, no_ack: 0)
             return amqp_send_method(state, channel, UInt32(AMQP_BASIC_GET_METHOD), &get)
         }
         try check(status: status, "getting a message from queue \(queue)")
-        receiver.requested(id, channel: channel)
     }
 
     /// Takes up to `count` messages in one round trip, each as a batch of one. The connection must have no consumers.
     package func get(_ count: Int, from queue: String, channel: UInt16) throws(AMQPError) -> [DeliveryBatch] {
-        for _ in 0..<count { try requestMessage(from: queue, id: 0, channel: channel) }
+        for _ in 0..<count { try requestMessage(from: queue, channel: channel) }
         var (taken, missing) = ([DeliveryBatch](), count)
         while missing > 0 {
             try wait(until: .now.advanced(by: options.answerTimeout), "getting messages from queue \(queue)")
@@ -46,7 +46,7 @@ extension AMQPConnection {
                 missing -= 1
             }
             for event in receiver.takeEvents(of: channel) {
-                if case .gotNothing = event { missing -= 1 }
+                if case .gotNothing(channel) = event { missing -= 1 }
                 if case .channelClosed(channel, let error) = event { throw error }
             }
         }

@@ -57,7 +57,13 @@ extension AMQPConnection {
         case UInt32(AMQP_BASIC_GET_OK_METHOD):
             receiver.got(decoded.load(as: amqp_basic_get_ok_t.self), channel: channel)
         case UInt32(AMQP_BASIC_GET_EMPTY_METHOD):
-            receiver.gotNothing(channel: channel)
+            receiver.append(.gotNothing(channel: channel))
+        case UInt32(AMQP_BASIC_CANCEL_OK_METHOD):
+            let tag = String(decoded.load(as: amqp_basic_cancel_ok_t.self).consumer_tag)
+            receiver.append(.consumerEnded(consumerTag: tag))
+        case UInt32(AMQP_QUEUE_DECLARE_OK_METHOD):
+            let status = AMQPQueueStatus(decoded.load(as: amqp_queue_declare_ok_t.self))
+            receiver.append(.queueStatus(channel: channel, status))
         case UInt32(AMQP_BASIC_ACK_METHOD):
             let ack = decoded.load(as: amqp_basic_ack_t.self)
             receiver.append(.confirmed(channel: channel, tag: ack.delivery_tag, multiple: ack.multiple != 0))

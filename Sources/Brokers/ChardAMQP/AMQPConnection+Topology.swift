@@ -7,6 +7,12 @@ package struct AMQPQueueStatus: Sendable, Hashable {
     package var consumers: Int
 }
 
+extension AMQPQueueStatus {
+    init(_ reply: amqp_queue_declare_ok_t) {
+        self.init(name: String(reply.queue), messages: Int(reply.message_count), consumers: Int(reply.consumer_count))
+    }
+}
+
 extension AMQPConnection {
     /// Declares an exchange; with `passive` only asks whether it is there (404 if not).
     package func declareExchange(
@@ -64,11 +70,7 @@ extension AMQPConnection {
         guard let answer = answer?.pointee else {
             throw AMQPError(.connectionLost(0), attempt: "declaring queue \(name)", reason: "no response")
         }
-        return AMQPQueueStatus(
-            name: String(answer.queue),
-            messages: Int(answer.message_count),
-            consumers: Int(answer.consumer_count)
-        )
+        return AMQPQueueStatus(answer)
     }
 
     package func bindQueue(
@@ -118,8 +120,9 @@ extension AMQPConnection {
         try check(channel, "deleting queue \(queue)")
     }
 
-    package func deleteExchange(_ exchange: String, channel: UInt16) throws(AMQPError) {
-        _ = exchange.withAMQPBytes { amqp_exchange_delete(state, channel, $0, 0) }
+    /// - Parameter ifUnused: Whether the broker refuses with 406 if the exchange has bindings.
+    package func deleteExchange(_ exchange: String, ifUnused: Bool = false, channel: UInt16) throws(AMQPError) {
+        _ = exchange.withAMQPBytes { amqp_exchange_delete(state, channel, $0, ifUnused ? 1 : 0) }
         try check(channel, "deleting exchange \(exchange)")
     }
 }

@@ -29,7 +29,7 @@ package final class AMQPConnection {
     /// Why the connection has ended, if the broker has closed it or a reply has failed. The caller may have ignored that.
     private(set) var closeReason: AMQPError?
     /// Whether calls that change consumers wait for their replies.
-    package var awaitsConsumers = true
+    package internal(set) var awaitsConsumers = true
 
     /// Connects and logs in. Waits up to `connectTimeout` for the network and as long again for the login.
     package init(_ url: BrokerURL, options: AMQPOptions) throws(AMQPError) {

@@ -7,8 +7,12 @@ package enum AMQPEvent: Sendable {
     case unblocked
     /// The reply to ``AMQPConnection/ping(channel:)``.
     case pong(channel: UInt16)
-    /// The queue of a ``AMQPConnection/requestMessage(from:id:channel:)`` was empty.
-    case gotNothing(id: UInt32)
+    /// The reply to ``AMQPConnection/requestCancellation(of:channel:)``.
+    case consumerEnded(consumerTag: String)
+    /// The reply to ``AMQPConnection/requestStatus(of:channel:)``.
+    case queueStatus(channel: UInt16, AMQPQueueStatus)
+    /// A `basic.get` has found its queue empty.
+    case gotNothing(channel: UInt16)
     /// A publish was taken over by the broker (or, with `multiple`, all up to it).
     case confirmed(channel: UInt16, tag: UInt64, multiple: Bool)
     case nacked(channel: UInt16, tag: UInt64, multiple: Bool)
@@ -17,7 +21,7 @@ package enum AMQPEvent: Sendable {
 
     func isReply(on channel: UInt16) -> Bool {
         switch self {
-        case .channelClosed(channel, _), .confirmed(channel, _, _), .nacked(channel, _, _), .gotNothing: true
+        case .channelClosed(channel, _), .confirmed(channel, _, _), .nacked(channel, _, _), .gotNothing(channel): true
         case .returned(let message): message.channel == channel
         default: false
         }

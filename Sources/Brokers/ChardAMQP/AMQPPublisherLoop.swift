@@ -339,7 +339,8 @@ final class AMQPPublisherLoop: ReactorSource, AMQPSessionDelegate {
             logger.info("the broker has unblocked publishing")
         case .channelClosed(channel.number, let error):
             try reopen(connection, after: error)
-        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled, .gotNothing, .pong:
+        case .confirmed, .nacked, .returned, .channelClosed, .consumerCancelled, .consumerEnded, .queueStatus,
+            .gotNothing, .pong:
             break
         }
     }

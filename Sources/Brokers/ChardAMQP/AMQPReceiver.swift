@@ -8,7 +8,7 @@ import CChardRabbitMQ
 struct AMQPReceiver {
     private struct Message {
         enum Kind {
-            case delivery(redelivered: Bool, tag: UInt64, consumer: UInt16, request: UInt32?)
+            case delivery(redelivered: Bool, tag: UInt64, consumer: UInt16)
             case returned(code: Int, text: String)
         }
 
@@ -31,30 +31,17 @@ struct AMQPReceiver {
     private var events: [AMQPEvent] = []
     private var current: Message?
     private var aside: [UInt16: Aside] = [:]
-    /// By channel, the IDs of the `basic.get`s that have no reply yet.
-    private(set) var requests: [UInt16: [UInt32]] = [:]
 
     /// Whether there is as much as is to be handed out at once.
     func holds(_ count: Int, bytes: Int) -> Bool { deliveries.count >= count || arena.count >= bytes }
 
     mutating func append(_ event: AMQPEvent) { events.append(event) }
 
-    mutating func requested(_ id: UInt32, channel: UInt16) { requests[channel, default: []].append(id) }
-
-    private mutating func takeRequest(_ channel: UInt16) -> UInt32? {
-        defer { if requests[channel]?.isEmpty == true { requests[channel] = nil } }
-        return requests[channel]?.removeFirst()
-    }
-
-    mutating func gotNothing(channel: UInt16) {
-        if let id = takeRequest(channel) { events.append(.gotNothing(id: id)) }
-    }
-
     mutating func deliver(_ method: amqp_basic_deliver_t, channel: UInt16) {
         let tag = method.consumer_tag
         let consumer = NumberedConsumer.number(in: UnsafeRawBufferPointer(start: tag.bytes, count: tag.bytes == nil ? 0 : tag.len))
         begin(
-            .delivery(redelivered: method.redelivered != 0, tag: method.delivery_tag, consumer: consumer, request: nil),
+            .delivery(redelivered: method.redelivered != 0, tag: method.delivery_tag, consumer: consumer),
             exchange: method.exchange,
             routingKey: method.routing_key,
             channel: channel
@@ -62,9 +49,8 @@ struct AMQPReceiver {
     }
 
     mutating func got(_ method: amqp_basic_get_ok_t, channel: UInt16) {
-        let request = takeRequest(channel)
         begin(
-            .delivery(redelivered: method.redelivered != 0, tag: method.delivery_tag, consumer: 0, request: request),
+            .delivery(redelivered: method.redelivered != 0, tag: method.delivery_tag, consumer: 0),
             exchange: method.exchange,
             routingKey: method.routing_key,
             channel: channel
@@ -100,7 +86,6 @@ struct AMQPReceiver {
     /// Forgets a message whose channel was closed before it was whole.
     mutating func forget(channel: UInt16) {
         aside[channel] = nil
-        requests[channel] = nil
         if let message = current, message.channel == channel {
             arena.removeSubrange(message.start...)
             current = nil
@@ -178,7 +163,7 @@ struct AMQPReceiver {
         guard let message = current, let properties = message.properties else { return }
         current = nil
         switch message.kind {
-        case .delivery(let redelivered, let tag, let consumer, let request):
+        case .delivery(let redelivered, let tag, let consumer):
             var delivery = BrokerDelivery(
                 channel: message.channel,
                 redelivered: redelivered,
@@ -189,7 +174,6 @@ struct AMQPReceiver {
                 body: properties.upperBound..<arena.count
             )
             delivery.consumer = consumer
-            if let request { delivery.origin = .fetch(id: request) }
             deliveries.append(delivery)
         case .returned(let code, let text):
             events.append(

@@ -51,6 +51,7 @@ package protocol ConsumerConnection: AnyObject {
     /// Requests the first message of a queue, which must exist. It does not count against the prefetch.
     ///
     /// The reply is a delivery or the event `fetchedNothing`, unless the channel closes or the session is interrupted.
+    /// It may change the limit for later consumers of the channel.
     func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError)
     /// Deliveries that were on their way may still arrive.
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError)

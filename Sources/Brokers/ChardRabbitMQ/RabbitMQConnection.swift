@@ -18,6 +18,7 @@ final class RabbitMQConnection: BrokerConnection {
     private var unconfirmed: Set<UInt64> = []
 
     private let shared: SharedChannel
+    let fetches: RabbitMQFetches
     /// The tags of the consumers of delay gates, as the delegate knows them.
     private var gateTags: Set<String> = []
     private var hasConsumedGates = false
@@ -28,6 +29,7 @@ final class RabbitMQConnection: BrokerConnection {
 
     init(_ amqp: AMQPConnection, topology: WorkerTopology) {
         (self.amqp, self.topology, shared) = (amqp, topology, SharedChannel(amqp))
+        fetches = RabbitMQFetches(amqp)
     }
 
     var url: BrokerURL { amqp.url }
@@ -35,10 +37,15 @@ final class RabbitMQConnection: BrokerConnection {
     var heartbeat: Int { amqp.heartbeat }
     var hasInput: Bool { amqp.hasInput }
 
-    func openChannel(_ channel: UInt16) throws(BrokerError) { try amqp.openChannel(channel) }
+    func openChannel(_ channel: UInt16) throws(BrokerError) {
+        // A refused call may have closed it without an event.
+        fetches.remove(channel)
+        try amqp.openChannel(channel)
+    }
 
     func closeChannel(_ channel: UInt16) {
         shared.remove(channel)
+        fetches.remove(channel)
         amqp.closeChannel(channel)
     }
 
@@ -49,12 +56,14 @@ final class RabbitMQConnection: BrokerConnection {
     }
 
     func translate(_ batch: DeliveryBatch) throws(BrokerError) -> DeliveryBatch {
-        guard shared.isUsed || hasConsumedGates && batch.deliveries.contains(where: { $0.consumer != 0 }) else {
+        let hasNumberedConsumers = hasConsumedGates || !fetches.isEmpty
+        guard shared.isUsed || hasNumberedConsumers && batch.deliveries.contains(where: { $0.consumer != 0 }) else {
             return batch
         }
         var deliveries: [BrokerDelivery] = []
         for var delivery in batch.deliveries {
             if delivery.consumer == Self.gateConsumer { delivery.origin = .delayQueue }
+            if !fetches.isEmpty { try fetches.received(&delivery) }
             if try shared.renumber(&delivery) { deliveries.append(delivery) }
         }
         return DeliveryBatch(bytes: batch.bytes, deliveries: deliveries)
@@ -73,9 +82,15 @@ final class RabbitMQConnection: BrokerConnection {
         case .pong(SharedChannel.number):
             try shared.receivedPong()
             return []
-        case .gotNothing(let id): return [.fetchedNothing(id: id)]
-        case .consumerCancelled(let channel, _): return [.consumerCancelled(channel: channel)]
-        case .channelClosed(let channel, let error): return [.channelClosed(channel: channel, error)]
+        case .queueStatus(let channel, let status):
+            try fetches.received(status, channel: channel)
+            return []
+        case .consumerEnded(let tag): return try fetches.hasEnded(tag).map { .fetchedNothing(id: $0) }
+        case .consumerCancelled(let channel, let tag):
+            return try fetches.wasCancelled(tag) ? [] : [.consumerCancelled(channel: channel)]
+        case .channelClosed(let channel, let error):
+            fetches.remove(channel)
+            return [.channelClosed(channel: channel, error)]
         case .blocked(let reason): return [.blocked(reason: reason)]
         case .unblocked: return [.unblocked]
         case .pong(let channel): return [.pong(channel: channel)]
@@ -83,7 +98,7 @@ final class RabbitMQConnection: BrokerConnection {
         case .nacked(confirms?.number, let tag, let multiple):
             confirms?.noteNack()
             return settle(tag, multiple, BrokerError(.nacked, attempt: "publishing", reason: "the broker rejected it"))
-        case .confirmed, .nacked, .returned: return []
+        case .confirmed, .nacked, .returned, .gotNothing: return []
         }
     }
 
@@ -160,14 +175,10 @@ final class RabbitMQConnection: BrokerConnection {
         }
     }
 
-    func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) {
-        amqp.awaitsConsumers = false
-        defer { amqp.awaitsConsumers = true }
-        try body()
-    }
+    func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) { try amqp.withoutWaiting(body) }
 
     func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError) {
-        try amqp.requestMessage(from: queue, id: id, channel: channel)
+        try fetches.fetch(from: queue, id: id, channel: channel)
     }
 
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {

@@ -21,8 +21,9 @@ final class RabbitMQSession: BrokerSession, AMQPSessionDelegate {
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
         let deadline = session.turn(now: now, ready: ready)
-        guard let current, !current.pendingEvents.isEmpty else { return deadline }
+        guard let current else { return deadline }
         do throws(BrokerError) {
+            if current.pendingEvents.isEmpty { return min(deadline, try current.fetches.turn(now: now)) }
             for event in exchange(&current.pendingEvents, with: []) { try delegate?.session(current, received: event) }
         } catch {
             lose(error)

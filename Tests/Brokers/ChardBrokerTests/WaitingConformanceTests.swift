@@ -29,6 +29,47 @@ struct WaitingConformanceTests {
         }
     }
 
+    @Test(arguments: BrokerUnderTest.available, [QueueSettings.Kind.classic, .quorum])
+    func eachOfManyFetchesGetsOneReply(kind: BrokerUnderTest, type: QueueSettings.Kind) async throws {
+        try await kind.use { broker in
+            try await broker.fill()
+            var queue = broker.queue
+            queue.kind = type
+            let parked = (1...5).map { "p\($0)" }
+            for body in parked { try await broker.park(body, like: queue) }
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue, prefetch: 1)
+            try await session.fetch(1...3, from: broker.holdingQueue)
+            #expect(await session.next(3) == ["1:p1", "2:p2", "3:p3"])
+            // An acknowledgement brings no further message.
+            try await session.run { $0.acknowledge(3, multiple: true, channel: Self.channel) }
+            #expect(try await session.settle() == [])
+            try await session.fetch(4...7, from: broker.holdingQueue)
+            #expect(await session.next(4).sorted() == ["4:p4", "5:p5", "nothing for 6", "nothing for 7"])
+            #expect(session.deliveries.map(\.origin) == (1...5).map { .fetch(id: $0) })
+        }
+    }
+
+    @Test(arguments: BrokerUnderTest.available)
+    func fetchesOutlastChangesOfConsumers(kind: BrokerUnderTest) async throws {
+        try await kind.use { broker in
+            try await broker.fill()
+            try await broker.park("p")
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue, prefetch: 1)
+            for id in UInt32(1)...30 {
+                try await session.fetch(id...id, from: broker.holdingQueue)
+                // These calls wait for replies that look like those of the fetch.
+                try await session.run { [name = broker.queue.name] (connection) throws(BrokerError) in
+                    try connection.cancelConsumer("test", channel: Self.channel)
+                    try connection.limitPrefetch(1, channel: Self.channel)
+                    try connection.consume(name, consumerTag: "test", channel: Self.channel)
+                }
+                #expect(await session.next() == [id == 1 ? "1:p" : "nothing for \(id)"])
+            }
+        }
+    }
+
     @Test(arguments: BrokerUnderTest.servers) func aMoveLosesNoConfirmOfAPublish(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
             try await broker.fill("a")
@@ -110,14 +151,22 @@ struct WaitingConformanceTests {
     }
 }
 
+extension TestSession {
+    fileprivate func fetch(_ ids: ClosedRange<UInt32>, from queue: String) async throws {
+        try await run { (connection) throws(BrokerError) in
+            for id in ids { try connection.fetch(from: queue, id: id, channel: Self.channel) }
+        }
+    }
+}
+
 extension BrokerFixture {
     fileprivate func message(_ body: String, to queue: String) -> BrokerMessage {
         BrokerMessage(exchange: "", routingKey: queue, properties: [0, 0], body: Array(body.utf8))
     }
 
-    fileprivate func park(_ body: String) async throws {
+    fileprivate func park(_ body: String, like queue: QueueSettings? = nil) async throws {
         try await client.perform { [holdingQueue] (queues) throws(BrokerError) in
-            try queues.declare(holdingQueue, like: nil)
+            try queues.declare(holdingQueue, like: queue)
         }
         try await client.publish([message(body, to: holdingQueue)])
     }

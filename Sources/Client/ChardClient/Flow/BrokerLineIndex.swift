@@ -44,7 +44,10 @@ package final class BrokerLineIndex: LineStore {
         guard let count = try await celery.publisher.status(of: Self.name)?.messages else { return false }
         // Another worker may be reading it, and then holds some of its messages. So it is never read as shorter.
         guard count > 0, count != known.withLock(\.count) else { return true }
-        let entries = try await celery.publisher.perform { (queues) throws(BrokerError) in try Self.read(queues) }
+        // Taking a message from a quorum queue without a leader closes the connection, so it is not the publisher's.
+        let client = celery.broker.silentClient(name: "chard lines")
+        defer { client.stop() }
+        let entries = try await client.perform { (queues) throws(BrokerError) in try Self.read(queues) }
         known.withLock { $0 = ($0.entries.union(entries), entries.count) }
         return true
     }
