@@ -71,7 +71,6 @@ package final class Postponement: EngineComponent {
 
     /// Moves a message from a delay queue to the turn queue. If it is requeued instead, the broker moves it to its own queue.
     func passOn(_ run: TaskRun) async {
-        if broker.isDraining.load(ordering: .relaxed) { return broker.giveBack(run.delivery) }
         for run in await mover.move([run], toTurnQueue: true) { broker.giveBack(run.delivery) }
     }
 
@@ -98,30 +97,34 @@ package final class Postponement: EngineComponent {
     ) async -> Bool {
         let (delivery, message) = (run.delivery, run.message)
         await celery.note(message, in: .delayQueue, for: wait)
-        let isRefused = Atomic<Bool>(false)
+        // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
+        guard delivery.lane.queue.broadcast == nil else {
+            keep(run, for: wait)
+            return true
+        }
+        let isDelayed = Atomic<Bool>(false)
         let sent = Mutex<BrokerMessage?>(nil)
         let token = await resources.tokens.tokens(ofMoved: [run])[0]
-        let isMoved = await retrier.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
-            // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
-            guard delivery.lane.queue.broadcast == nil else { return isRefused.store(true, ordering: .relaxed) }
-            let copy =
-                try sent.withLock(\.self)?.repeated
-                ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
-            sent.withLock { $0 = copy }
-            let isThere = try await self.mayWaitThere {
-                try await self.celery.publish(copy, delay: wait, isFine: isFine)
+        let end = clock.now.advanced(by: wait)
+        _ = await retrier.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
+            try await self.mover.attemptMove(of: 1, in: delivery.lane) { _ in
+                guard delivery.isCurrent else { return }
+                let former = sent.withLock(\.self)
+                if former == nil, self.mover.isLeftToBroker(run) { return self.broker.giveBack(delivery) }
+                let rest = Duration.nanoseconds(max(0, end.nanoseconds(since: self.clock.now)))
+                let copy =
+                    try former?.repeated ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
+                sent.withLock { $0 = copy }
+                let isThere = try await self.mayWaitThere {
+                    try await self.celery.publish(copy, delay: rest, isFine: isFine)
+                }
+                isDelayed.store(true, ordering: .relaxed)
+                guard isThere else { return self.keep(run, for: rest) }
+                self.noteDelay(in: delivery.lane)
+                self.outbox.append(Outbox.Item(run, .acknowledge))
             }
-            isRefused.store(!isThere, ordering: .relaxed)
         }
-        guard isMoved else { return false }
-        if isRefused.load(ordering: .relaxed) {
-            keep(run, for: wait)
-        } else {
-            noteDelay(in: delivery.lane)
-            outbox.append(Outbox.Item(run, .acknowledge))
-            outbox.flush()
-        }
-        return true
+        return isDelayed.load(ordering: .relaxed)
     }
 
     /// False if the broker's user has no permission for the delay queues.
