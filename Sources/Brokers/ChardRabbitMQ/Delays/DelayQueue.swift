@@ -115,14 +115,11 @@ package struct DelaysAhead: Sendable, Hashable {
 }
 
 extension AMQPConnection {
-    /// Makes sure that the queue with its exchange is there. Returns whether it was made.
-    @discardableResult
-    package func ensure(_ delay: DelayQueue, channel: UInt16) throws(AMQPError) -> Bool {
-        try ensureExchange(delay.name, type: "fanout", channel: channel)
-        let arguments = delay.arguments(RabbitMQVersion(brokerVersion))
-        let isNew = try ensureQueue(delay.name, arguments: arguments, channel: channel)
+    /// Declares a delay queue that is probably missing, with its exchange.
+    package func make(_ delay: DelayQueue, channel: UInt16) throws(AMQPError) {
+        try makeExchange(delay.name, type: "fanout", channel: channel)
+        try makeQueue(delay.name, arguments: delay.arguments(RabbitMQVersion(brokerVersion)), channel: channel)
         try bindQueue(delay.name, exchange: delay.name, routingKey: "", channel: channel)
-        return isNew
     }
 
     package func ensure(_ gate: DelayGate, channel: UInt16) throws(AMQPError) {

@@ -20,6 +20,18 @@ package enum FormerDelays {
         }
     }
 
+    /// Whether a queue is still bound to the exchange of its name. An exchange that is left over is deleted.
+    ///
+    /// RabbitMQ logs an error for each look at a missing queue, but none for the deletion of a missing exchange.
+    static func exists(_ queue: String, _ connection: AMQPConnection, channel: UInt16) throws(AMQPError) -> Bool {
+        do throws(AMQPError) {
+            try connection.deleteExchange(queue, ifUnused: true, channel: channel)
+            return false
+        } catch  where error.code == .channelClosed(406) {
+            return true
+        }
+    }
+
     /// Forwards a batch of a queue's messages, and returns their number.
     ///
     /// - Parameter channel: The caller closes it, which requeues unacknowledged messages.

@@ -63,8 +63,8 @@ package final class NativeDelayedDelivery: Sendable {
     private func declare(on connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
         for level in (0...Self.highestLevel).reversed() {
             let name = Self.name(level)
-            try connection.ensureExchange(name, type: "topic", channel: channel)
-            try connection.ensureQueue(name, arguments: Self.arguments(level), channel: channel)
+            try connection.makeExchange(name, type: "topic", channel: channel)
+            try connection.makeQueue(name, arguments: Self.arguments(level), channel: channel)
             try connection.bindQueue(name, exchange: name, routingKey: Self.key(level, "1.#"), channel: channel)
         }
         for level in (1...Self.highestLevel).reversed() {
@@ -75,7 +75,7 @@ package final class NativeDelayedDelivery: Sendable {
                 channel: channel
             )
         }
-        try connection.ensureExchange(Self.deliveryExchange, type: "topic", channel: channel)
+        try connection.makeExchange(Self.deliveryExchange, type: "topic", channel: channel)
         try connection.bindExchange(
             Self.deliveryExchange,
             to: Self.name(0),

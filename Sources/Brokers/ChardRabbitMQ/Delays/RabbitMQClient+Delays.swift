@@ -31,7 +31,7 @@ extension RabbitMQClient {
             default: throw error
             }
             try await publisher.perform { (connection, channel) throws(AMQPError) in
-                _ = try connection.ensure(delay, channel: channel)
+                try connection.make(delay, channel: channel)
             }
             try await publisher.publish(message, timeout: timeout)
         }

@@ -22,7 +22,10 @@ extension WorkerTopology {
         do throws(AMQPError) {
             var count = 0
             for queue in FormerDelays.queues {
-                var moved = 1
+                let exists = try await mover.perform { (connection, channel) throws(AMQPError) in
+                    try FormerDelays.exists(queue, connection, channel: channel)
+                }
+                var moved = exists ? 1 : 0
                 while moved > 0, !worker.isStopping() {
                     moved = try await move(queue, mover)
                     count += moved
@@ -30,7 +33,7 @@ extension WorkerTopology {
             }
             guard !worker.isStopping() else { return }
             try await mover.perform { (connection, channel) throws(AMQPError) in
-                _ = try connection.ensureExchange(FormerDelays.mark, channel: channel)
+                try connection.makeExchange(FormerDelays.mark, channel: channel)
             }
             if count > 0 {
                 logger.info("moved \(count) delayed tasks to the new delay queues, chard.delay.level.*")

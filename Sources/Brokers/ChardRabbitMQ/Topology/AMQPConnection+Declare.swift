@@ -57,7 +57,8 @@ extension AMQPConnection {
         return true
     }
 
-    private func hasQueue(_ name: String, channel: UInt16) throws(AMQPError) -> Bool {
+    /// RabbitMQ logs an error if it has not.
+    func hasQueue(_ name: String, channel: UInt16) throws(AMQPError) -> Bool {
         do throws(AMQPError) {
             _ = try declareQueue(name, passive: true, channel: channel)
             return true
@@ -77,7 +78,8 @@ extension AMQPConnection {
         )
     }
 
-    private func makeQueue(
+    /// Declares a queue that is probably missing. One that exists is used as it is.
+    func makeQueue(
         _ name: String,
         durable: Bool = true,
         autoDelete: Bool = false,
@@ -108,6 +110,26 @@ extension AMQPConnection {
         } catch  where error.code == .channelClosed(404) {
             try openChannel(channel)
         }
+        try makeExchange(
+            name,
+            type: type,
+            durable: durable,
+            autoDelete: autoDelete,
+            arguments: arguments,
+            channel: channel
+        )
+        return true
+    }
+
+    /// Declares an exchange that is probably missing. One that exists is used as it is.
+    func makeExchange(
+        _ name: String,
+        type: String = "direct",
+        durable: Bool = true,
+        autoDelete: Bool = false,
+        arguments: [String: QueueArgument] = [:],
+        channel: UInt16
+    ) throws(AMQPError) {
         do throws(AMQPError) {
             try declareExchange(
                 name,
@@ -120,7 +142,6 @@ extension AMQPConnection {
         } catch  where error.saysItIsThere {
             try openChannel(channel)
         }
-        return true
     }
 }
 

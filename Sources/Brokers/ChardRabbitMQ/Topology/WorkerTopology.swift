@@ -62,8 +62,8 @@ final class WorkerTopology: Sendable {
     private func declareDelaysAhead(on connection: AMQPConnection, channel: UInt16) throws(AMQPError) {
         let ahead = DelaysAhead(of: configuration.consumedQueues, RabbitMQVersion(connection.brokerVersion))
         // The longest delay is never used alone, so if its queue exists, all do.
-        if let longest = ahead.levels.last, try connection.ensure(longest, channel: channel) {
-            for delay in ahead.levels.dropLast() { try connection.ensure(delay, channel: channel) }
+        if let longest = ahead.levels.last, try !connection.hasQueue(longest.name, channel: channel) {
+            for delay in ahead.levels { try connection.make(delay, channel: channel) }
         }
         for gate in ahead.gates { try connection.ensure(gate, channel: channel) }
     }
