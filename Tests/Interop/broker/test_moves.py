@@ -40,7 +40,7 @@ def test_a_killed_worker_doubles_few_delayed_tasks(worker: Workers, queue: str, 
     for _ in range(count):
         send(bare, queue, 3600)
     process = worker(queue, broker=vhost, backend="none", prefetch=1000, wait=False)
-    eventually(lambda: bare.ready(LEVEL), WAIT, every=0.01, what="the first moves")
+    eventually(lambda: (bare.ready(LEVEL) or 0) > 100, WAIT, every=0.005, what="the first moves")
     # A kill also discards what the broker has not read yet.
     process.signal(signal.SIGSTOP)
     bare.ready(queue)
