@@ -55,7 +55,8 @@ final class Parking: EngineComponent {
         guard !isRunning else { return }
         clock.spawn { [self] in
             while case let step = nextStep(), !step.isEmpty {
-                await park(await messages(of: step))
+                let byLane = OrderedDictionary(grouping: await messages(of: step), by: \.key.lane)
+                for (lane, messages) in byLane { await park(messages, in: pool.lanes[lane]) }
                 broker.movingCount.subtract(step.count, ordering: .releasing)
             }
         }
@@ -89,24 +90,38 @@ final class Parking: EngineComponent {
         return messages
     }
 
-    private func park(_ all: [Message]) async {
-        var left = all.map(announced)
+    private func park(_ all: [Message], in lane: Lane) async {
+        var left = all.map(announced)[...]
         var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
-        while true {
+        while !left.isEmpty {
+            let again = await intake.parts.mover.attemptMove(of: left.count, in: lane) { granted in
+                defer { left = left.dropFirst(granted) }
+                return await attempt(left.prefix(granted))
+            }
+            guard !again.isEmpty else { continue }
+            left = (again + left)[...]
+            await delays.sleep(clock)
+        }
+    }
+
+    /// - Returns: The messages that have to be sent again.
+    private func attempt(_ all: ArraySlice<Message>) async -> [Message] {
+        var current: [Message] = []
+        for one in all {
             // The broker redelivers the messages of a closed connection.
-            for one in left where !one.delivery.isCurrent {
+            if one.delivery.isCurrent {
+                current.append(one)
+            } else {
                 pool.runners.send(.parked(one.key, count: 1, holdingQueue: nil))
             }
-            left.removeAll { !$0.delivery.isCurrent }
-            guard !left.isEmpty else { return }
-            do {
-                left = try await put(left)
-            } catch {
-                troubles.note("parking tasks", error, isBypassed: true)
-                keepInMemory(left.filter(\.mayStay))
-                left.removeAll(where: \.mayStay)
-            }
-            if !left.isEmpty { await delays.sleep(clock) }
+        }
+        guard !current.isEmpty else { return [] }
+        do {
+            return try await put(current)
+        } catch {
+            troubles.note("parking tasks", error, isBypassed: true)
+            keepInMemory(current.filter(\.mayStay))
+            return current.filter { !$0.mayStay }
         }
     }
 
