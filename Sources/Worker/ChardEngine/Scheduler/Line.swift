@@ -44,8 +44,8 @@ struct Line {
     var rank: Int?
     /// Of its fairness key, as of the last message that this worker has seen.
     var weight = 1.0
-    /// Whether a resource has held it up since it was last empty.
-    var isLimited = false
+    /// When a resource first held it up. Nil again when it is empty.
+    var limitedSince: MonotonicTime?
     var counted = Counts()
 
     // MARK: Parked messages
@@ -90,6 +90,7 @@ struct Line {
         resources = key.line.resources
     }
 
+    var isLimited: Bool { limitedSince != nil }
     var isFair: Bool { key.line.keyed?.fair != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
     var isEmpty: Bool { held.isEmpty && fetched.isEmpty && !isParked }

@@ -60,7 +60,9 @@ extension Scheduler {
         if line.isParked || line.key.line.isPause || !facts.hasTurns { return true }
         if line.isLimited, waitsTooLong(line) { return true }
         guard let state = lanes[lane], let backlog = state.backlog, backlog.isSlow else { return false }
-        if line.isLimited, facts.window > 0, state.counts.forLimit * 2 >= facts.window { return true }
+        // A line that keeps filling has a backlog in the queue, however briefly each message waits.
+        let hasLasted = line.limitedSince.map { now >= $0.advanced(by: Self.reviewInterval) } ?? false
+        if hasLasted, facts.window > 0, state.counts.forLimit * 2 >= facts.window { return true }
         guard line.isFair, facts.readsAhead, dispatch.freeSlots(lane) == 0 else { return false }
         let waited = backlog.waited[line.share.key] ?? .zero
         return waited + Self.reviewInterval * line.held.count >= Self.longWait

@@ -22,7 +22,7 @@ extension Scheduler {
         let place = line.place ?? (sequence(), now)
         line.place = place
         line.state = .waiting(for: name)
-        line.isLimited = true
+        line.limitedSince = line.limitedSince ?? now
         if !name.isRate { line.catchesUpFrom = nil }
         let waiter = Resource.Waiter(key: line.key, share: line.share, place: place.number)
         update(name) { $0.add(waiter) }
@@ -53,7 +53,7 @@ extension Scheduler {
             line.place = nil
         case .behind(let holdingQueue):
             line.holdingQueue = line.holdingQueue ?? holdingQueue
-            line.isLimited = true
+            line.limitedSince = line.limitedSince ?? now
         case .retry(let time):
             line.retryAt = now.advanced(by: time)
             line.catchesUpFrom = nil

@@ -124,7 +124,7 @@ struct Scheduler {
     /// Does what follows from the state of a line, whatever has changed it.
     mutating func settle(_ line: consuming Line) {
         if line.isEmpty { reset(&line) }
-        if line.held.count > line.needs?.burst ?? .max { line.isLimited = true }
+        if line.held.count > line.needs?.burst ?? .max { line.limitedSince = line.limitedSince ?? now }
         advance(&line)
         recount(&line)
         parkIfDue(&line)
@@ -162,7 +162,7 @@ struct Scheduler {
 
     private mutating func reset(_ line: inout Line) {
         removeWaiter(&line)
-        line.isLimited = false
+        line.limitedSince = nil
         line.place = nil
         line.catchesUpFrom = nil
         line.rank = nil

@@ -102,6 +102,18 @@ struct SchedulerTests {
         ])
     }
 
+    @Test func onlyALineThatLastsIsParkedToMakeRoom() {
+        var table = SchedulerTable(slots: [1]) { $0.window = 4 }
+        table.check([
+            (.arrive(1...3, Self.limit(1, key: "old")), ""),
+            (.slot, "ask"),
+            (.grant, "start 1"),
+            (.time(40), ""),
+            (.arrive(4...5, Self.limit(1, key: "new")), ""),
+            (.time(50), "park 2 3"),
+        ])
+    }
+
     @Test func aLineThatWasFoundEmptyIsClosed() {
         var table = SchedulerTable()
         table.check([
