@@ -6,8 +6,8 @@ extension TaskMessage {
         guard var properties = try? BasicProperties(decoding: bytes) else { return bytes }
         var headers = properties.headers ?? [:]
         headers[againHeader] = true
-        if let token = MessageToken(text: headers[tokenHeader]?.stringValue) {
-            headers[tokenHeader] = .string(token.repeated.text)
+        if let (token, header) = MessageToken.find(in: { headers[$0]?.stringValue }) {
+            headers[header] = .string(token.repeated.text)
         }
         properties.headers = headers
         return (try? properties.encoded()) ?? bytes
@@ -30,9 +30,9 @@ extension BrokerMessage {
     /// For another attempt to send it, if the last one may have succeeded.
     package var repeated: BrokerMessage {
         let headers = RawHeaders(ofProperties: properties)
-        guard let token = MessageToken(text: headers.text(TaskMessage.tokenHeader)) else { return self }
+        guard let (token, header) = MessageToken.find(in: headers.text) else { return self }
         var message = self
-        message.properties = headers.setting(TaskMessage.tokenHeader, to: token.repeated.text) ?? properties
+        message.properties = headers.setting(header, to: token.repeated.text) ?? properties
         return message
     }
 

@@ -39,6 +39,14 @@ package struct MessageToken: Sendable, Hashable {
         (isRepeat, isNew) = (parts[2].contains("r"), parts[2].contains("n"))
     }
 
+    /// A message's token, and the header that has it.
+    static func find(in text: (_ header: String) -> String?) -> (token: MessageToken, header: String)? {
+        for header in TaskMessage.tokenHeaders {
+            if let token = MessageToken(text: text(header)) { return (token, header) }
+        }
+        return nil
+    }
+
     package var text: String { "\(name)/\(copy)/\(isRepeat ? "r" : "")\(isNew ? "n" : "")" }
 
     // MARK: Names
@@ -99,9 +107,10 @@ package struct MessageToken: Sendable, Hashable {
     /// Takes the token that the message's sender has asked for. Nil if it has asked for none, as for a copy.
     package static func takeRequested(from message: inout BrokerMessage) -> MessageToken? {
         let headers = RawHeaders(ofProperties: message.properties)
-        guard var token = MessageToken(text: headers.text(TaskMessage.tokenHeader)), token.isNew else { return nil }
+        guard let found = find(in: headers.text), found.token.isNew else { return nil }
+        var token = found.token
         token.isNew = false
-        message.properties = headers.setting(TaskMessage.tokenHeader, to: token.text) ?? message.properties
+        message.properties = headers.setting(found.header, to: token.text) ?? message.properties
         return token
     }
 
@@ -122,7 +131,10 @@ package struct MessageToken: Sendable, Hashable {
     ///   - headers: The delivery's, already marked if it was redelivered.
     ///   - token: The delivery's, if its headers have none.
     package static func renew(in headers: inout CeleryMap, orUse token: MessageToken? = nil, claim: Claim = .unknown) {
-        guard let old = MessageToken(text: headers[TaskMessage.tokenHeader]?.stringValue) ?? token else { return }
+        if let token, MessageToken(text: headers[TaskMessage.tokenHeader]?.stringValue) == nil {
+            headers[TaskMessage.tokenHeader] = .string(token.text)
+        }
+        guard let (old, header) = find(in: { headers[$0]?.stringValue }) else { return }
         // A dead-letter exchange may have sent it round after it had started.
         let wasRejected = headers["x-death"]?.arrayValue?.contains { $0["reason"] == "rejected" } == true
         let mayHaveStarted = headers[TaskMessage.againHeader] == true || wasRejected
@@ -141,7 +153,7 @@ package struct MessageToken: Sendable, Hashable {
             new.copy = old.copy[...end] + new.copy
         }
         if new.copy.utf8.count > longestCopy { new = MessageToken() }
-        headers[TaskMessage.tokenHeader] = .string(new.text)
+        headers[header] = .string(new.text)
     }
 
     // MARK: Claiming

@@ -77,5 +77,6 @@ package struct DeadHeaders: Sendable {
         "x-chard-reason", "x-chard-error", "x-chard-queue", "x-chard-exchange", "x-chard-routing-key",
         "x-chard-worker", "x-chard-time", "x-chard-expiration", "x-chard-user-id", "x-chard-cc", "x-chard-bcc",
         "x-delivery-count", "x-acquired-count", "CC", "BCC", TaskMessage.tokenHeader,
+        TaskMessage.resendTokenHeader,
     ]
 }

@@ -47,6 +47,7 @@ final class TimedWorld {
         let starts = Mutex<[Double]>([])
         let labels = Mutex<[String]>([])
         let interruptions = Atomic(0)
+        let losesConfirm = Atomic(false)
     }
 
     let clock = VirtualClock()
@@ -122,6 +123,10 @@ final class TimedWorld {
     func addWorker(only names: Set<String>? = nil) throws {
         var faults = MemoryLink.Faults()
         faults.hasLeases = hasLeases
+        faults.published = { [record] _ in
+            guard record.losesConfirm.exchange(false, ordering: .relaxed) else { return nil }
+            return BrokerError(kind: .timedOut, attempt: "publishing", reason: "the confirm was lost")
+        }
         if let latency {
             faults.latency = { [clock] in try? await clock.sleep(for: .milliseconds(latency.pick(1, 30))) }
         }
@@ -164,6 +169,9 @@ final class TimedWorld {
         worker.link.servers = MemoryServers(clock: clock)
         for loop in worker.loops { loop.cancel() }
     }
+
+    /// The next message that a worker publishes arrives, but is not confirmed.
+    func loseNextConfirm() { record.losesConfirm.store(true, ordering: .relaxed) }
 
     /// Runs a client's operation now. If it fails, the task that the test expects is missing.
     func perform(_ operation: @escaping @Sendable (Celery) async throws -> Void) {

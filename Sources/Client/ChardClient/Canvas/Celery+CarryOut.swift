@@ -48,8 +48,9 @@ extension Celery {
                         for (name, value) in headers { draft.headers[name] = value }
                         owner?.add(to: &draft.headers)
                         if let chain { outgoing.append(try chain.prepare(&draft, queue: queue)) }
-                        if let token = tokens?.next(id: draft.id, task: draft.task, retries: draft.retries) {
-                            draft.headers[TaskMessage.tokenHeader] = token.request
+                        if let header = tokens?.header {
+                            let token = tokens?.next(id: draft.id, task: draft.task, retries: draft.retries)
+                            draft.headers[header] = token?.request
                         }
                     }
                 } catch  where !(error is SigningError) {

@@ -1,8 +1,12 @@
+import CeleryProtocol
+
 /// Names the messages that one delivery causes, so that they get the same tokens each time that they are sent.
 package struct SendTokens: Sendable {
     private var seed: MessageToken
     /// How often each message has been named. A task may send the same one twice.
     private var counts: [String: Int] = [:]
+    /// The header that takes the tokens.
+    package private(set) var header = TaskMessage.tokenHeader
 
     /// - Parameters:
     ///   - seed: The same for all deliveries of one message. Nil if only this process may repeat the messages.
@@ -15,6 +19,14 @@ package struct SendTokens: Sendable {
     package var repeated: SendTokens {
         var tokens = self
         tokens.seed = seed.repeated
+        return tokens
+    }
+
+    /// For messages that another process may have sent, under names that are unknown. They also need
+    /// `TaskMessage.againHeader`, because these tokens identify only the copies that this process makes.
+    package var resending: SendTokens {
+        var tokens = self
+        tokens.header = TaskMessage.resendTokenHeader
         return tokens
     }
 

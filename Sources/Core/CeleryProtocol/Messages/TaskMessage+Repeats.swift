@@ -6,6 +6,10 @@ extension TaskMessage {
 
     /// See `MessageToken`.
     package static let tokenHeader = "x-chard-token"
+    /// Replaces `tokenHeader` if an earlier send may have had another token. Such a message is still `isResent`.
+    package static let resendTokenHeader = "x-chard-resend-token"
+    /// The first one that a message has counts.
+    package static let tokenHeaders = [tokenHeader, resendTokenHeader]
 
     package var hasToken: Bool { !tokenRange.isEmpty }
     package var tokenText: String? { hasToken ? AMQPTable.text(bytes, tokenRange) : nil }

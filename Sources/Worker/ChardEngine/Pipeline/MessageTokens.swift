@@ -27,13 +27,8 @@ final class MessageTokens: WorkerComponent {
 
     /// Whether the run may start. False if its message is a duplicate.
     func claim(_ run: TaskRun) async -> Bool {
-        if run.ownToken == nil { await findFormerName(of: run) }
-        guard var token = token(of: run) else { return true }
-        if run.isRepeat { token.isRepeat = true }
-        // An exchange may route one message to several queues, and a Celery worker's retry keeps the header.
-        let (message, claimant) = (run.message, token)
-        let attempt = "\(message.retries) \(message.replacedTaskNesting)"
-        let key = MessageToken.name(from: token.name, run.delivery.lane.queue.name, message.id, attempt)
+        if run.ownToken == nil, run.resendToken == nil { await findFormerName(of: run) }
+        guard let (claimant, key) = claimant(run) else { return true }
         return await withStore {
             try await $0.claim(claimant, of: key)
         } or: {
@@ -41,22 +36,29 @@ final class MessageTokens: WorkerComponent {
         }
     }
 
+    private func claimant(_ run: TaskRun) -> (token: MessageToken, key: String)? {
+        guard var token = run.resendToken ?? token(of: run) else { return nil }
+        if run.isRepeat { token.isRepeat = true }
+        // An exchange may route one message to several queues, and a Celery worker's retry keeps the header.
+        let message = run.message
+        let attempt = "\(message.retries) \(message.replacedTaskNesting)"
+        return (token, MessageToken.name(from: token.name, run.delivery.lane.queue.name, message.id, attempt))
+    }
+
     /// The tokens for copies of the runs' messages. Call it before they are published.
     func tokens(ofMoved runs: [TaskRun]) async -> [MessageToken?] {
         await assignNames(to: runs)
-        // Workers recognise what a sender without tokens has repeated only while it has none.
-        return runs.map { $0.message.isResent ? nil : token(of: $0) }
+        // Workers recognise a resent message, and claim its resend token, only while it has no other token.
+        return runs.map { $0.message.isResent || needsClaims && $0.resendToken != nil ? nil : token(of: $0) }
     }
 
     /// The tokens for a run's next steps.
-    ///
-    /// - Returns: Nil for a redelivery that finds no name. The store may have been unavailable to the earlier delivery,
-    ///   so the steps need `TaskMessage.againHeader` instead.
-    func tokens(causedBy run: TaskRun) async -> SendTokens? {
+    func tokens(causedBy run: TaskRun) async -> SendTokens {
         guard run.known.rules.delivery != .atMostOnce else { return SendTokens() }
         if needsClaims, run.ownToken == nil, run.mayRepeat {
             await findFormerName(of: run)
-            guard token(of: run) != nil else { return nil }
+            // The store may have been unavailable to the earlier delivery.
+            guard token(of: run) != nil else { return SendTokens().resending }
         }
         await assignNames(to: [run])
         let seed = token(of: run).map { $0.name + run.identity.digestText }

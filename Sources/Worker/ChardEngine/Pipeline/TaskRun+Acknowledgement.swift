@@ -18,6 +18,12 @@ extension TaskRun {
         return delivery.frame.senderTag == 0 ? nil : MessageToken(senderTag: delivery.frame.senderTag)
     }
 
+    /// It tells the copies of one send apart, but is not part of the message's identity.
+    var resendToken: MessageToken? {
+        guard message.isAgain, !message.hasToken else { return nil }
+        return MessageToken(text: message.header(TaskMessage.resendTokenHeader)?.stringValue)
+    }
+
     /// Whether what the run sends may have been sent by an earlier delivery of its message.
     var mayRepeat: Bool { isRepeat && !state.withLock { $0.isIDReused } }
 

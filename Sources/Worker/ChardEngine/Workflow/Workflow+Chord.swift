@@ -14,7 +14,7 @@ extension Workflow {
             logger.error("chord \(membership.group): no Redis result backend is configured, so its body never runs")
             return
         }
-        let token = TaskID.make()
+        let token = cause.leaseToken
         let isFirst = !cause.isRepeat
         let part = ChordPart(
             group: membership.group,
@@ -26,12 +26,17 @@ extension Workflow {
         )
         var hasWaited = false
         while true {
-            switch try await results.count(part, token: token) {
+            var count = try await results.count(part, token: token)
+            // A failed attempt of this delivery may still have the lease.
+            if case .others = count, !isFirst, try await results.extendChordLease(membership.group, token: token) {
+                count = .ours
+            }
+            switch count {
             case .incomplete, .done: return
             case .ours:
                 var cause = cause
                 // Another worker may have published the body.
-                if hasWaited { cause.tokens = nil }
+                if hasWaited { cause.tokens = cause.tokens.resending }
                 return try await keepingLease(of: membership.group, token, results) {
                     try await complete(membership, token, results, cause, mayRepeat: hasWaited || !isFirst)
                 }

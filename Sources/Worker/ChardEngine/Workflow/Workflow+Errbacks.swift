@@ -8,14 +8,16 @@ struct MessageInHand: Sendable {
     var message: TaskMessage
     /// Whether what is done for it may have been done before, wholly or in part.
     var isRepeat: Bool
-    /// For a chord's body and for errbacks. Nil if an earlier delivery may have sent them, under names that are unknown.
-    var tokens: SendTokens?
+    /// For a chord's body and for errbacks.
+    var tokens: SendTokens
+    /// Identifies its lease on a chord's body, so that another attempt need not wait for that lease to end.
+    let leaseToken = TaskID.make()
 
     init(delivery: Delivery, message: TaskMessage) {
         self.delivery = delivery
         self.message = message
         isRepeat = message.deliveryInfo.redelivered || message.isAgain
-        tokens = isRepeat ? nil : SendTokens()
+        tokens = isRepeat ? SendTokens().resending : SendTokens()
     }
 }
 
@@ -48,7 +50,7 @@ extension Workflow {
         var canvas = Canvas(parentID: task.id, rootID: task.rootID ?? task.id) { ids.next() }
         do {
             let plan = try canvas.apply(.group(sent), args: [.string(task.id)])
-            try await carryOut(plan, tokens: cause.tokens?.part(task.id), for: cause)
+            try await carryOut(plan, tokens: cause.tokens.part(task.id), for: cause)
             return plan.result
         } catch let error where error is CanvasError || error is UnsendableSignature {
             logger.error("Errbacks of task \(task.task)[\(task.id)] cannot be sent: \(error)")

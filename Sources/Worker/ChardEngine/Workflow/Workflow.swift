@@ -68,11 +68,11 @@ struct Workflow: WorkerComponent {
             run.known.rules.delivery == .atMostOnce,
             "publishing the follow-up tasks of \(run.message.label)"
         ) { isRepeat in
-            let (mayRepeat, tokens) = (run.mayRepeat || isRepeat, isRepeat ? tokens?.repeated : tokens)
+            let (mayRepeat, tokens) = (run.mayRepeat || isRepeat, isRepeat ? tokens.repeated : tokens)
             do {
                 for (index, plan) in plans.enumerated() {
                     let isStep = continuesWorkflow && index == plans.count - 1
-                    let own = tokens?.part("\(index)")
+                    let own = tokens.part("\(index)")
                     try await carryOut(plan, mayRepeat: mayRepeat, tokens: own, for: cause, isStep: isStep)
                 }
             } catch let error as UnsendableSignature {
@@ -97,7 +97,7 @@ struct Workflow: WorkerComponent {
         return await retrier.untilDone(cause.delivery, isOnlyCopy, "updating the workflow of \(message.label)") {
             isRepeat in
             var cause = cause
-            if isRepeat { (cause.isRepeat, cause.tokens) = (true, cause.tokens?.repeated) }
+            if isRepeat { (cause.isRepeat, cause.tokens) = (true, cause.tokens.repeated) }
             if let document { try await services.backend?.store(document, for: message) }
             if let membership = ChordMembership(message, embed) { try await join(membership, report, cause) }
             guard let exception = report.exception else { return }
@@ -147,7 +147,7 @@ struct Workflow: WorkerComponent {
     func carryOut(
         _ plan: CanvasPlan,
         mayRepeat: Bool = true,
-        tokens: SendTokens?,
+        tokens: SendTokens,
         for cause: MessageInHand,
         isStep: Bool = false
     ) async throws {
@@ -170,7 +170,7 @@ struct Workflow: WorkerComponent {
                 guard delay < .seconds(5), ErrorKind(error) != .final else { throw UnsendableSignature(error) }
                 logger.warning("\(error); trying again in \(delay.secondsText) s")
             }
-            (mayRepeat, tokens) = (true, tokens?.repeated)
+            (mayRepeat, tokens) = (true, tokens.repeated)
             try await clock.sleep(for: delay)
             delay *= 2
         }
