@@ -177,6 +177,10 @@ package struct MemoryResults: WorkerStore {
         try await perform { state, _ in state.tokens.claim(token, of: key) }
     }
 
+    package func mayClaim(_ token: MessageToken, of key: String) async throws -> Bool {
+        try await perform { state, _ in state.tokens.mayClaim(token, of: key) }
+    }
+
     package func assign(_ names: [(key: String, name: String)]) async throws {
         try await perform { state, now in state.tokens.assign(names, now: now) }
     }

@@ -58,6 +58,16 @@ struct TokenStoreTests {
         }
     }
 
+    @Test(arguments: StoreUnderTest.available) func aCheckClaimsNothing(kind: StoreUnderTest) async throws {
+        let token = MessageToken()
+        try await kind.use { _, store, key in
+            #expect(try await store.mayClaim(token.repeated, of: key))
+            #expect(try await store.claim(token, of: key))
+            #expect(try await store.mayClaim(token, of: key))
+            #expect(try await !store.mayClaim(token.repeated, of: key))
+        }
+    }
+
     @Test func aTokenThatHasBeenMovedTooOftenIsReplaced() throws {
         var token = redelivered(MessageToken())
         let name = token.name

@@ -1,5 +1,6 @@
 import CeleryProtocol
 import ChardTestClock
+import ChardTestWaiting
 import OrderedCollections
 import Testing
 
@@ -22,16 +23,17 @@ struct RepeatedSendTests {
 
     /// The tasks that start within four seconds, which is less than the lease on a chord's body.
     private static func labels(afterLostConfirmIn workflow: Signature) async throws -> [String] {
-        try await VirtualClock.onThread {
+        let (early, all) = try await VirtualClock.onThread {
             let world = try TimedWorld(slots: 1)
             world.loseNextConfirm()
             world.perform { try await $0.send(workflow) }
             world.run(until: 4000)
             let early = world.labels
             world.run(until: 20_000)
-            #expect(world.labels == early)
-            return early
+            return (early, world.labels)
         }
+        #expect(all == early)
+        return early
     }
 
     @Test(arguments: [false, true]) func aChordsBodyRunsOnceAndSoon(isRepeat: Bool) async throws {
@@ -42,5 +44,38 @@ struct RepeatedSendTests {
     @Test(arguments: [false, true]) func theNextStepRunsOnce(isRepeat: Bool) async throws {
         let first = Self.task("first", headers: Self.headers(isRepeat: isRepeat))
         #expect(try await Self.labels(afterLostConfirmIn: chain([first, Self.task("next")])) == ["first", "next"])
+    }
+
+    /// Task `a` runs and ends. Then `b` is sent with the same key, and half a second later a copy of `a` arrives.
+    private static func world(withLateCopyUnder rule: String) throws -> TimedWorld {
+        let world = try TimedWorld()
+        world.perform { try await FlowControl($0).set(TimedTask.name, to: rule) }
+        let token = MessageToken()
+        for (time, id, token) in [(2000, "a", token), (6000, "b", MessageToken()), (6500, "a", token.repeated)] {
+            world.run(until: time)
+            var options = SendOptions()
+            options.id = id
+            options.headers[TaskMessage.tokenHeader] = token.request
+            world.send(TimedTask(work: 1, x: .string(id)), options)
+        }
+        world.run(until: 20_000)
+        return world
+    }
+
+    @Test func aCopyDoesNotDisplaceALaterDebouncedTask() async throws {
+        let labels = try await VirtualClock.onThread {
+            try Self.world(withLateCopyUnder: "debounce: {wait: 1s, key: work}").labels
+        }
+        #expect(labels == ["a", "b"])
+    }
+
+    @Test func aCopyDoesNotGetTheResultOfALaterUniqueTask() async throws {
+        let (labels, log) = try await VirtualClock.onThread {
+            let world = try Self.world(withLateCopyUnder: "unique: {key: work, while: running}")
+            return (world.labels, world.log.values)
+        }
+        #expect(labels == ["a", "b"])
+        #expect(log.contains { $0.contains("[a] was published twice") })
+        #expect(!log.contains { $0.contains("is a duplicate of") })
     }
 }

@@ -12,6 +12,7 @@ struct DebounceGate: Gate {
     let keys: FlowKeys
     let followers: DuplicateResults
     let revocations: Revocations
+    let token: TokenGate
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool {
@@ -21,6 +22,8 @@ struct DebounceGate: Gate {
     func check(_ run: TaskRun) async throws -> Verdict {
         guard let store = flow.store, let rule = run.holds?.rules.debounce, let key = try await keys.burst(of: run)
         else { return .pass }
+        // A copy would displace the tasks of a later burst, and then not run for them.
+        if let verdict = await token.verdictIfCopy(run) { return verdict }
         let (id, delivery) = (run.message.id, run.delivery)
         var suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
         if run.ignoresResult { suffix += BurstMember.silentSuffix }

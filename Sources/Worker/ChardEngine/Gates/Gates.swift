@@ -28,11 +28,25 @@ final class Gates: Sendable {
         admission = AdmissionGate(revocations: revocations, clock: clock)
         let (state, keys, followers) = (flow.state, flow.keys, flow.followers)
         pause = PauseGate(flow: state, keys: keys, clock: clock)
-        debounce = DebounceGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock)
-        unique = UniqueGate(flow: state, keys: keys, followers: followers, revocations: revocations, clock: clock)
+        token = TokenGate(tokens: services.resources.tokens, logger: services.logger)
+        debounce = DebounceGate(
+            flow: state,
+            keys: keys,
+            followers: followers,
+            revocations: revocations,
+            token: token,
+            clock: clock
+        )
+        unique = UniqueGate(
+            flow: state,
+            keys: keys,
+            followers: followers,
+            revocations: revocations,
+            token: token,
+            clock: clock
+        )
         rates = flow.classifier.rates
         checksReplays = replay != nil
-        token = TokenGate(tokens: services.resources.tokens, logger: services.logger)
         lastAttempt = LastAttemptGate(services.runs)
         let server = ServerGate(celery: services.celery, clock: clock)
         self.replay = replay.map { [$0] } ?? []

@@ -17,7 +17,16 @@ struct TokenGate: Gate {
         // The fence identifies a lease's copy. A later copy of the stored message may hold the claim, and have been dropped.
         if run.delivery.hold != nil, LeaseHeader(run.message) != nil { return .pass }
         run.state.withLock { $0.passed.hasClaimedToken = true }
-        if await tokens.claim(run) { return .pass }
+        return await tokens.claim(run) ? .pass : discard(run)
+    }
+
+    /// For an earlier gate, before it changes what other tasks depend on. Nil unless another copy has started.
+    func verdictIfCopy(_ run: TaskRun) async -> Verdict? {
+        guard applies(to: run), LeaseHeader(run.message) == nil, await tokens.isDuplicate(run) else { return nil }
+        return discard(run)
+    }
+
+    private func discard(_ run: TaskRun) -> Verdict {
         logger.info("Task \(run.message.label) was published twice; skipping the second message")
         return .discard
     }

@@ -6,6 +6,7 @@ struct UniqueGate: Gate {
     let keys: FlowKeys
     let followers: DuplicateResults
     let revocations: Revocations
+    let token: TokenGate
     let clock: any EngineClock
 
     func applies(to run: TaskRun) -> Bool { run.holds?.rules.unique != nil }
@@ -13,6 +14,8 @@ struct UniqueGate: Gate {
     func check(_ run: TaskRun) async throws -> Verdict {
         guard let store = flow.store, let holds = run.holds, let rule = holds.rules.unique else { return .pass }
         let (message, key) = (run.message, try await keys.claim(of: run))
+        // A copy would take the claim, and release it while its twin runs.
+        if key != nil, let verdict = await token.verdictIfCopy(run) { return verdict }
         // A producer that does not know the task's parameters may have computed another key.
         if let sent = FlowKeys.producersClaim(of: message), sent != key {
             try await store.releaseWaitingClaim(sent, of: message.id)

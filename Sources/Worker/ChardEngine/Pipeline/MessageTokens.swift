@@ -36,6 +36,17 @@ final class MessageTokens: WorkerComponent {
         }
     }
 
+    /// Whether another copy has the claim already. It claims nothing, so the message may still be moved.
+    func isDuplicate(_ run: TaskRun) async -> Bool {
+        guard let (claimant, key) = claimant(run) else { return false }
+        let mayClaim = await withStore {
+            try await $0.mayClaim(claimant, of: key)
+        } or: {
+            $0.mayClaim(claimant, of: key)
+        }
+        return !mayClaim
+    }
+
     private func claimant(_ run: TaskRun) -> (token: MessageToken, key: String)? {
         guard var token = run.resendToken ?? token(of: run) else { return nil }
         if run.isRepeat { token.isRepeat = true }

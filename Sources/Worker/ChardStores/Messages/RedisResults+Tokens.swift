@@ -7,6 +7,14 @@ extension RedisResults: TokenStore {
     private static let tokenTimeout = Duration.seconds(2)
 
     package func claim(_ token: MessageToken, of key: String) async throws -> Bool {
+        try await claim(token, of: key, mode: "claim")
+    }
+
+    package func mayClaim(_ token: MessageToken, of key: String) async throws -> Bool {
+        try await claim(token, of: key, mode: "check")
+    }
+
+    private func claim(_ token: MessageToken, of key: String, mode: String) async throws -> Bool {
         // A prefix with a hash tag needs no second one, which would take the key out of the ACL pattern `PREFIXchard-*`.
         let (plain, tagged) = (commands.globalPrefix + "chard-tokens", commands.globalPrefix + "{chard-tokens}")
         let claims = commands.isCluster && !RedisSlot.hasTag(plain) ? tagged : plain
@@ -14,7 +22,7 @@ extension RedisResults: TokenStore {
         let reply = try await client.evaluate(
             Self.claimTokenScript,
             keys: [claims, claims + ":before"],
-            arguments: [key, token.isRepeat ? "r" : "f", token.copy, TokenTable.generation, former],
+            arguments: [key, token.isRepeat ? "r" : "f", token.copy, TokenTable.generation, former, mode],
             timeout: Self.tokenTimeout
         )
         return reply.integer != 0
@@ -47,7 +55,8 @@ extension RedisResults: TokenStore {
     /// The rule of ``MessageToken/claiming(from:)``. A claim is `r` for a repeat or else `f`, and then its holder's copy.
     ///
     /// Keys: the newest claims, the earlier ones. Arguments: the message, `r` or `f`, the copy, the claims per hash,
-    /// and the name of the claims in format 5, if it differs. That is no key, because the user may lack permission for it.
+    /// the name of the claims in format 5, if it differs, and `claim` or `check`. That name is not a key, because the user
+    /// may lack permission for it.
     private static let claimTokenScript = RedisScript(
         """
         local kind, holder = ARGV[2], redis.call('HGET', KEYS[1], ARGV[1]) or redis.call('HGET', KEYS[2], ARGV[1])
@@ -64,6 +73,7 @@ extension RedisResults: TokenStore {
           if string.sub(holder, 1, 1) == 'r' then kind = 'r' end
           if kind == 'r' and string.sub(ARGV[3] .. '.', 1, #copy) ~= copy then return 0 end
         end
+        if ARGV[6] == 'check' then return 1 end
         local left = redis.call('TTL', KEYS[1])
         if left >= 0 and (left < 86400 or redis.call('HLEN', KEYS[1]) >= tonumber(ARGV[4])) then
           redis.call('UNLINK', KEYS[2])

@@ -6,6 +6,8 @@ package protocol TokenStore: Sendable {
     ///
     /// - Parameter key: Names the message.
     func claim(_ token: MessageToken, of key: String) async throws -> Bool
+    /// What `claim` would return now. It changes nothing.
+    func mayClaim(_ token: MessageToken, of key: String) async throws -> Bool
 
     /// Records the names that a worker has given to messages without a token, by their keys. Each must be forgotten when
     /// the broker has its message's acknowledgement, because a later message may be identical.
@@ -38,6 +40,10 @@ package struct TokenTable: Sendable {
         if claims.count >= Self.generation { earlierClaims = exchange(&claims, with: [:]) }
         claims[key] = holder
         return true
+    }
+
+    package func mayClaim(_ token: MessageToken, of key: String) -> Bool {
+        token.claiming(from: claims[key] ?? earlierClaims[key]) != nil
     }
 
     /// - Parameter now: In milliseconds.
