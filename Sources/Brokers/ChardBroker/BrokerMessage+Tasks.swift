@@ -38,7 +38,7 @@ extension BrokerMessage {
 
     /// See ``MessageToken/sendID``. Nil if it has no token.
     package var sendID: String? {
-        MessageToken(text: RawHeaders(ofProperties: properties).text(TaskMessage.tokenHeader))?.sendID
+        MessageToken.find(in: RawHeaders(ofProperties: properties).text)?.token.sendID
     }
 
     /// Asks for a token that later attempts, or other processes, can give to the same message.

@@ -3,7 +3,8 @@ import ChardTestClock
 import Foundation
 import Testing
 
-/// Set `CHARD_TEST_SEED` to play one history with its log, and `CHARD_TEST_HISTORIES` to play more.
+/// Set `CHARD_TEST_SEED` to play one history with its log, and `CHARD_TEST_HISTORIES` to play more, from
+/// `CHARD_TEST_FIRST_SEED` on.
 struct SimulationTests {
     private static let environment = ProcessInfo.processInfo.environment
     private static let threads = 2
@@ -14,8 +15,9 @@ struct SimulationTests {
             return
         }
         let count = Self.environment["CHARD_TEST_HISTORIES"].flatMap(Int.init) ?? 2000
+        let first = Self.environment["CHARD_TEST_FIRST_SEED"].flatMap(Int.init) ?? 0
         let failures = try await VirtualClock.onThread {
-            try stride(from: thread, to: count, by: Self.threads).compactMap { seed in
+            try stride(from: first + thread, to: first + count, by: Self.threads).compactMap { seed in
                 try History(seed: seed).play().first.map { "CHARD_TEST_SEED=\(seed): \($0)" }
             }
         }
