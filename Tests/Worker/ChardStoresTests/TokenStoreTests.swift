@@ -61,10 +61,13 @@ struct TokenStoreTests {
     @Test(arguments: StoreUnderTest.available) func aCheckClaimsNothing(kind: StoreUnderTest) async throws {
         let token = MessageToken()
         try await kind.use { _, store, key in
-            #expect(try await store.mayClaim(token.repeated, of: key))
-            #expect(try await store.claim(token, of: key))
-            #expect(try await store.mayClaim(token, of: key))
-            #expect(try await !store.mayClaim(token.repeated, of: key))
+            let answers = [
+                try await store.mayClaim(token.repeated, of: key),
+                try await store.claim(token, of: key),
+                try await store.mayClaim(token, of: key),
+                try await store.mayClaim(token.repeated, of: key),
+            ]
+            #expect(answers == [true, true, true, false])
         }
     }
 
