@@ -58,6 +58,19 @@ struct TokenStoreTests {
         }
     }
 
+    @Test(arguments: StoreUnderTest.available) func aCheckClaimsNothing(kind: StoreUnderTest) async throws {
+        let token = MessageToken()
+        try await kind.use { _, store, key in
+            let answers = [
+                try await store.mayClaim(token.repeated, of: key),
+                try await store.claim(token, of: key),
+                try await store.mayClaim(token, of: key),
+                try await store.mayClaim(token.repeated, of: key),
+            ]
+            #expect(answers == [true, true, true, false])
+        }
+    }
+
     @Test func aTokenThatHasBeenMovedTooOftenIsReplaced() throws {
         var token = redelivered(MessageToken())
         let name = token.name
