@@ -147,7 +147,9 @@ final class History {
         case .loseConnection(let index): running(index).loseConnection()
         case .restartBroker: for worker in workers where worker.isRunning { worker.loseConnection() }
         case .setLimit(let kind, let limit):
-            operate { try await FlowControl(client).set(Scenario.names[kind], to: "concurrency: {limit: \(limit), key: key}") }
+            operate {
+                try await FlowControl(client).set(Scenario.names[kind], to: "concurrency: {limit: \(limit), key: key}")
+            }
         case .redisErrors(let time): world.redisFailsUntil.store(Int(clock.elapsed) + time, ordering: .relaxed)
         }
     }

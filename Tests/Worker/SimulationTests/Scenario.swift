@@ -138,7 +138,9 @@ struct Scenario: Sendable {
         }
         if focus != .waiting, extra.chance(6) { events.append((extra.next() % (time + 400), .restartBroker)) }
         if focus == .flow || focus == .waiting, !hasRedisErrors, extra.chance(15) {
-            events.append((extra.next() % (time + 400), .setLimit(kind: extra.pick(0, 0, 1), limit: extra.pick(1, 2, 3))))
+            events.append(
+                (extra.next() % (time + 400), .setLimit(kind: extra.pick(0, 0, 1), limit: extra.pick(1, 2, 3)))
+            )
         }
         events.sort { $0.time < $1.time }
         for kind in rules.indices { (rules[kind].isThrottled, rules[kind].isFair) = (dice.chance(12), dice.chance(20)) }

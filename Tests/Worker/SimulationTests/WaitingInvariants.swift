@@ -16,7 +16,9 @@ struct WaitingInvariants {
 
     var problems: [String] {
         guard scenario.focus == .waiting, !losesConfirms else { return [] }
-        return scenario.calls.flatMap { call in [idleWait(of: call), moves(of: call), order(of: call)].compactMap(\.self) }
+        return scenario.calls.flatMap { call in
+            [idleWait(of: call), moves(of: call), order(of: call)].compactMap(\.self)
+        }
     }
 
     private func moves(of call: Scenario.Call) -> String? {

@@ -41,7 +41,11 @@ struct LineGate: Gate {
     }
 
     /// A test's task runs alone and at once, but keeps to its concurrency limit.
-    private func acquireAlone(_ needs: Needs, _ permit: inout Permit, for delivery: Delivery) async -> Scheduler.Refusal? {
+    private func acquireAlone(
+        _ needs: Needs,
+        _ permit: inout Permit,
+        for delivery: Delivery
+    ) async -> Scheduler.Refusal? {
         let lane = delivery.lane
         var line = needs.line
         if var keyed = line.keyed {

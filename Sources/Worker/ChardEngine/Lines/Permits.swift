@@ -73,7 +73,8 @@ struct Permits: Sendable {
         var request = ThrottleRequest(scope, rule.rates, cost: cost ?? expected)
         // Cheaper tasks must not pass a costly one for ever.
         request.reservesRoom = cost != nil
-        if let budget = permit.budget, budget.charge.cost == cost, clock.now < budget.time.advanced(by: Self.freshTime) {
+        if let budget = permit.budget, budget.charge.cost == cost, clock.now < budget.time.advanced(by: Self.freshTime)
+        {
             return nil
         }
         // If the request fails, it may have been refunded. Refunding it twice could exceed the rate.

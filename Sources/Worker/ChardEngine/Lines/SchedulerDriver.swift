@@ -58,7 +58,9 @@ final class SchedulerDriver: Sendable {
         let new = clock.spawn { [clock, runners = pool.runners] in
             // Rounded up, because a clock may count only microseconds.
             while case let left = time.nanoseconds(since: clock.now), left > 0 {
-                guard (try? await clock.sleep(for: .microseconds(left / 1000 + min(1, left % 1000)))) != nil else { return }
+                guard (try? await clock.sleep(for: .microseconds(left / 1000 + min(1, left % 1000)))) != nil else {
+                    return
+                }
             }
             runners.send(.deadline)
         }
@@ -102,7 +104,9 @@ final class SchedulerDriver: Sendable {
         guard lane.prefetch > 0, !hasWarnedOfFullWindow.load(ordering: .relaxed) else { return }
         let sharing = pool.sharesPrefetch(lane) ? pool.lanes.all.filter(pool.sharesPrefetch) : [lane]
         let count = sharing.reduce(0) { $0 + $1.rateLimitedCount.load(ordering: .relaxed) }
-        guard count >= lane.prefetch, let task = pool.runners.read({ $0.taskInWindow(lane: lane.index) }) else { return }
+        guard count >= lane.prefetch, let task = pool.runners.read({ $0.taskInWindow(lane: lane.index) }) else {
+            return
+        }
         hasWarnedOfFullWindow.store(true, ordering: .relaxed)
         intake.logger.warning(
             """

@@ -118,7 +118,11 @@ struct WaitingLines: Sendable {
         entry.needs = needs
         let (key, isFetched) = (LineKey(lane: lane.index, line: needs.line), run.delivery.turn?.isFetched == true)
         let facts = facts(of: lane)
-        add(refusal.map { .putBack(entry, key, isFetched: isFetched, $0, facts) } ?? .arrived(entry, lane: key.lane, facts), to: lane)
+        add(
+            refusal.map { .putBack(entry, key, isFetched: isFetched, $0, facts) }
+                ?? .arrived(entry, lane: key.lane, facts),
+            to: lane
+        )
     }
 
     /// For a fetched message that a gate wants to see again.

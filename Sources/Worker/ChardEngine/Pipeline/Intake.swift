@@ -171,7 +171,9 @@ extension TaskMessage {
     /// False if keeping it would keep a large second body in memory while the message waits.
     func isCheapToKeep(with entry: PriorityDispatch.Entry) -> Bool {
         let small = 16_384
-        if case .json(let bytes, _, _, _) = body { return bytes.count == entry.batch.bytes.count || bytes.count <= small }
+        if case .json(let bytes, _, _, _) = body {
+            return bytes.count == entry.batch.bytes.count || bytes.count <= small
+        }
         return entry.batch.deliveries[entry.index].body.count <= small && header("compression") == nil
     }
 }

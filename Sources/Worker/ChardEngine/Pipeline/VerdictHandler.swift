@@ -23,7 +23,9 @@ struct VerdictHandler: EngineComponent {
         // Shutdown waits for messages that have no slot any more and are not acknowledged yet.
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
-        if let permit = run.state.withLock({ $0.permit.take() }) { lines.permits.giveBack(permit, in: run.delivery.lane) }
+        if let permit = run.state.withLock({ $0.permit.take() }) {
+            lines.permits.giveBack(permit, in: run.delivery.lane)
+        }
         await handleWithSlots(run, verdict)
         // A run that was terminated meanwhile is finished by its settlement.
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }

@@ -74,7 +74,12 @@ package struct PriorityDispatch {
         /// For a message that has waited elsewhere in this worker.
         init(_ run: TaskRun) {
             let delivery = run.delivery
-            self.init(batch: delivery.batch, index: delivery.index, epoch: delivery.epoch, receivedAt: delivery.receivedAt)
+            self.init(
+                batch: delivery.batch,
+                index: delivery.index,
+                epoch: delivery.epoch,
+                receivedAt: delivery.receivedAt
+            )
             number = delivery.number
             holdingQueue = delivery.holdingQueue
             passed = run.state.withLock(\.passed)
@@ -150,7 +155,9 @@ package struct PriorityDispatch {
     func mayKeepSlot(for turn: Turn) -> Bool {
         let own = lanes[turn.key.lane]
         return own.firstQueued.map(turn.lead) ?? 0 >= 0 && !own.queuedTurns.contains { $0.turn?.key == turn.key }
-            && lanes.allSatisfy { $0.count == ($0.priority > own.priority ? 0 : $0.waiting.count + $0.queuedTurns.count) }
+            && lanes.allSatisfy {
+                $0.count == ($0.priority > own.priority ? 0 : $0.waiting.count + $0.queuedTurns.count)
+            }
     }
 
     func freeSlots(_ lane: Int) -> Int {
@@ -161,7 +168,8 @@ package struct PriorityDispatch {
         let lane = lanes[index]
         return LaneLoad(
             waiting: lane.count - lane.turnCount,
-            oldest: [lane.waiting.first, lane.queuedTurns.first, lane.fairTurns.first].compactMap { $0?.receivedAt }.min(),
+            oldest: [lane.waiting.first, lane.queuedTurns.first, lane.fairTurns.first].compactMap { $0?.receivedAt }
+                .min(),
             running: lane.running,
             freeSlots: freeSlots(index),
             starts: lane.starts,
@@ -290,7 +298,8 @@ package struct PriorityDispatch {
     /// Lanes of the same priority take turns, and have one patience together.
     private func passes(_ lane: Int, _ earlier: Int) -> Bool {
         if lanes[lane].rank == lanes[earlier].rank { return lanes[lane].passedOver > lanes[earlier].passedOver }
-        return lanes[lane].rank < lanes[earlier].rank ? isOverdue(lane, beside: earlier) : !isOverdue(earlier, beside: lane)
+        return lanes[lane].rank < lanes[earlier].rank
+            ? isOverdue(lane, beside: earlier) : !isOverdue(earlier, beside: lane)
     }
 
     private func isOverdue(_ lower: Int, beside higher: Int) -> Bool {

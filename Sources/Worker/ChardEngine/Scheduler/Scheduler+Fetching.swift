@@ -70,7 +70,11 @@ extension Scheduler {
     mutating func returnFetchedIfExpired(_ line: inout Line) {
         guard now >= expiry(ofFetchedIn: line) ?? .distantFuture else { return }
         let entries = removeFetched(of: &line)
-        if line.resources.isEmpty { actions.append(.requeue(entries, lane: line.key.lane)) } else { park(entries, &line) }
+        if line.resources.isEmpty {
+            actions.append(.requeue(entries, lane: line.key.lane))
+        } else {
+            park(entries, &line)
+        }
     }
 
     /// They go back to their holding queue.

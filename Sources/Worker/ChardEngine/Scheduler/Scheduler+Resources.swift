@@ -80,7 +80,8 @@ extension Scheduler {
     mutating func passDeadline(of name: FlowLine) {
         freeSpares(of: name) { [now] in now >= Self.expiry(of: $0) }
         update(name) { [now] in if now >= $0.refusal?.retryAt ?? now { $0.refusal = nil } }
-        let times = [resources[name]?.refusal?.retryAt] + (resources[name]?.spares.map { Self.expiry(of: $0.slot) } ?? [])
+        let times =
+            [resources[name]?.refusal?.retryAt] + (resources[name]?.spares.map { Self.expiry(of: $0.slot) } ?? [])
         if let next = times.compactMap(\.self).min() { deadlines.set(.resource(name), to: next) }
         toWake.append(name)
     }

@@ -74,7 +74,9 @@ extension Scheduler {
         }
         for key in keys() {
             var line = take(key)
-            if dispatch.isScreened(lane: key.lane) { returning[key.lane, default: []] += exchange(&line.held, with: []) }
+            if dispatch.isScreened(lane: key.lane) {
+                returning[key.lane, default: []] += exchange(&line.held, with: [])
+            }
             line.needs = line.needs.map { Needs($0.line, waitsInWindow: $0.waitsInWindow) }
             settle(line)
         }
