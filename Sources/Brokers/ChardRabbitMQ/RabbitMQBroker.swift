@@ -23,10 +23,6 @@ package final class RabbitMQBroker: Broker {
             && queues.allSatisfy { $0.kind != .quorum && $0.priority == queues[0].priority }
     }
 
-    var consumesQuorumQueues: Bool {
-        hasRefusedSharing.load(ordering: .relaxed) || configuration.consumedQueues.contains { $0.kind == .quorum }
-    }
-
     package func client(name: String, logger: Logger) -> any BrokerClient {
         RabbitMQClient(publisher(name: name, logger: logger), timeout: configuration.broker.publishTimeout)
     }

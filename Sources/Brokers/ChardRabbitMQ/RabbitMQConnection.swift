@@ -170,7 +170,8 @@ final class RabbitMQConnection: BrokerConnection {
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError) {
         guard try !shared.cancelConsumer(consumerTag, channel: channel) else { return }
         try amqp.cancelConsumer(brokerTag(of: consumerTag), channel: channel)
-        if topology.broker.consumesQuorumQueues, RabbitMQVersion(amqp.brokerVersion)?.allowsReusedTags == false {
+        // Beside a classic queue too, because its delay queue is a quorum queue.
+        if RabbitMQVersion(amqp.brokerVersion)?.allowsReusedTags == false {
             cancellations[consumerTag, default: 0] += 1
         }
     }

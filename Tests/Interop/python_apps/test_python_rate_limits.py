@@ -132,3 +132,14 @@ def test_tasks_that_were_parked_before_an_upgrade_run_once_beside_a_backlog(proj
     proj.start("-c", "1", RATE="20/s")
     order = [label for (label,) in proj.noted("limited", 110)]
     assert sorted(order) == list(range(110)) and order.index(9) < order.index(109)
+
+
+def test_a_resumed_backlog_does_not_move_into_the_worker(proj):
+    worker = proj.write(TASKS).start("-c", "1")
+    pause = proj.run("pause", "--task", "limited").stdout.split()[0]
+    worker.wait_for_log("paused: ")
+    send_limited(proj, 30)
+    eventually(lambda: proj.bare.ready("chard.waiting.celery.0") == 30, what="the paused tasks")
+    assert proj.run("resume", pause).returncode == 0
+    assert proj.noted("limited", 1) == [[0]]
+    eventually(lambda: proj.bare.ready("chard.waiting.celery.1") == 29, what="the others in a holding queue")

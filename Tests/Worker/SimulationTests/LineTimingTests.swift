@@ -168,6 +168,21 @@ struct LineTimingTests {
         #expect(labels == ["plain", "0", "1", "2", "3", "4", "5"])
     }
 
+    @Test func workersTakeTurnsAtALimitIfTheirQueueParksNothing() async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try TimedWorld(slots: 2, arguments: ["x-message-ttl": .integer(600_000)]) { task, _ in
+                task.flow.concurrency = .on(ConcurrencyLimit(1))
+            }
+            for _ in 0..<100 { world.send(TimedTask(x: "first worker", milliseconds: 130)) }
+            try world.addWorker()
+            world.reverseWorkers()
+            world.send(TimedTask(x: "second worker"))
+            world.run(until: 15_000)
+            return world.labels
+        }
+        #expect(try #require(labels.firstIndex(of: "second worker")) < 20)
+    }
+
     @Test func tasksWithBothLimitsKeepBoth() async throws {
         let starts = try await VirtualClock.onThread {
             let world = try TimedWorld { task, _ in

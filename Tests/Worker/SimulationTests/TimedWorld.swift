@@ -163,6 +163,9 @@ final class TimedWorld {
         workers.append(Worker(engine: engine, link: link, connection: connection, consumers: consumers, loops: loops))
     }
 
+    /// The newest worker gets the next messages, instead of the oldest.
+    func reverseWorkers() { workers.reverse() }
+
     /// Cuts the oldest worker off from the servers for good.
     func crash() {
         let worker = workers.removeFirst()

@@ -41,8 +41,13 @@ struct Classifier: Sendable {
         if let rule = run.holds?.rules.concurrency { return try await keys.line(of: run, rule) }
         guard let rate else { return nil }
         // Due tasks have a line of their own, which may always be parked. They would otherwise block other due tasks.
-        let isFromQueue = run.delivery.frame.origin == .queue && !run.delivery.isTurn
-        return .rate(task: rate.task, isDue: run.message.eta != nil && (run.known.rules.parksForRate || !isFromQueue))
+        let (delivery, parks) = (run.delivery, run.known.rules.parksForRate)
+        let isFromQueue = delivery.frame.origin == .queue && !delivery.isTurn
+        if run.message.eta != nil, parks || !isFromQueue { return .rate(task: rate.task, isDue: true) }
+        // So do those that a pause has parked. They have no place in the prefetch window, which therefore cannot limit them.
+        let plain = FlowLine.rate(task: rate.task)
+        let wasPaused = delivery.holdingQueue != nil && run.message.header(ParkedMessage.lineHeader) != .string(plain.text)
+        return wasPaused && !parks ? .rate(task: rate.task, isDue: true) : plain
     }
 
     private func rank(of run: TaskRun) -> Int? {

@@ -49,8 +49,8 @@ struct Permits: Sendable {
         var slotRequest = SlotRequest(token: TaskID.make(), line: slots, queue: lane.queue.name, limit: limit)
         // Only the line that has the name of its slots is known to the store.
         slotRequest.isFirst = request.isFirst || line != slots
-        // A worker's partitions take turns among themselves.
-        if lane.isPartition { slotRequest.contender = flow.worker }
+        // No other worker can start the messages that wait here, so workers take turns instead of queues.
+        if !lane.mayPark { slotRequest.contender = flow.worker }
         return await take(slotRequest, &permit)
     }
 

@@ -61,6 +61,8 @@ struct FairShares {
         accounts[share.key] = account
     }
 
+    mutating func removeTurn(of share: Share) { accounts[share.key]?.turns -= 1 }
+
     /// The share has won a slot.
     mutating func begin(_ share: Share, at now: MonotonicTime) {
         var account = accounts[share.key] ?? Account(usage: level, time: now.seconds)

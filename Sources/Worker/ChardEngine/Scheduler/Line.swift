@@ -19,8 +19,10 @@ struct Line {
     }
 
     /// Its messages in memory, by what they wait for.
-    struct Counts {
+    struct Counts: Equatable {
+        /// Another worker could start them now.
         var forSlot = 0
+        /// Those of limited lines, some of which may be in `forSlot` too.
         var forLimit = 0
         /// The part of `forLimit` that is never parked.
         var inWindow = 0
@@ -44,8 +46,11 @@ struct Line {
     var rank: Int?
     /// Of its fairness key, as of the last message that this worker has seen.
     var weight = 1.0
-    /// When a resource first held it up. Nil again when it is empty.
-    var limitedSince: MonotonicTime?
+    /// Since it was last empty: whether a resource has held it up, and how many messages have joined it.
+    var isLimited = false
+    var joined = 0
+    /// Set while its lane's reviews include it: its number among those lines, and its last review.
+    var review: (number: Int, time: MonotonicTime)?
     var counted = Counts()
 
     // MARK: Parked messages
@@ -90,7 +95,6 @@ struct Line {
         resources = key.line.resources
     }
 
-    var isLimited: Bool { limitedSince != nil }
     var isFair: Bool { key.line.keyed?.fair != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
     var isEmpty: Bool { held.isEmpty && fetched.isEmpty && !isParked }
@@ -119,17 +123,21 @@ struct Line {
     var placeOfTurn: Turn.Place {
         if isFair { return .fair }
         guard fetched.isEmpty, let first else { return .parked }
-        return first.rank == .due ? .due : .queued(number: first.number)
+        if first.rank == .due { return .due }
+        // Whether a backlog is parked yet must not change its turn.
+        return isLimited && needs?.waitsInWindow != true ? .parked : .queued(number: first.number)
     }
 
     var counts: Counts {
         guard isLimited else { return Counts(forSlot: held.count) }
-        return Counts(forLimit: held.count, inWindow: needs?.waitsInWindow == true ? held.count : 0)
+        if needs?.waitsInWindow == true { return Counts(forLimit: held.count, inWindow: held.count) }
+        return Counts(forSlot: state == .ready ? held.count : 0, forLimit: held.count)
     }
 
     mutating func hold(_ entry: Entry) {
         let before = held.lastIndex { $0.number < entry.number }
         held.insert(entry, at: before.map { $0 + 1 } ?? 0)
+        joined += 1
         needs = entry.needs ?? needs
         weight = needs?.weight ?? weight
         if let new = entry.needs?.rank { rank = isParked ? max(new, rank ?? new) : new }

@@ -27,7 +27,7 @@ extension Scheduler {
     mutating func removeWaiting(lane: Int?, isAll: Bool) -> [(entry: Entry, lane: Int)] {
         var removed = dispatch.removeWaiting(lane: lane)
         guard !lines.isEmpty || !resources.isEmpty else { return removed }
-        for key in keys(in: lane) where isAll || lines[key]?.isLimited == false {
+        for key in keys(in: lane) where isAll || lines[key]?.counts.forSlot ?? 0 > 0 {
             var line = take(key)
             let entries = isAll ? removeMessages(of: &line) : Array(exchange(&line.held, with: []))
             removed += entries.map { ($0, key.lane) }

@@ -10,6 +10,8 @@ extension Scheduler {
         var starts: Int
         /// Whether parking its messages would be quicker than running them.
         var isSlow = false
+        /// The lines with messages in memory that may have to be parked, in the order of their next reviews.
+        var parkable: Deque<(key: LineKey, number: Int)> = []
         /// How long the messages of each fairness key have waited, all together.
         var waited: [String: Duration] = [:]
         /// The messages that were parked by their keys, those on their way, and whether any were since the last review.
@@ -20,6 +22,12 @@ extension Scheduler {
     }
 
     private static let reviewInterval = Duration.milliseconds(50)
+    /// It bounds the cost of a review. The next one goes on with the other lines.
+    private static let linesPerReview = 64
+    /// What starts within this time is not worth a move.
+    private static let patience = Duration.seconds(1)
+    /// A line that this many messages have joined is likely to have more in the queue.
+    private static let longLine = 8
     /// About what it costs to park a message and to fetch it again.
     private static let moveTime = Duration.milliseconds(1)
     /// A fairness key has a large part of the backlog when its messages have waited this long, all together.
@@ -33,14 +41,15 @@ extension Scheduler {
 
     mutating func parkIfDue(_ line: inout Line) {
         returnFetchedIfExpired(&line)
-        let key = line.key
         let isParkable = !line.held.isEmpty && mayPark(line)
         if isParkable, isDueForParking(line) { park(Array(exchange(&line.held, with: [])), &line) }
-        if isParkable, !line.held.isEmpty {
-            lanes[key.lane, default: LaneState()].parkable.insert(key)
-            watchBacklog(of: key.lane)
-        } else if lanes[key.lane]?.parkable.isEmpty == false {
-            lanes[key.lane]?.parkable.remove(key)
+        if !isParkable || line.held.isEmpty {
+            line.review = nil
+        } else if line.review == nil {
+            let number = sequence()
+            line.review = (number, now)
+            watchBacklog(of: line.key.lane)
+            lanes[line.key.lane]?.backlog?.parkable.append((line.key, number))
         }
     }
 
@@ -60,21 +69,19 @@ extension Scheduler {
         if line.isParked || line.key.line.isPause || !facts.hasTurns { return true }
         if line.isLimited, waitsTooLong(line) { return true }
         guard let state = lanes[lane], let backlog = state.backlog, backlog.isSlow else { return false }
-        // A line that keeps filling has a backlog in the queue, however briefly each message waits.
-        let hasLasted = line.limitedSince.map { now >= $0.advanced(by: Self.reviewInterval) } ?? false
-        if hasLasted, facts.window > 0, state.counts.forLimit * 2 >= facts.window { return true }
+        let isClogged = facts.window > 0 && state.counts.forLimit * 2 >= facts.window
+        let leavesSlotIdle = dispatch.freeSlots(lane) > 0 && dispatch.waiting(lane: lane) + dispatch.turns(lane: lane) == 0
+        if line.isLimited, isClogged, line.joined >= Self.longLine || leavesSlotIdle { return true }
         guard line.isFair, facts.readsAhead, dispatch.freeSlots(lane) == 0 else { return false }
         let waited = backlog.waited[line.share.key] ?? .zero
         return waited + Self.reviewInterval * line.held.count >= Self.longWait
             && dispatch.fairTurns(lane: lane) < Self.mostFairLines
     }
 
-    /// The wait for a rate limit is known, so what starts within a second is not worth a move.
     private func waitsTooLong(_ line: Line) -> Bool {
-        let patience = line.key.line.isRate ? Duration.seconds(1) : Self.shortTime
         var start = now
         if case .waiting(let name) = line.state { start = max(now, resources[name]?.refusal?.expectedAt ?? now) }
-        return start > (line.held.first?.receivedAt ?? now).advanced(by: patience)
+        return start > (line.held.first?.receivedAt ?? now).advanced(by: Self.patience)
     }
 
     mutating func park(_ entries: [Entry], _ line: inout Line) {
@@ -121,26 +128,38 @@ extension Scheduler {
     }
 
     mutating func reviewBacklog(of lane: Int) {
-        guard let state = lanes[lane], let last = state.backlog else { return }
+        guard var last = lanes[lane]?.backlog else { return }
+        // Without these two, the changes below copy nothing.
+        let count = exchange(&last.parkable, with: []).count
+        let hasManyKeys = exchange(&last.waited, with: [:]).count > Self.mostCountedKeys
         let starts = dispatch.load(lane: lane).starts
         let wasParking = last.hasParked || last.parkingCount > 0
         if last.isWide, !wasParking || isFull(lane) { setWide(false, lane: lane) }
-        guard wasParking || !state.parkable.isEmpty else {
-            lanes[lane]?.backlog = nil
-            return
-        }
         lanes[lane]?.backlog?.isSlow = now > last.time.advanced(by: Self.moveTime * (starts - last.starts))
         lanes[lane]?.backlog?.time = now
         lanes[lane]?.backlog?.starts = starts
         lanes[lane]?.backlog?.hasParked = false
-        if last.waited.count > Self.mostCountedKeys { lanes[lane]?.backlog?.waited = [:] }
-        let keys = state.parkable.map { (lines[$0]?.number ?? 0, $0) }.sorted { $0.0 < $1.0 }.map(\.1)
-        for key in keys {
-            settle(take(key))
-            guard let line = lines[key], line.isFair, !line.held.isEmpty else { continue }
-            lanes[lane]?.backlog?.waited[line.share.key, default: .zero] += Self.reviewInterval * line.held.count
+        if hasManyKeys { lanes[lane]?.backlog?.waited = [:] }
+        var reviewed = 0
+        for _ in 0..<count where reviewed < Self.linesPerReview {
+            guard let next = lanes[lane]?.backlog?.parkable.popFirst(), lines[next.key]?.review?.number == next.number
+            else { continue }
+            reviewed += 1
+            review(next.key)
         }
-        deadlines.set(.lane(lane), to: now.advanced(by: Self.reviewInterval))
+        if wasParking || reviewed > 0 || lanes[lane]?.backlog?.parkable.isEmpty == false {
+            deadlines.set(.lane(lane), to: now.advanced(by: Self.reviewInterval))
+        } else {
+            lanes[lane]?.backlog = nil
+        }
+    }
+
+    private mutating func review(_ key: LineKey) {
+        var line = take(key)
+        let time = Duration.nanoseconds(now.nanoseconds(since: line.review.take()?.time ?? now))
+        settle(line)
+        guard let line = lines[key], line.isFair, !line.held.isEmpty else { return }
+        lanes[key.lane]?.backlog?.waited[line.share.key, default: .zero] += time * line.held.count
     }
 
     // MARK: The wide window

@@ -22,15 +22,18 @@ extension Scheduler {
         let place = line.place ?? (sequence(), now)
         line.place = place
         line.state = .waiting(for: name)
-        line.limitedSince = line.limitedSince ?? now
+        line.isLimited = true
         if !name.isRate { line.catchesUpFrom = nil }
         let waiter = Resource.Waiter(key: line.key, share: line.share, place: place.number)
         update(name) { $0.add(waiter) }
+        // It competes for the resource by its run time, as a turn does for a slot.
+        if line.isFair { dispatch.lanes[line.key.lane].shares.addTurn(of: waiter.share, at: now) }
     }
 
     mutating func removeWaiter(_ line: inout Line) {
         guard case .waiting(let name) = line.state else { return }
         line.state = .idle
+        if line.isFair { dispatch.lanes[line.key.lane].shares.removeTurn(of: line.share) }
         update(name) { [key = line.key] resource in
             if let index = resource.waiters.firstIndex(where: { $0.key == key }) { resource.waiters.remove(at: index) }
         }
@@ -44,8 +47,8 @@ extension Scheduler {
         switch refusal {
         case .wait(let name, let time):
             block(name, for: min(time, max(Self.recheck, waited)), expecting: time, askedAt: request)
-        case .full(let name) where facts(of: line.key.lane).isOrdered:
-            // The worker that frees the slot cannot run this partition, so the slot stays free until this one asks.
+        case .full(let name) where facts(of: line.key.lane).isOrdered || !facts(of: line.key.lane).mayPark:
+            // The worker that frees the slot cannot run this message, so the slot stays free until this one asks.
             block(name, for: min(max(.milliseconds(10), waited / 10), Self.recheck), askedAt: request)
         case .full(let name):
             block(name, for: Self.recheck / 2, askedAt: request)
@@ -53,7 +56,7 @@ extension Scheduler {
             line.place = nil
         case .behind(let holdingQueue):
             line.holdingQueue = line.holdingQueue ?? holdingQueue
-            line.limitedSince = line.limitedSince ?? now
+            line.isLimited = true
         case .retry(let time):
             line.retryAt = now.advanced(by: time)
             line.catchesUpFrom = nil

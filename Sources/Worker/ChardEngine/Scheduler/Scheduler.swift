@@ -16,9 +16,7 @@ struct Scheduler {
         var counts = Line.Counts()
         /// Its lines make no turn before this time, unless it is opened.
         var closedUntil = MonotonicTime(nanoseconds: 0)
-        /// The lines with messages in memory that may have to be parked.
-        var parkable: Set<LineKey> = []
-        /// Set while there are such lines, or messages are being parked.
+        /// Set while it has lines that may have to be parked, or messages are being parked.
         var backlog: Backlog?
     }
 
@@ -124,7 +122,7 @@ struct Scheduler {
     /// Does what follows from the state of a line, whatever has changed it.
     mutating func settle(_ line: consuming Line) {
         if line.isEmpty { reset(&line) }
-        if line.held.count > line.needs?.burst ?? .max { line.limitedSince = line.limitedSince ?? now }
+        if line.held.count > line.needs?.burst ?? .max { line.isLimited = true }
         advance(&line)
         recount(&line)
         parkIfDue(&line)
@@ -156,13 +154,14 @@ struct Scheduler {
         if let resource = obstacle(of: line) { return addWaiter(&line, to: resource) }
         line.state = .ready
         let turn = Turn(line, scale: facts(of: lane).scale, at: now)
-        line.hasPlaceOfMessage = line.fetched.isEmpty && line.first != nil && !line.isFair
+        line.hasPlaceOfMessage = turn.place != .parked && turn.place != .fair
         dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: lane)
     }
 
     private mutating func reset(_ line: inout Line) {
         removeWaiter(&line)
-        line.limitedSince = nil
+        line.isLimited = false
+        line.joined = 0
         line.place = nil
         line.catchesUpFrom = nil
         line.rank = nil
@@ -171,14 +170,14 @@ struct Scheduler {
     private mutating func recount(_ line: inout Line) {
         let (lane, new) = (line.key.lane, line.counts)
         let old = exchange(&line.counted, with: new)
-        guard new.forSlot != old.forSlot || new.forLimit != old.forLimit else { return }
+        guard new != old else { return }
         readyCount += new.forSlot - old.forSlot
         lanes[lane, default: LaneState()].counts.forSlot += new.forSlot - old.forSlot
         lanes[lane, default: LaneState()].counts.forLimit += new.forLimit - old.forLimit
         if facts(of: lane).isOrdered, let counts = lanes[lane]?.counts {
             dispatch.setHeldBack(counts.forSlot + counts.forLimit > 0, lane: lane)
         }
-        guard new.forLimit != old.forLimit else { return }
+        guard new.forLimit != old.forLimit || new.inWindow != old.inWindow else { return }
         actions.append(.changeHeld(by: new.forLimit - old.forLimit, inWindow: new.inWindow - old.inWindow, lane: lane))
     }
 

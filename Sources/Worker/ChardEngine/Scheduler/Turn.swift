@@ -4,7 +4,7 @@ import Synchronization
 /// A line's request for a slot of the worker. It competes with queued messages in `PriorityDispatch`.
 final class Turn: Sendable {
     /// How it competes.
-    enum Place {
+    enum Place: Equatable {
         /// As the message in memory with this number would.
         case queued(number: Int)
         case due

@@ -57,7 +57,7 @@ struct SchedulerTests {
             (.end, ""),
             (.slot, "ask with a spare"),
             (.grant, "start 2"),
-            (.time(300), "park 3"),
+            (.time(300), ""),
             (.end, "free"),
         ])
     }
@@ -102,16 +102,34 @@ struct SchedulerTests {
         ])
     }
 
-    @Test func onlyALineThatLastsIsParkedToMakeRoom() {
-        var table = SchedulerTable(slots: [1]) { $0.window = 4 }
+    @Test func onlyALongLineIsParkedToMakeRoom() {
+        var table = SchedulerTable(slots: [1])
         table.check([
-            (.arrive(1...3, Self.limit(1, key: "old")), ""),
+            (.arrive(1...8, Self.limit(1, key: "long")), ""),
+            (.arrive(9...11, Self.limit(1, key: "short")), ""),
             (.slot, "ask"),
             (.grant, "start 1"),
-            (.time(40), ""),
-            (.arrive(4...5, Self.limit(1, key: "new")), ""),
+            (.time(50), "park 2 3 4 5 6 7 8"),
+            (.time(1000), ""),
+            (.time(1050), "park 9 10 11"),
+        ])
+    }
+
+    @Test func aShortLineIsParkedIfItLeavesASlotIdle() {
+        var table = SchedulerTable(slots: [2]) { $0.window = 3 }
+        table.check([
+            (.arrive(1...3, Self.limit(1)), ""),
+            (.slot, "ask"),
+            (.grant, "start 1"),
             (.time(50), "park 2 3"),
         ])
+    }
+
+    @Test func aReviewLooksAtSomeLinesOnly() {
+        var table = SchedulerTable(slots: [1]) { $0.window = 0 }
+        for number in 0..<1000 { _ = table.play(.arrive(number...number, Self.fair("c\(number)"))) }
+        _ = table.play(.time(50))
+        #expect(table.scheduler.lines.values.count { $0.review?.time.nanoseconds != 0 } == 64)
     }
 
     @Test func aLineThatWasFoundEmptyIsClosed() {
