@@ -17,6 +17,8 @@ struct GateRecord: Sendable, Equatable {
     /// Whether it has passed `DebounceGate` before it had a slot.
     var isDebounced = false
     var hasClaimedToken = false
+    /// For a message that came without a token: the name that it had before, or has been given here.
+    var assignedName: String?
     /// Whether monitors were told of it when it began to wait.
     var isAnnounced = false
 }

@@ -86,7 +86,8 @@ package struct Claim: Sendable, Hashable {
     package func decide(_ candidate: Candidate, _ rule: Uniqueness) -> Decision {
         let isSameID = candidate.id == id
         // A retry may overtake the release of the attempt before it. A redelivery waits for a run that is still alive.
-        if isSameID, candidate.isRepeat ? !isAlive : candidate.isRetry { return .take }
+        if isSameID, candidate.isRepeat { return isAlive ? .wait : .take }
+        if isSameID, candidate.isRetry { return .take }
         switch state {
         case .released: return .take
         case .legacy: return isSameID ? .take : .followIfUnfinished

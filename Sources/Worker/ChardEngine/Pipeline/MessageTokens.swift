@@ -27,8 +27,7 @@ final class MessageTokens: WorkerComponent {
 
     /// Whether the run may start. False if its message is a duplicate.
     func claim(_ run: TaskRun) async -> Bool {
-        if run.ownToken == nil, run.resendToken == nil { await findFormerName(of: run) }
-        guard let (claimant, key) = claimant(run) else { return true }
+        guard let (claimant, key) = await claimant(run) else { return true }
         return await withStore {
             try await $0.claim(claimant, of: key)
         } or: {
@@ -38,7 +37,7 @@ final class MessageTokens: WorkerComponent {
 
     /// Whether another copy has the claim already. It claims nothing, so the message may still be moved.
     func isDuplicate(_ run: TaskRun) async -> Bool {
-        guard let (claimant, key) = claimant(run) else { return false }
+        guard let (claimant, key) = await claimant(run) else { return false }
         let mayClaim = await withStore {
             try await $0.mayClaim(claimant, of: key)
         } or: {
@@ -47,7 +46,8 @@ final class MessageTokens: WorkerComponent {
         return !mayClaim
     }
 
-    private func claimant(_ run: TaskRun) -> (token: MessageToken, key: String)? {
+    private func claimant(_ run: TaskRun) async -> (token: MessageToken, key: String)? {
+        if run.ownToken == nil, run.resendToken == nil { await findFormerName(of: run) }
         guard var token = run.resendToken ?? token(of: run) else { return nil }
         if run.isRepeat { token.isRepeat = true }
         // An exchange may route one message to several queues, and a Celery worker's retry keeps the header.
@@ -77,7 +77,7 @@ final class MessageTokens: WorkerComponent {
     }
 
     private func token(of run: TaskRun) -> MessageToken? {
-        run.ownToken ?? run.state.withLock(\.assignedName).map { MessageToken(assigning: $0) }
+        run.ownToken ?? run.state.withLock(\.passed.assignedName).map { MessageToken(assigning: $0) }
     }
 
     // MARK: Assigned names
@@ -92,8 +92,9 @@ final class MessageTokens: WorkerComponent {
         for run in runs where needsClaims && run.ownToken == nil && run.delivery.lane.queue.broadcast == nil {
             guard !run.state.withLock({ exchange(&$0.isNameRecorded, with: true) }) else { continue }
             await findFormerName(of: run)
-            let (key, name) = (key(of: run), run.state.withLock(\.assignedName) ?? MessageToken(assigning: nil).name)
-            run.state.withLock { $0.assignedName = name }
+            let key = key(of: run)
+            let name = run.state.withLock(\.passed.assignedName) ?? MessageToken(assigning: nil).name
+            run.state.withLock { $0.passed.assignedName = name }
             names.append((key, name))
             run.afterAcknowledgement { [self] isConfirmed in
                 guard isConfirmed else { return }
@@ -119,7 +120,7 @@ final class MessageTokens: WorkerComponent {
 
     /// A recent name may be that of an identical message, whose worker is about to forget it.
     private func findFormerName(of run: TaskRun) async {
-        guard run.isRepeat, run.state.withLock(\.assignedName) == nil else { return }
+        guard run.isRepeat, run.state.withLock(\.passed.assignedName) == nil else { return }
         let (key, end) = (key(of: run), clock.now.advanced(by: Receipt.confirmationTime))
         while true {
             let age = clock.now < end ? Receipt.confirmationTime : .zero
@@ -128,7 +129,7 @@ final class MessageTokens: WorkerComponent {
             } or: {
                 $0.takeName(of: key, olderThan: age, now: now)
             }
-            if case .taken(let name) = found { run.state.withLock { $0.assignedName = name } }
+            if case .taken(let name) = found { run.state.withLock { $0.passed.assignedName = name } }
             guard found == .recent, (try? await clock.sleep(for: .milliseconds(50))) != nil else { return }
         }
     }

@@ -40,9 +40,7 @@ package final class TaskRun: Sendable {
         var permit: Permit?
         /// Whether it has expired while it waited for the confirmation of its early acknowledgement.
         var hasExpired = false
-        /// For a message that came without a token: the name that it had before, or has been given here.
-        var assignedName: String?
-        /// Whether that name is recorded for a redelivery.
+        /// Whether `passed.assignedName` is recorded for a redelivery.
         var isNameRecorded = false
         /// Whether its message will not run again. Set at the end of its settlement.
         var isFinal = false
