@@ -104,6 +104,26 @@ struct WaitingConformanceTests {
         }
     }
 
+    /// Before RabbitMQ 3.13, the quorum queue of the delays closes the connection if a tag with deliveries is used again.
+    @Test(arguments: BrokerUnderTest.servers) func delaysAreConsumedAgainBesideADelivery(
+        kind: BrokerUnderTest
+    ) async throws {
+        try await kind.use { broker in
+            let session = TestSession(broker.broker)
+            try await session.consume(broker.queue)
+            try await broker.delay("late", by: .seconds(600))
+            for number in 1...3 {
+                try await session.run { [name = broker.queue.name] (connection) throws(BrokerError) in
+                    if number > 1, kind != .redis { try connection.cancelConsumer("delays", channel: Self.channel) }
+                    _ = try connection.consumeDelayed(of: name, consumerTag: "delays", channel: Self.channel)
+                }
+                try await broker.delay("due", by: .seconds(1))
+                #expect(await session.next() == ["\(number):due"])
+            }
+            #expect(try await broker.purgeDelayed() == 1)
+        }
+    }
+
     @Test(arguments: BrokerUnderTest.servers)
     func aPurgeDoesNotMarkOtherDelayedMessagesAsRedelivered(kind: BrokerUnderTest) async throws {
         try await kind.use { purged in

@@ -172,7 +172,7 @@ struct DuplicateTimingTests {
         let starts = try await VirtualClock.onThread {
             let world = try Self.world("concurrency: {limit: 1, key: work}")
             for _ in 0..<4 { world.send(TimedTask(work: 5)) }
-            world.run(until: 2000)
+            world.run(until: Int(world.clock.elapsed) + 2000)
             #expect(world.count(in: "chard.waiting.") == 3)
             world.perform { try await FlowControl($0).set(TimedTask.name, to: "concurrency: {limit: 1, key: retries}") }
             world.run(until: 60_000)

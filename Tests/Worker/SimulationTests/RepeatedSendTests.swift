@@ -78,4 +78,23 @@ struct RepeatedSendTests {
         #expect(log.contains { $0.contains("[a] was published twice") })
         #expect(!log.contains { $0.contains("is a duplicate of") })
     }
+
+    /// With the claim, it would stand for later tasks, and then be skipped because its twin has succeeded.
+    @Test func aRedeliveryNeverTakesTheClaimOfItsRunningTwin() async throws {
+        let starts = try await VirtualClock.onThread {
+            let world = try TimedWorld()
+            world.perform { try await FlowControl($0).set(TimedTask.name, to: "unique: {key: x, while: waiting}") }
+            for (time, isRepeat) in [(2000, false), (3000, true)] {
+                world.run(until: time)
+                var options = SendOptions()
+                options.id = "a"
+                options.headers = Self.headers(isRepeat: isRepeat)
+                // Other arguments, so that only the claim makes the second wait.
+                world.send(TimedTask(work: isRepeat ? 0 : 5, x: 1), options)
+            }
+            world.run(until: 20_000)
+            return world.starts
+        }
+        #expect(starts.count == 2 && starts.last ?? 0 >= 7000)
+    }
 }

@@ -46,7 +46,8 @@ struct Classifier: Sendable {
         if run.message.eta != nil, parks || !isFromQueue { return .rate(task: rate.task, isDue: true) }
         // So do those that a pause has parked. They have no place in the prefetch window, which therefore cannot limit them.
         let plain = FlowLine.rate(task: rate.task)
-        let wasPaused = delivery.holdingQueue != nil && run.message.header(ParkedMessage.lineHeader) != .string(plain.text)
+        let wasPaused =
+            delivery.holdingQueue != nil && run.message.header(ParkedMessage.lineHeader) != .string(plain.text)
         return wasPaused && !parks ? .rate(task: rate.task, isDue: true) : plain
     }
 

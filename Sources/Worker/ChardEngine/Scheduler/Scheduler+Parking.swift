@@ -70,7 +70,8 @@ extension Scheduler {
         if line.isLimited, waitsTooLong(line) { return true }
         guard let state = lanes[lane], let backlog = state.backlog, backlog.isSlow else { return false }
         let isClogged = facts.window > 0 && state.counts.forLimit * 2 >= facts.window
-        let leavesSlotIdle = dispatch.freeSlots(lane) > 0 && dispatch.waiting(lane: lane) + dispatch.turns(lane: lane) == 0
+        let leavesSlotIdle =
+            dispatch.freeSlots(lane) > 0 && dispatch.waiting(lane: lane) + dispatch.turns(lane: lane) == 0
         if line.isLimited, isClogged, line.joined >= Self.longLine || leavesSlotIdle { return true }
         guard line.isFair, facts.readsAhead, dispatch.freeSlots(lane) == 0 else { return false }
         let waited = backlog.waited[line.share.key] ?? .zero

@@ -65,13 +65,15 @@ struct SchedulerTests {
     @Test func aSpareSlotThatNoTurnTakesGoesBack() {
         var table = SchedulerTable(slots: [1]) { $0.mayPark = false }
         table.check([
-            (.arrive(1...1, Self.limit(1)), ""),
-            (.arrive(2...2, nil), ""),
-            (.arrive(3...3, Self.limit(1)), ""),
+            (.arrive(1...3, Self.limit(1)), ""),
+            (.arrive(4...4, nil), ""),
             (.slot, "ask"),
             (.grant, "start 1"),
             (.end, ""),
-            (.slot, "start 2"),
+            (.slot, "ask with a spare"),
+            (.grant, "start 2"),
+            (.end, ""),
+            (.slot, "start 4"),
             (.time(250), "free"),
         ])
     }
