@@ -79,6 +79,27 @@ struct RepeatedSendTests {
         #expect(!log.contains { $0.contains("is a duplicate of") })
     }
 
+    @Test func aCopyThatExpiresLeavesTheStateOfItsRunningTwin() async throws {
+        let states = try await VirtualClock.onThread {
+            let world = try TimedWorld()
+            let token = MessageToken()
+            for (time, token, countdown) in [(0, token, 0), (1000, token.repeated, 2)] {
+                world.run(until: time)
+                var options = SendOptions()
+                options.id = "a"
+                options.countdown = .seconds(countdown)
+                options.expires = .seconds(1)
+                options.headers[TaskMessage.tokenHeader] = token.request
+                world.send(TimedTask(work: 5), options)
+            }
+            return [4500, 6000].map { time in
+                world.run(until: time)
+                return world.state(of: "a")
+            }
+        }
+        #expect(states == [nil, .success])
+    }
+
     /// With the claim, it would stand for later tasks, and then be skipped because its twin has succeeded.
     @Test func aRedeliveryNeverTakesTheClaimOfItsRunningTwin() async throws {
         let starts = try await VirtualClock.onThread {

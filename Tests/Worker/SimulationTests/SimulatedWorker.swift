@@ -115,7 +115,7 @@ final class SimulatedWorker {
         nextLook = engine.lookAtWaiting()
         guard case .draining(let end) = phase else { return engine.hasRequests || isServed && deliver() }
         if world.clock.elapsed >= end { engine.interrupt() }
-        if engine.isIdle, !engine.hasRuns { disconnect() }
+        if engine.isIdle, !engine.hasRuns { exit() }
         return isGone
     }
 
@@ -202,6 +202,17 @@ final class SimulatedWorker {
         engine.drain()
         // Wakes the simulation when the grace period ends.
         world.clock.spawn { [clock = world.clock] in try? await clock.sleep(for: .milliseconds(201)) }
+    }
+
+    /// Code that the shutdown no longer waits for ends with the process.
+    private func exit() {
+        let now = world.clock.elapsed
+        world.ledger.update { state in
+            for (index, run) in state.runs.enumerated() where run.worker == number {
+                state.runs[index].end = run.end ?? now
+            }
+        }
+        disconnect()
     }
 
     func crash() {

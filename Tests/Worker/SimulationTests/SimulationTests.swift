@@ -24,6 +24,11 @@ struct SimulationTests {
         #expect(failures.isEmpty, "\(failures.count) histories failed:\n\(failures.prefix(20).joined(separator: "\n"))")
     }
 
+    /// In these, a throttled redelivery waits between its charge and its start.
+    @Test(arguments: [5984, 15690, 29621]) func aRareHistoryKeepsTheGuarantees(seed: Int) async throws {
+        #expect(try await VirtualClock.onThread { try History(seed: seed).play() } == [])
+    }
+
     @Test func aSeedAlwaysGivesTheSameHistory() async throws {
         let plays = try await VirtualClock.onThread {
             try (0..<2).map { _ in

@@ -58,13 +58,19 @@ final class Gates: Sendable {
             ]
         start = [
             token,
-            LeaseGate(leases: leases),
             RedeliveryGate(
                 runs: services.runs,
                 revocations: revocations,
                 workflow: services.workflow,
                 lastAttempt: lastAttempt
             ),
+            ChargeGate(
+                permits: flow.lines.permits,
+                classifier: flow.classifier,
+                starts: StartCounter(context: services.context)
+            ),
+            // Last, because it acknowledges the message.
+            LeaseGate(leases: leases),
         ]
     }
 

@@ -26,7 +26,7 @@ struct VerdictHandler: EngineComponent {
         if let permit = run.state.withLock({ $0.permit.take() }) {
             lines.permits.giveBack(permit, in: run.delivery.lane)
         }
-        await handleWithSlots(run, verdict)
+        await handleWithSlots(run, await discardingCopy(run, verdict))
         // A run that was terminated meanwhile is finished by its settlement.
         if run.claimSettlement() { runs.finish(run) } else { runs.codeStopped(of: run) }
         guard case .wait(let wait) = verdict else { return }
@@ -39,6 +39,12 @@ struct VerdictHandler: EngineComponent {
         case .until(let eta): await postponement.postpone(run, until: eta)
         case .here, .inLine: break
         }
+    }
+
+    /// A copy that has expired or was revoked must not store its state over that of the message that has started.
+    private func discardingCopy(_ run: TaskRun, _ verdict: Verdict) async -> Verdict {
+        guard case .refuse = verdict, !run.state.withLock(\.passed.hasClaimedToken) else { return verdict }
+        return await TokenGate(tokens: resources.tokens, logger: logger).verdictIfCopy(run) ?? verdict
     }
 
     /// The steps that must be done before the next task may have this one's slots.

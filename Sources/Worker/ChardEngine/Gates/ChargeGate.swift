@@ -1,0 +1,22 @@
+import Synchronization
+
+/// Renews the throttle's charge of a redelivery, which may have waited for its twin since `LineGate`. An old charge would
+/// leave the throttle's window too early.
+struct ChargeGate: Gate {
+    let permits: Permits
+    let classifier: Classifier
+    let starts: StartCounter
+
+    func applies(to run: TaskRun) -> Bool { run.isRepeat && run.state.withLock { $0.permit?.budget != nil } }
+
+    func check(_ run: TaskRun) async -> Verdict {
+        guard let needs = try? await classifier.needs(of: run).get(), let rules = run.holds?.rules,
+            var permit = run.state.withLock({ $0.permit.take() })
+        else { return .pass }
+        let refusal = await permits.charge(needs.cost, of: needs.line, rules, &permit)
+        run.state.withLock { [permit] in $0.permit = permit }
+        guard let refusal else { return .pass }
+        await starts.uncount(run)
+        return run.state.withLock(\.isSettled) ? .abandon : .wait(.inLine(needs, refusal))
+    }
+}
