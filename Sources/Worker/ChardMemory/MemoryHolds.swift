@@ -21,6 +21,8 @@ package struct MemoryHolds: HoldStore {
         var freed: [(line: FlowLine, queue: String)] = []
         var quietUntil = 0
         var throttles: [KeyedLine.Scope: MemoryThrottle] = [:]
+        /// By task: the scopes that it has paused, and until when.
+        var pauses: [String: [KeyedLine.Scope: Int]] = [:]
         var locks: [String: (owner: String, until: Int)] = [:]
         var claims: [String: StoredClaim] = [:]
         var bursts: [String: MemoryBurst] = [:]

@@ -66,6 +66,20 @@ extension MemoryHolds {
         try await throttle(scope) { $0.pause(for: time, now: $1) }
     }
 
+    package func notePause(of scope: KeyedLine.Scope, by task: String, for time: Duration) async throws {
+        try await perform { state, now in
+            let end = max(now + time.milliseconds, state.pauses[task]?[scope] ?? 0)
+            state.pauses[task, default: [:]][scope] = end
+        }
+    }
+
+    package func pausedScopes(by task: String) async throws -> [KeyedLine.Scope] {
+        try await perform { state, now in
+            let ends = (state.pauses[task] ?? [:]).filter { $0.value > now }
+            return ends.keys.sorted { ($0.name, $0.key) < ($1.name, $1.key) }
+        }
+    }
+
     package func throttling(of scope: KeyedLine.Scope) async throws -> Duration? {
         try await throttle(scope) { $0.throttling(at: $1) }
     }

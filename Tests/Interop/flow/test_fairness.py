@@ -196,12 +196,17 @@ def test_a_throttled_ordered_task_keeps_its_place(proj):
 
 
 @pytest.mark.both_brokers
-def test_a_throttled_ordered_task_is_handed_over_at_shutdown(proj):
+def test_a_throttled_ordered_task_waits_after_a_restart_until_it_is_released(proj):
     first, later = send_in_order(proj, "a", "later")
     worker = proj.start("-c", "1", DELAY="3600")
     eventually(lambda: first.state == "RETRY", WAIT)
     assert proj.call("add", 1, 2) == 3
     worker.end(WAIT)
     proj.start("-c", "1")
+    # The task has passed its gates when it is listed, and the one slot has run another.
+    eventually(lambda: first.id in str(proj.client.control.inspect(timeout=1).reserved()), WAIT)
+    assert proj.call("add", 1, 2) == 3
+    assert proj.notes("request") == [["a"]]
+    assert proj.run("flow", "release", "logs").stdout == "Resumed 1 throttled key.\n"
     later.get(timeout=WAIT)
     assert proj.notes("request") == [["a"], ["a"], ["later"]]

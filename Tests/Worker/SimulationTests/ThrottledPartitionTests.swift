@@ -35,4 +35,37 @@ struct ThrottledPartitionTests {
         #expect(starts == (0..<10).map { Double($0) * 30_000 })
         #expect(state == .retry)
     }
+
+    @Test(arguments: [false, true]) func aReleaseEndsItsDelay(hasThrottle: Bool) async throws {
+        let starts = try await VirtualClock.onThread {
+            let world = try Self.world(hasThrottle: hasThrottle)
+            world.run(until: 5000)
+            world.perform { _ = try await FlowControl($0).resumeThrottles(of: TimedTask.name) }
+            world.run(until: 7000)
+            return world.starts
+        }
+        #expect(starts.count == 2)
+    }
+
+    @Test(arguments: [false, true]) func anotherChangeOfTheRulesDoesNot(hasThrottle: Bool) async throws {
+        let starts = try await VirtualClock.onThread {
+            let world = try Self.world(hasThrottle: hasThrottle)
+            world.run(until: 5000)
+            world.perform { try await FlowControl($0).pause(Pause(task: PlainTask.name)) }
+            world.run(until: 31_000)
+            return world.starts
+        }
+        #expect(starts == [0, 30_000])
+    }
+
+    @Test(arguments: [false, true]) func revokingItUnblocksThePartition(hasThrottle: Bool) async throws {
+        let labels = try await VirtualClock.onThread {
+            let world = try Self.world(hasThrottle: hasThrottle)
+            world.run(until: 5000)
+            world.engine.revoke(["first"], terminate: false)
+            world.run(until: 7000)
+            return world.labels
+        }
+        #expect(labels == ["first", "second"])
+    }
 }

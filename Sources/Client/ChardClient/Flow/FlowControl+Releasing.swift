@@ -55,13 +55,19 @@ extension FlowControl {
         try await store.release("\(claim.task)\t\(claim.key)", claim.stored) == .swapped
     }
 
-    /// Ends the pauses that `Throttled` has set for the keys of a task's parked messages. Returns their number.
+    /// Ends the pauses that a task has set by `Throttled`, and those that hold its parked messages. Returns their number.
     package func resumeThrottles(of task: String) async throws -> Int {
-        let scopes = Set(try await lines(limit: .max) { $0.keyed?.task == task }.compactMap(\.pause?.scope))
+        var scopes = Set(try await lines(limit: .max) { $0.keyed?.task == task }.compactMap(\.pause?.scope))
+        for scope in try await store.pausedScopes(by: task)
+        where try await store.throttling(of: scope) ?? .zero > .zero {
+            scopes.insert(scope)
+        }
         for scope in scopes { try await store.pauseThrottle(scope, for: nil) }
         // Any change of an entry makes the workers ask again.
         if !scopes.isEmpty { try await store.setEntry(TaskID.make(), named: "throttles") }
-        return scopes.count
+        // An ordered task may wait both for its key and for its own delay.
+        let delays = scopes.count { $0.name.hasPrefix(KeyedLine.delay(ofTask: "").name) }
+        return max(delays, scopes.count - delays)
     }
 
     /// Deletes the parked tasks of a queue, and releases the claims of the tasks that were waiting in it. Call it after

@@ -5,7 +5,7 @@ import ChardRedis
 /// Its fields are `paused` and `refused`, each with an end; `room`, with a cost and an end; and one for each period, which
 /// lists charges as `TIME COST,`.
 extension FlowStore {
-    static let throttleScripts = [chargeScript, pauseScript, stateScript]
+    static let throttleScripts = [chargeScript, pauseScript, noteScript, stateScript]
 
     func charge(_ request: ThrottleRequest) async throws -> ThrottleReply {
         let refund = request.refund ?? ThrottleCharge(cost: 0, time: 0)
@@ -23,11 +23,29 @@ extension FlowStore {
         _ = try await client.evaluate(Self.pauseScript, keys: [budget(scope)], arguments: [time?.milliseconds ?? -1])
     }
 
+    func notePause(of scope: KeyedLine.Scope, by task: String, for time: Duration) async throws {
+        let arguments = ["\(time.milliseconds)", "\(scope.name)\t\(scope.key)"]
+        _ = try await client.evaluate(Self.noteScript, keys: [pauses(by: task)], arguments: arguments)
+    }
+
+    func pausedScopes(by task: String) async throws -> [KeyedLine.Scope] {
+        let reply = try await client.evaluate(Self.noteScript, keys: [pauses(by: task)])
+        return (reply.array ?? []).compactMap(\.text).compactMap { text in
+            // A key has no tab.
+            text.lastIndex(of: "\t").map {
+                KeyedLine.Scope(name: String(text[..<$0]), key: String(text[$0...].dropFirst()))
+            }
+        }
+    }
+
     func throttling(of scope: KeyedLine.Scope) async throws -> Duration? {
         try await client.evaluate(Self.stateScript, keys: [budget(scope)]).integer.map { .milliseconds($0) }
     }
 
     private func budget(_ scope: KeyedLine.Scope) -> String { "\(prefix)throttle:\(scope.name)\t\(scope.shared.key)" }
+
+    /// A sorted set of scopes, by the ends of their pauses.
+    private func pauses(by task: String) -> String { "\(prefix)throttled:\(task)" }
 
     private static let prelude =
         FlowScripts.clock + """
@@ -93,6 +111,18 @@ extension FlowStore {
         prelude + """
             if ARGV[1] == '-1' then return redis.call('HDEL', KEYS[1], 'paused', 'refused') end
             set('paused', '%d', math.max(now + ARGV[1], tonumber(redis.call('HGET', KEYS[1], 'paused')) or 0))
+            keepFor(ARGV[1] + 1)
+            return 1
+            """
+    )
+
+    /// Arguments: the length of a pause and its scope. Without them, it returns the scopes.
+    private static let noteScript = RedisScript(
+        prelude + """
+            redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', string.format('%d', now))
+            if not ARGV[1] then return redis.call('ZRANGE', KEYS[1], 0, -1) end
+            local last = math.max(now + ARGV[1], tonumber(redis.call('ZSCORE', KEYS[1], ARGV[2])) or 0)
+            redis.call('ZADD', KEYS[1], string.format('%d', last), ARGV[2])
             keepFor(ARGV[1] + 1)
             return 1
             """

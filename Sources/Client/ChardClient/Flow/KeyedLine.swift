@@ -40,6 +40,9 @@ package struct KeyedLine: Sendable, Hashable {
     /// What workers mark in the `ThrottleStore` while the rate limit or the slots of that line refuse tasks.
     package static func refusals(of resource: FlowLine) -> Scope { Scope(name: "\t\(resource.text)", key: "") }
 
+    /// Paused while an ordered task waits after `Throttled`.
+    package static func delay(ofTask id: String) -> Scope { Scope(name: "\tdelay\t\(id)", key: "") }
+
     /// The values of a key from `FlowArguments.sharedKey`.
     package static func values(of key: String) -> String {
         key.split(separator: ",").map { $0.drop { $0 != "=" }.dropFirst() }.joined(separator: ",")

@@ -4,6 +4,10 @@ package protocol ThrottleStore: Sendable {
     func charge(_ request: ThrottleRequest) async throws -> ThrottleReply
     /// Nothing is charged for this long. It never shortens a pause, but nil ends it.
     func pauseThrottle(_ scope: KeyedLine.Scope, for time: Duration?) async throws
+    /// Records which task has paused the scope, so that an operator can end the pause by the task's name.
+    func notePause(of scope: KeyedLine.Scope, by task: String, for time: Duration) async throws
+    /// The scopes whose recorded pauses are not over.
+    func pausedScopes(by task: String) async throws -> [KeyedLine.Scope]
     /// The rest of its pause. Otherwise zero if it has refused a task that may still be waiting for that reason, or nil.
     func throttling(of scope: KeyedLine.Scope) async throws -> Duration?
 }

@@ -1,3 +1,4 @@
+import ChardIO
 import ChardRabbitMQManagement
 import Logging
 
@@ -6,8 +7,6 @@ import Logging
 struct QueueLimitWatch: WorkerComponent {
     /// Nil if the queue does not exist.
     typealias Lookup = @Sendable (_ name: String) async throws -> RabbitMQManagement.Queue?
-
-    private static let interval = Duration.seconds(30)
 
     let context: WorkerContext
     let pool: WorkerPool
@@ -26,7 +25,12 @@ struct QueueLimitWatch: WorkerComponent {
 
     /// Runs until it is cancelled.
     func run() async {
-        while (try? await Task.sleep(for: Self.interval)) != nil { await look() }
+        // For its first seconds, the management API reports no policy for a queue that this worker has just created.
+        var intervals = Backoff(from: .seconds(1), to: .seconds(30))
+        while (try? await Task.sleep(for: intervals.pause)) != nil {
+            await look()
+            intervals.grow()
+        }
     }
 
     /// After a failure, the last known limits stay in force.

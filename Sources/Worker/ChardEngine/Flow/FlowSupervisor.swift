@@ -12,11 +12,13 @@ package final class FlowSupervisor: EngineComponent {
     /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
     private let finder: LineFinder
+    private let partitionHeads: PartitionHeads
     private let lanesWithRules = Mutex<Set<Int>>([])
 
-    init(_ runs: Runs, _ parts: FlowComponents) {
+    init(_ runs: Runs, _ parts: FlowComponents, _ partitionHeads: PartitionHeads) {
         (resources, self.runs, self.parts) = (runs.resources, runs, parts)
         finder = LineFinder(resources, parts.lines)
+        self.partitionHeads = partitionHeads
     }
 
     private var state: FlowState { parts.state }
@@ -82,6 +84,7 @@ package final class FlowSupervisor: EngineComponent {
             stopsWork: stopsWork
         ) {
             [self] _ in
+            await partitionHeads.look()
             try await followPauses()
             if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
             try await reportExhaustedLimits()
@@ -155,7 +158,10 @@ package final class FlowSupervisor: EngineComponent {
         let hasChanged = try await state.refresh()
         // A Python app may have registered more tasks.
         followRules(hasChanged: hasChanged)
-        if hasChanged { logger.notice("\(state.overrides.summary)") }
+        if hasChanged {
+            logger.notice("\(state.overrides.summary)")
+            partitionHeads.reconsiderAll()
+        }
         for lane in pool.lanes.all { followPause(of: lane) }
     }
 

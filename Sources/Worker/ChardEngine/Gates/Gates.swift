@@ -53,7 +53,7 @@ final class Gates: Sendable {
         withoutSlot = self.replay + [admission, pause, debounce]
         entry =
             self.replay + [
-                attempt, admission, lastAttempt, server, pause, debounce,
+                attempt, admission, lastAttempt, server, pause, ThrottledGate(flow: state), debounce,
                 unique, LineGate(lines: flow.lines, classifier: flow.classifier), CrashWatchGate(flow: state),
             ]
         start = [

@@ -116,6 +116,8 @@ struct WaitingLines: Sendable {
         events.announce(run)
         var entry = PriorityDispatch.Entry(run)
         entry.needs = needs
+        // `PartitionHeads` reads it again and again.
+        if lane.isPartition { entry.message = run.message }
         let (key, isFetched) = (LineKey(lane: lane.index, line: needs.line), run.delivery.turn?.isFetched == true)
         let facts = facts(of: lane)
         add(

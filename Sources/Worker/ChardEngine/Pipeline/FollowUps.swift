@@ -40,15 +40,20 @@ final class FollowUps: EngineComponent {
     }
 
     func pauseThrottle(of run: TaskRun, for time: Duration) async {
-        guard let scope = run.holds?.current.throttle, let store = celery.holdStore else { return }
-        if time >= .seconds(60) {
+        let throttle = run.holds?.current.throttle
+        let scopes = [throttle, run.waitsInPlace(resources) ? KeyedLine.delay(ofTask: run.message.id) : nil]
+        guard let store = celery.holdStore else { return }
+        if let scope = throttle, time >= .seconds(60) {
             logger.notice(
                 "Task \(run.message.label) pauses its key of the throttle \(scope.name) for \(time.settingText)"
             )
         }
         await pool.runners.uncancelled {
-            await self.retrier.briefly("pausing the throttle \(scope.name)") {
-                try await store.pauseThrottle(scope, for: time)
+            for case let scope? in scopes {
+                await self.retrier.briefly("pausing the throttle of \(run.message.label)") {
+                    try await store.pauseThrottle(scope, for: time)
+                    try await store.notePause(of: scope, by: run.message.task, for: time)
+                }
             }
         }
     }

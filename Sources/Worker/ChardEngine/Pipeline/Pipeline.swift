@@ -52,7 +52,6 @@ package final class Pipeline: EngineComponent {
         rateLimits = RateLimits(results: celery.results, logger: logger, clock: context.clock)
         let flowParts = FlowComponents(resources, rateLimits)
         runs = Runs(resources, flowParts)
-        flow = FlowSupervisor(runs, flowParts)
         services = TaskServices(runs, roster: observers.roster)
         leases = TaskLeases(services)
         revocations = Revocations(configuration.worker, results: celery.results, running: runs.running, logger: logger)
@@ -78,6 +77,7 @@ package final class Pipeline: EngineComponent {
             embedding: embedding
         )
         intake = Intake(context, parts)
+        flow = FlowSupervisor(runs, flowParts, PartitionHeads(intake: intake))
         screening = Screening(intake: intake, classifier: flowParts.classifier, events: resources.events)
         let driver = SchedulerDriver(intake, screening, Parking(resources, intake))
         resources.pool.runners.connect { driver.perform($0) }

@@ -138,6 +138,14 @@ package struct PriorityDispatch {
         lanes[lane].add(entry)
     }
 
+    /// For messages that were first before, and keep their numbers.
+    mutating func prepend(_ entries: [Entry], lane: Int) {
+        lanes[lane].waiting.prepend(contentsOf: entries)
+        lanes[lane].count += entries.count
+        lanes[lane].announced = 0
+        waitingCount += entries.count
+    }
+
     /// Takes back the turn of a line whose messages have left the memory. False if it has its slot already.
     mutating func removeTurn(of key: LineKey) -> Bool {
         guard lanes[key.lane].removeTurn(of: key) else { return false }

@@ -38,6 +38,8 @@ extension Scheduler {
 
         /// The lanes are those in which a message may have needs now.
         case rulesChanged(lanes: Set<Int>)
+        /// The messages in a partition's lines are to pass the gates again.
+        case reconsider(lane: Int)
         case laneOpened(Int)
         case deadline
     }

@@ -38,6 +38,25 @@ extension Scheduler {
         return removed.sorted { ($0.lane, $0.entry.number) < ($1.lane, $1.entry.number) }
     }
 
+    /// The first message of each line that holds up a partition.
+    var partitionHeads: [(entry: Entry, lane: Int)] {
+        let held = lines.values.filter { facts(of: $0.key.lane).isOrdered }.sorted { $0.number < $1.number }
+        return held.compactMap { line in line.held.first.map { ($0, line.key.lane) } }
+    }
+
+    /// Takes a partition's messages out of their lines, and makes them its first ones.
+    mutating func returnHeld(lane: Int) {
+        var entries: [Entry] = []
+        for key in keys(in: lane) {
+            var line = take(key)
+            entries += exchange(&line.held, with: [])
+            line.retryAt = now
+            settle(line)
+        }
+        for index in entries.indices { entries[index].needs = nil }
+        dispatch.prepend(entries.sorted { $0.number < $1.number }, lane: lane)
+    }
+
     /// Takes the newest messages out of each line that waits in the lane's window.
     mutating func removeFromWindow(lane: Int, keeping part: Double) -> [Entry] {
         var removed: [Entry] = []

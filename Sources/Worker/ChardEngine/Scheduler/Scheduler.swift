@@ -90,6 +90,7 @@ struct Scheduler {
         case .parkingFailed(let key, let entries): keepInMemory(entries, key)
         case .emptied(let fetch): emptied(fetch, isShared: true)
         case .rulesChanged(let lanes): changeRules(of: lanes)
+        case .reconsider(let lane): returnHeld(lane: lane)
         case .laneOpened(let lane): openLane(lane)
         case .deadline: passDeadlines()
         }

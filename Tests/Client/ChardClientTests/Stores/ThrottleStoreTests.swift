@@ -78,6 +78,18 @@ struct ThrottleStoreTests {
         }
     }
 
+    @Test(arguments: StoreUnderTest.available) func aTaskHasAListOfItsPauses(kind: StoreUnderTest) async throws {
+        try await kind.use { (store, _, name) async throws in
+            let scopes = [KeyedLine.Scope(name: name, key: "a=1,b=2"), KeyedLine.delay(ofTask: "x\ty")]
+            for scope in scopes {
+                for seconds in [600, 0] { try await store.notePause(of: scope, by: name, for: .seconds(seconds)) }
+            }
+            try await store.notePause(of: .init(name: name, key: "a=over"), by: name, for: .zero)
+            #expect(Set(try await store.pausedScopes(by: name)) == Set(scopes))
+            #expect(try await store.pausedScopes(by: name + "-other") == [])
+        }
+    }
+
     @Test func aKeyedLineSurvivesItsText() {
         var line = KeyedLine()
         line.fair = "x=+"

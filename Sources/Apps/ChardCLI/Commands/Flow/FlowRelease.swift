@@ -8,7 +8,7 @@ struct FlowRelease: AsyncParsableCommand {
         abstract: "Release the claims of a unique task, so that its next duplicate runs.",
         discussion: """
             The task that holds a claim is not stopped. `chard flow` lists the claims. With a task name, it also ends the \
-            pauses that Throttled has set for its parked tasks.
+            pauses that Throttled has set for that task.
             """
     )
 
