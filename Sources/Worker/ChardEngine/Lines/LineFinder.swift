@@ -21,6 +21,8 @@ final class LineFinder: EngineComponent {
 
     /// A worker that has this many turns waiting needs no more.
     private static let page = 1000
+    /// For this long after a sign of work, other workers may be about to park tasks.
+    private static let busyTime = Duration.seconds(5)
 
     let resources: EngineResources
     private let lines: WaitingLines
@@ -45,10 +47,11 @@ final class LineFinder: EngineComponent {
         if looks.isMultiple(of: 3) { try await refreshListing() }
     }
 
-    /// For a lane that starts to consume. Lines may have formed since the last look.
+    /// For a lane that starts to consume. Lines may have formed since the last look, or be about to.
     func lookSoon(at lane: Lane) {
         guard lane.hasFlowRules || lane.hasRateLimits else { return }
         let isDue = state.withLock { state in
+            state.busyUntil = clock.now.advanced(by: Self.busyTime)
             guard clock.now >= state.nextEarlyLook else { return false }
             (state.nextLook, state.nextEarlyLook) = (clock.now, clock.now.advanced(by: .seconds(1)))
             return true
@@ -96,7 +99,7 @@ final class LineFinder: EngineComponent {
         let starts = loads.reduce(0) { $0 + $1.starts }
         return state.withLock { state in
             if exchange(&state.starts, with: starts) != starts || loads.contains(where: { $0.running > 0 }) {
-                state.busyUntil = clock.now.advanced(by: .seconds(5))
+                state.busyUntil = clock.now.advanced(by: Self.busyTime)
             }
             return clock.now < state.busyUntil
         }
