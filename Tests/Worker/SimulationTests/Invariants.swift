@@ -93,9 +93,11 @@ struct Invariants {
     }
 
     /// The order of a settlement: a message is acknowledged only when the broker has its retry.
-    func ofAcknowledgement(of entry: MemoryQueues.Entry, by worker: Int) -> [String] {
+    func ofAcknowledgement(of entry: MemoryQueues.Entry, _ tag: UInt64, by worker: Int) -> [String] {
         let attempt = Ledger.Attempt(entry.message)
-        guard ledger.retrying[attempt] == worker, scenario.focus == .flow, ledger.revoked.isEmpty, !redelivers,
+        // An earlier delivery of the attempt is acknowledged because it was moved.
+        guard let retrying = ledger.retrying[attempt], retrying == (worker, tag) else { return [] }
+        guard scenario.focus == .flow, ledger.revoked.isEmpty, !redelivers,
             let call = scenario.calls.first(where: { $0.id == attempt.id }), !scenario.rules[call.kind].isAtMostOnce,
             !scenario.rules[call.kind].isLeased,
             ledger.published[Ledger.Attempt(id: attempt.id, retries: attempt.retries + 1)] == nil
@@ -176,7 +178,10 @@ struct Invariants {
             // As in Celery, the tasks after a revoked one stay pending.
             if submission.single == nil, isCancelled { return nil }
             guard submission.single?.ignoresResult == true else { return "has no result" }
-            return isCancelled || relatives.contains { hasRun($0, for: call, submission) } ? nil : "never ran"
+            // A duplicate shares the fate of a task that is lost with its worker.
+            let followsLostTask = mayBeLost && relatives.count > 1 && submission.single != nil
+            return isCancelled || followsLostTask || relatives.contains { hasRun($0, for: call, submission) }
+                ? nil : "never ran"
         }
         let value = try? JSONParser.parse(document.result)
         let exception = value.flatMap(ExceptionRecord.init)

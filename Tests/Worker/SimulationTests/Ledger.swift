@@ -45,8 +45,8 @@ final class Ledger: Sendable {
         /// Tasks that a crashed worker had acknowledged early.
         var lost: Set<Int> = []
         var purges: [(end: Double, isComplete: Bool)] = []
-        /// The attempts of Swift tasks that have asked for a retry, with their workers.
-        var retrying: [Attempt: Int] = [:]
+        /// The attempts of Swift tasks that have asked for a retry, with their deliveries.
+        var retrying: [Attempt: (worker: Int, tag: UInt64)] = [:]
         /// How often workers have published each attempt.
         var published: [Attempt: Int] = [:]
         var problems: [String] = []

@@ -44,7 +44,7 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
     /// Called when the worker breaks the broker's protocol.
     var onProblem: (String) -> Void = { _ in }
     /// Called when the worker sends a message's acknowledgement.
-    var onAcknowledge: (MemoryQueues.Entry) -> Void = { _ in }
+    var onAcknowledge: (MemoryQueues.Entry, _ tag: UInt64) -> Void = { _, _ in }
     private var unacknowledged: [Tag: MemoryQueues.Entry] = [:]
     private var sources: [Tag: (consumer: Int?, origin: BrokerDelivery.Origin)] = [:]
     private var lastTags: [UInt16: UInt64] = [:]
@@ -126,7 +126,9 @@ final class SimulatedConnection: BrokerConnection, ConfirmingConnection {
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
         let tag = Tag(channel: channel, number: tag)
         let rejected = frames.compactMap { if case .reject(let tag, _) = $0 { tag } else { nil } }
-        for one in covered(by: tag, multiple) where !rejected.contains(one) { unacknowledged[one].map(onAcknowledge) }
+        for one in covered(by: tag, multiple) where !rejected.contains(one) {
+            if let entry = unacknowledged[one] { onAcknowledge(entry, one.number) }
+        }
         frames.append(.acknowledge(tag, multiple: multiple))
     }
 

@@ -41,7 +41,8 @@ final class SimulatedWorker {
             case .value(let number): return number
             case .failure(let exception): throw exception
             case .retry(let delay):
-                ledger.update { $0.retrying[Ledger.Attempt(id: context.id, retries: context.retries)] = number }
+                let attempt = Ledger.Attempt(id: context.id, retries: context.retries)
+                ledger.update { $0.retrying[attempt] = (number, context.run.delivery.frame.deliveryTag) }
                 throw context.retry(after: delay)
             case .replace(let call): throw TaskReplaced(signature: try call.signature)
             case .requeue: throw TaskRejected("not now", requeue: true)
@@ -72,8 +73,8 @@ final class SimulatedWorker {
         acknowledgements = engine.makeAcknowledgements()
         consumers = engine.makeConsumers(acknowledgements)
         connection.onProblem = { problem in ledger.update { $0.problems.append(problem) } }
-        connection.onAcknowledge = { entry in
-            let problems = Invariants(world.scenario, ledger.current).ofAcknowledgement(of: entry, by: number)
+        connection.onAcknowledge = { entry, tag in
+            let problems = Invariants(world.scenario, ledger.current).ofAcknowledgement(of: entry, tag, by: number)
             ledger.update { $0.problems += problems }
         }
         engine.revoke(ledger.current.revoked.sorted().map { world.scenario.calls[$0].id }, terminate: false)
