@@ -24,9 +24,10 @@ struct SimulationTests {
         #expect(failures.isEmpty, "\(failures.count) histories failed:\n\(failures.prefix(20).joined(separator: "\n"))")
     }
 
-    /// In these, a throttled redelivery waits between its charge and its start. In 14658, tasks are parked right after a
-    /// worker has joined.
-    @Test(arguments: [5984, 14658, 15690, 29621]) func aRareHistoryKeepsTheGuarantees(seed: Int) async throws {
+    /// In these, a throttled task waits between its charge and its start, for its twin or its lease. In 14658, tasks are
+    /// parked right after a worker has joined.
+    @Test(arguments: [5984, 14658, 15690, 29621, 47746])
+    func aRareHistoryKeepsTheGuarantees(seed: Int) async throws {
         #expect(try await VirtualClock.onThread { try History(seed: seed).play() } == [])
     }
 

@@ -7,16 +7,23 @@ struct ChargeGate: Gate {
     let classifier: Classifier
     let starts: StartCounter
 
-    func applies(to run: TaskRun) -> Bool { run.isRepeat && run.state.withLock { $0.permit?.budget != nil } }
+    func applies(to run: TaskRun) -> Bool { run.isRepeat && isCharged(run) }
 
     func check(_ run: TaskRun) async -> Verdict {
-        guard let needs = try? await classifier.needs(of: run).get(), let rules = run.holds?.rules,
-            var permit = run.state.withLock({ $0.permit.take() })
-        else { return .pass }
-        let refusal = await permits.charge(needs.cost, of: needs.line, rules, &permit)
-        run.state.withLock { [permit] in $0.permit = permit }
-        guard let refusal else { return .pass }
+        guard let (needs, refusal) = await renew(run) else { return .pass }
         await starts.uncount(run)
         return run.state.withLock(\.isSettled) ? .abandon : .wait(.inLine(needs, refusal))
+    }
+
+    func isCharged(_ run: TaskRun) -> Bool { run.state.withLock { $0.permit?.budget != nil } }
+
+    /// Nil if the run has a fresh charge now.
+    func renew(_ run: TaskRun) async -> (Needs, Scheduler.Refusal)? {
+        guard let needs = try? await classifier.needs(of: run).get(), let rules = run.holds?.rules,
+            var permit = run.state.withLock({ $0.permit.take() })
+        else { return nil }
+        let refusal = await permits.charge(needs.cost, of: needs.line, rules, &permit)
+        run.state.withLock { [permit] in $0.permit = permit }
+        return refusal.map { (needs, $0) }
     }
 }

@@ -56,6 +56,11 @@ final class Gates: Sendable {
                 attempt, admission, lastAttempt, server, pause, ThrottledGate(flow: state), debounce,
                 unique, LineGate(lines: flow.lines, classifier: flow.classifier), CrashWatchGate(flow: state),
             ]
+        let charges = ChargeGate(
+            permits: flow.lines.permits,
+            classifier: flow.classifier,
+            starts: StartCounter(context: services.context)
+        )
         start = [
             token,
             RedeliveryGate(
@@ -64,13 +69,9 @@ final class Gates: Sendable {
                 workflow: services.workflow,
                 lastAttempt: lastAttempt
             ),
-            ChargeGate(
-                permits: flow.lines.permits,
-                classifier: flow.classifier,
-                starts: StartCounter(context: services.context)
-            ),
+            charges,
             // Last, because it acknowledges the message.
-            LeaseGate(leases: leases),
+            LeaseGate(leases: leases, charges: charges),
         ]
     }
 

@@ -28,8 +28,10 @@ package final class TaskLeases: EngineComponent {
     }
 
     /// Takes the lease of a run, and answers the broker once the message is safe in Redis.
-    func take(_ hold: LeaseHold, _ run: TaskRun) async -> Verdict {
-        guard let leases = store, let taking = await taking(of: hold, run, leases) else { return .abandon }
+    ///
+    /// - Parameter mayRetry: Called before each attempt but the first. False skips that attempt.
+    func take(_ hold: LeaseHold, _ run: TaskRun, mayRetry: () async -> Bool) async -> Verdict {
+        guard let leases = store, let taking = await taking(of: hold, run, leases, mayRetry) else { return .abandon }
         switch taking {
         case .taken(let fence, let starts, let isIDReused):
             run.state.withLock { $0.isIDReused = isIDReused }
@@ -87,7 +89,12 @@ package final class TaskLeases: EngineComponent {
     }
 
     /// Asks Redis for the lease until it answers; nil when the message is no longer ours.
-    private func taking(of hold: LeaseHold, _ run: TaskRun, _ leases: any LeaseLedger) async -> Lease.Acquisition? {
+    private func taking(
+        of hold: LeaseHold,
+        _ run: TaskRun,
+        _ leases: any LeaseLedger,
+        _ mayRetry: () async -> Bool
+    ) async -> Lease.Acquisition? {
         var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             do {
@@ -102,11 +109,13 @@ package final class TaskLeases: EngineComponent {
                     "acquiring the lease of \(run.message.label): \(error); trying again"
                 )
             }
-            if broker.isDraining.load(ordering: .relaxed) {
-                broker.giveBack(run.delivery)
-                return nil
-            }
-            await delays.sleep(clock)
+            repeat {
+                if broker.isDraining.load(ordering: .relaxed) {
+                    broker.giveBack(run.delivery)
+                    return nil
+                }
+                await delays.sleep(clock)
+            } while run.delivery.isCurrent ? await !mayRetry() : false
         }
         return nil
     }
