@@ -13,6 +13,15 @@ def is_alive(pid):
         return False
 
 
+def has_ended(pid):
+    """For a process that restarts itself. Its main thread is a zombie too while another thread calls `exec`."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except OSError:
+        return True
+    return bool(re.search(r"^State:\s+Z", status, re.M) and re.search(r"^Threads:\s+1$", status, re.M))
+
+
 def is_stopped(pid):
     try:
         return bool(re.search(r"^State:\s+T", Path(f"/proc/{pid}/status").read_text(), re.M))

@@ -16,7 +16,7 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from ..proc import descendants, is_alive
+from ..proc import descendants, has_ended
 
 CELERY = str(Path(sys.executable).with_name("celery"))
 PRELOADED = """
@@ -39,7 +39,7 @@ class Launched:
 
     @property
     def running(self):
-        return is_alive(self.pid)
+        return not has_ended(self.pid)
 
     def signal(self, number):
         """The launcher reaps the process only after `close`, so its pid cannot belong to another."""
