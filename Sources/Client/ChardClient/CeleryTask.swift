@@ -4,7 +4,7 @@ public import CeleryProtocol
 ///
 /// The stored properties are the parameters, in order: a message's positional arguments fill them in that order, its
 /// keyword arguments by name, as Python binds a call. An optional property may be left out by the caller. Names on the
-/// wire are the property names; give `CodingKeys` where Python calls them otherwise.
+/// wire are the property names; for other names, set ``parameterStyle`` or give `CodingKeys`.
 ///
 /// A type that only conforms to `CeleryTask` can be sent; give it a body with `RunnableTask`, or register a closure for
 /// it.
@@ -16,10 +16,13 @@ public protocol CeleryTask: Codable, Sendable {
     static var name: String { get }
     /// How it is routed, retried and limited, unless `queues.yaml` or the sender says otherwise.
     static var options: TaskOptions { get }
+    /// How the names of its properties are written in messages. The default is `unchanged`.
+    static var parameterStyle: ParameterStyle { get }
 }
 
 extension CeleryTask {
     public static var options: TaskOptions { TaskOptions() }
+    public static var parameterStyle: ParameterStyle { .unchanged }
 }
 
 /// Thrown by a task whose message is to be given back: to the queue, or to the dead-letter queue.

@@ -28,6 +28,8 @@ public enum CeleryValue: Sendable, Hashable {
 /// A map that keeps the order of its keys, as Python's `dict` does.
 public typealias CeleryMap = OrderedDictionary<String, CeleryValue>
 
+extension CeleryValue: ExpressibleByStringInterpolation {}
+
 extension CeleryValue: ExpressibleByNilLiteral, ExpressibleByBooleanLiteral, ExpressibleByIntegerLiteral,
     ExpressibleByFloatLiteral, ExpressibleByStringLiteral, ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral
 {

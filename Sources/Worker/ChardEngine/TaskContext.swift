@@ -89,10 +89,7 @@ public struct TaskContext: Sendable {
         cause: (any Error)? = nil,
         maxRetries: Int? = nil
     ) throws -> TaskRetry {
-        guard case .map(let kwargs) = try CeleryEncoder().encode(task) else {
-            throw CeleryError.unencodable("task \(T.name) does not encode as keyword arguments")
-        }
-        return TaskRetry(delay: delay, cause: cause, maxRetries: maxRetries, arguments: kwargs)
+        TaskRetry(delay: delay, cause: cause, maxRetries: maxRetries, arguments: try T.keywords(of: task))
     }
 
     /// Sends a task as a child of this one: it carries this one's root and appears among its `children`.

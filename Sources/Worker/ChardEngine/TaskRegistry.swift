@@ -74,7 +74,7 @@ package final class RegisteredTask: Sendable {
 
     /// With the name, the options and the parameters of a type.
     private convenience init<T: CeleryTask>(of type: T.Type, body: @escaping Body) {
-        let names = ParameterNames.of(T.self)
+        let names = ParameterNames.of(T.self, style: T.parameterStyle)
         self.init(
             name: T.name,
             type: type,
@@ -88,7 +88,7 @@ package final class RegisteredTask: Sendable {
     /// One that runs itself: a closure less between it and its worker.
     convenience init<T: RunnableTask>(runnable type: T.Type) where T.Output: Encodable {
         self.init(of: type) { context in
-            let task = try ArgumentsDecoder.decode(T.self, from: context.arguments, taskName: T.name)
+            let task = try T.bind(context.arguments)
             return try CeleryEncoder().json(try await task.run(context))
         }
     }
@@ -104,7 +104,7 @@ package final class RegisteredTask: Sendable {
         run: @escaping @Sendable (T, TaskContext) async throws -> Value
     ) {
         self.init(of: type) { context in
-            let task = try ArgumentsDecoder.decode(T.self, from: context.arguments, taskName: T.name)
+            let task = try T.bind(context.arguments)
             return try CeleryEncoder().json(try await run(task, context))
         }
     }
@@ -113,7 +113,7 @@ package final class RegisteredTask: Sendable {
     where T.Output == Void {
         let null = [UInt8]("null".utf8)
         self.init(of: type) { context in
-            let task = try ArgumentsDecoder.decode(T.self, from: context.arguments, taskName: T.name)
+            let task = try T.bind(context.arguments)
             try await run(task, context)
             return null
         }

@@ -24,6 +24,6 @@ public struct SentTask: Sendable {
     ///
     /// - Throws: `ArgumentError` when they are not those of a `Task`.
     public func task<Task: CeleryTask>(as type: Task.Type = Task.self) throws -> Task {
-        try ArgumentsDecoder.decode(type, from: message.body, taskName: name)
+        try ArgumentsDecoder.decode(type, from: message.body, taskName: name, style: Task.parameterStyle)
     }
 }

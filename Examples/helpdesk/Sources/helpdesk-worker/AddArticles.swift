@@ -3,14 +3,10 @@ import ChardAI
 /// Stores or replaces articles, and makes them searchable.
 struct AddArticles: RunnableTask {
     static let name = "data.processing.add_articles"
+    static let parameterStyle = ParameterStyle.snakeCase
 
     var tenantID: Int
     var articles: [Article]
-
-    enum CodingKeys: String, CodingKey {
-        case tenantID = "tenant_id"
-        case articles
-    }
 
     func run(_ context: TaskContext) async throws -> Int {
         let tenant = context.tenant(tenantID)

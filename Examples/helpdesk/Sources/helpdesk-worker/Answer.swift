@@ -3,15 +3,11 @@ import ChardAI
 /// Has a model answer a question from the three nearest articles.
 struct Answer: RunnableTask {
     static let name = "ai.inference.answer"
+    static let parameterStyle = ParameterStyle.snakeCase
 
     var tenantID: Int
     var question: String
     var model: String
-
-    enum CodingKeys: String, CodingKey {
-        case tenantID = "tenant_id"
-        case question, model
-    }
 
     struct Reply: Codable {
         var text: String

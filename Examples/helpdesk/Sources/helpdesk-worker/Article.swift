@@ -9,7 +9,7 @@ struct Article: Codable, Equatable {
     var text: String
 
     var key: String { Self.prefix + id }
-    var document: Tenant.Document { Tenant.Document(id: id, text: text, metadata: ["title": .string(title)]) }
+    var document: Tenant.Document { Tenant.Document(id: id, text: text, metadata: ["title": title]) }
 }
 
 extension Tenant {

@@ -5,16 +5,11 @@ import ChardAI
 /// If indexing fails, the task starts again. Its transaction has committed by then, so it only returns its result.
 struct EditArticle: RunnableTask {
     static let name = "data.processing.edit_article"
+    static let parameterStyle = ParameterStyle.snakeCase
 
     var tenantID: Int
     var articleID: String
     var paragraph: String
-
-    enum CodingKeys: String, CodingKey {
-        case tenantID = "tenant_id"
-        case articleID = "article_id"
-        case paragraph
-    }
 
     func run(_ context: TaskContext) async throws -> String {
         let tenant = context.tenant(tenantID)

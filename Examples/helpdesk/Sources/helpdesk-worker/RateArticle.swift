@@ -3,16 +3,11 @@ import ChardAI
 /// Stores a reader's rating in the table of migrations/001_ratings.sql, and returns the article's ratings so far.
 struct RateArticle: RunnableTask {
     static let name = "data.processing.rate_article"
+    static let parameterStyle = ParameterStyle.snakeCase
 
     var tenantID: Int
     var articleID: String
     var stars: Int
-
-    enum CodingKeys: String, CodingKey {
-        case tenantID = "tenant_id"
-        case articleID = "article_id"
-        case stars
-    }
 
     struct Ratings: Codable, Equatable {
         var count: Int

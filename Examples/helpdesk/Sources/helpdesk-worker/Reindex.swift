@@ -5,12 +5,9 @@ import ChardAI
 /// After a crash, it resumes behind its last page.
 struct Reindex: RunnableTask {
     static let name = "ai.training.reindex"
+    static let parameterStyle = ParameterStyle.snakeCase
 
     var tenantID: Int
-
-    enum CodingKeys: String, CodingKey {
-        case tenantID = "tenant_id"
-    }
 
     struct Position: Codable {
         var lastKey: String?

@@ -6,14 +6,7 @@ extension CeleryTask {
     /// The task with these arguments, by their names.
     ///
     /// - Throws: what its encoding throws.
-    public var s: Signature {
-        get throws {
-            guard case .map(let kwargs) = try CeleryEncoder().encode(self) else {
-                throw CeleryError.unencodable("task \(Self.name) does not encode as keyword arguments")
-            }
-            return Self.signature([], kwargs)
-        }
-    }
+    public var s: Signature { get throws { Self.signature([], try Self.keywords(of: self)) } }
 
     /// The same, immutable: it ignores the result of the task before it.
     public var si: Signature { get throws { try s.immutable } }
@@ -24,6 +17,16 @@ extension CeleryTask {
     /// The task with positional arguments that ignores the result of the task before it.
     public static func si(_ args: CeleryValue...) -> Signature { signature(args, [:]).immutable }
 
+    /// The task with Swift values as its positional arguments.
+    @_disfavoredOverload
+    public static func s(_ args: any CeleryValueConvertible...) -> Signature { signature(args.map(\.celeryValue), [:]) }
+
+    /// The task with Swift values as its positional arguments. It ignores the result of the task before it.
+    @_disfavoredOverload
+    public static func si(_ args: any CeleryValueConvertible...) -> Signature {
+        signature(args.map(\.celeryValue), [:]).immutable
+    }
+
     /// One message that runs the task for each item, one after the other, and answers the list of results.
     public static func map(_ items: [CeleryValue]) -> Signature { .map(s(), items) }
 
@@ -33,7 +36,7 @@ extension CeleryTask {
     /// A group of `starmap`s of at most `size` calls each.
     public static func chunks(_ items: [[CeleryValue]], of size: Int) -> Signature { .chunks(s(), items, of: size) }
 
-    private static func signature(_ args: [CeleryValue], _ kwargs: CeleryMap) -> Signature {
+    static func signature(_ args: [CeleryValue], _ kwargs: CeleryMap) -> Signature {
         var signature = Signature(name, args: args, kwargs: kwargs)
         if let queue = options.queue { signature.options["queue"] = .string(queue) }
         if let ignore = options.ignoreResult { signature.options["ignore_result"] = .bool(ignore) }

@@ -24,31 +24,34 @@ final class ArgumentBinding {
     let kwargs: CeleryMap
     /// Whether missing and unfit values are replaced, so that all parameters become known.
     let isProbe: Bool
+    private let naming: ParameterStyle
     private(set) var parameters: [Parameter] = []
     private var positions: [String: Int] = [:]
     private(set) var style = Style.none
     /// How many elements the type has read, when it reads a list one by one.
     var elementsRead: Int?
 
-    init(args: [CeleryValue], kwargs: CeleryMap, isProbe: Bool) {
+    init(args: [CeleryValue], kwargs: CeleryMap, isProbe: Bool, naming: ParameterStyle) {
         self.args = args
         self.kwargs = kwargs
         self.isProbe = isProbe
+        self.naming = naming
     }
 
     static func decode<T: Decodable>(
         _ type: T.Type,
         _ args: [CeleryValue],
         _ kwargs: CeleryMap,
-        _ taskName: String
+        _ taskName: String,
+        _ naming: ParameterStyle = .unchanged
     ) throws -> T {
         let function = taskName.split(separator: ".").last.map(String.init) ?? taskName
-        let binding = ArgumentBinding(args: args, kwargs: kwargs, isProbe: false)
+        let binding = ArgumentBinding(args: args, kwargs: kwargs, isProbe: false, naming: naming)
         let value: T
         do {
             value = try ArgumentDecoding(binding: binding).decode(type)
         } catch {
-            let probe = ArgumentBinding(args: args, kwargs: kwargs, isProbe: true)
+            let probe = ArgumentBinding(args: args, kwargs: kwargs, isProbe: true, naming: naming)
             let isComplete = (try? ArgumentDecoding(binding: probe).decode(type)) != nil
             if let reason = probe.reason(isComplete: isComplete) {
                 throw ArgumentError(function: function, reason: reason)
@@ -65,7 +68,8 @@ final class ArgumentBinding {
     }
 
     /// The argument of a parameter; one asked for the first time takes the next position.
-    func argument(_ name: String, isOptional: Bool) -> CeleryValue? {
+    func argument(_ property: String, isOptional: Bool) -> CeleryValue? {
+        let name = naming.parameter(property)
         let position: Int
         if let known = positions[name] {
             position = known

@@ -21,17 +21,27 @@ public enum ArgumentsDecoder {
         taskName: String,
         limits: DecodingLimits = .init()
     ) throws -> T {
+        try decode(type, from: body, taskName: taskName, style: .unchanged, limits: limits)
+    }
+
+    package static func decode<T: Decodable>(
+        _ type: T.Type,
+        from body: TaskBody,
+        taskName: String,
+        style: ParameterStyle,
+        limits: DecodingLimits = .init()
+    ) throws -> T {
         let limits = limits.exact
         switch body {
         case .json(let bytes, let args, let kwargs, _):
             do {
-                return try JSONArguments.decode(type, bytes, args, kwargs, limits)
+                return try JSONArguments.decode(type, bytes, args, kwargs, limits, style)
             } catch {
                 let (args, kwargs) = try parse(bytes, args, kwargs, limits)
-                return try ArgumentBinding.decode(type, args, kwargs, taskName)
+                return try ArgumentBinding.decode(type, args, kwargs, taskName, style)
             }
         case .values(let args, let kwargs, _):
-            return try ArgumentBinding.decode(type, args, kwargs, taskName)
+            return try ArgumentBinding.decode(type, args, kwargs, taskName, style)
         }
     }
 

@@ -50,11 +50,11 @@ enum Boxing {
         return nil
     }
 
-    private static func hex(_ uuid: UUID) -> String {
+    static func hex(_ uuid: UUID) -> String {
         uuid.uuidString.lowercased().replacing("-", with: "")
     }
 
-    private static func iso(_ date: Date, _ path: CodingPath) throws -> String {
+    static func iso(_ date: Date, _ path: CodingPath) throws -> String {
         let microseconds = (date.timeIntervalSince1970 * 1_000_000).rounded()
         guard microseconds.isFinite, (-62_135_596_800_000_000..<253_402_300_800_000_000).contains(microseconds) else {
             // Not an EncodingError, which would carry the date: Foundation traps when it prints one that is not finite.

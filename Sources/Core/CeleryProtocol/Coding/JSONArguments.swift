@@ -18,6 +18,7 @@ final class JSONArguments: JSONSource, Decoder {
     @exclusivity(unchecked) private var positionalCount = 0
     @exclusivity(unchecked) private var asked = 0
     @exclusivity(unchecked) private var keywordsUsed = 0
+    @exclusivity(unchecked) private var naming = ParameterStyle.unchanged
 
     var codingPath: [any CodingKey] { [] }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
@@ -28,9 +29,11 @@ final class JSONArguments: JSONSource, Decoder {
         _ bytes: [UInt8],
         _ args: Range<Int>,
         _ kwargs: Range<Int>,
-        _ limits: DecodingLimits
+        _ limits: DecodingLimits,
+        _ naming: ParameterStyle = .unchanged
     ) throws -> T {
         let arguments = JSONArguments(bytes, limits: limits)
+        arguments.naming = naming
         guard arguments.read(args: args, kwargs: kwargs) else { throw Miss() }
         let value = try T(from: arguments)
         guard arguments.isWhole else { throw Miss() }
@@ -98,7 +101,7 @@ final class JSONArguments: JSONSource, Decoder {
     }
 
     private func bindKeyword(_ name: String) {
-        let value = keywords?.value(name, in: bytes)
+        let value = keywords?.value(naming.parameter(name), in: bytes)
         slots.append(Slot(value: value ?? 0..<0, name: name))
         if value != nil { keywordsUsed &+= 1 }
     }

@@ -1,0 +1,22 @@
+import CeleryProtocol
+import OrderedCollections
+
+extension CeleryTask {
+    /// The properties of a value as this task's keyword arguments.
+    package static func keywords(of value: some Encodable) throws -> CeleryMap {
+        guard case .map(let properties) = try CeleryEncoder().encode(value) else {
+            throw CeleryError.unencodable("task \(name) does not encode as keyword arguments")
+        }
+        let style = parameterStyle
+        guard style != .unchanged else { return properties }
+        return try CeleryMap(properties.map { (style.parameter($0.key), $0.value) }) { _, _ in
+            throw CeleryError.unencodable("two properties of task \(name) have the same name in snake case; rename one")
+        }
+    }
+
+    /// Binds the arguments of a message.
+    @inline(__always)
+    package static func bind(_ arguments: TaskBody) throws -> Self {
+        try ArgumentsDecoder.decode(Self.self, from: arguments, taskName: name, style: parameterStyle)
+    }
+}
