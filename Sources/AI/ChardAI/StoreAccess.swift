@@ -21,7 +21,7 @@ package enum StoreAccess: Sendable {
             case .test(let stores): return try await body(stores)
             case .task(let context):
                 guard let stores = context.celery.taskStores else { throw Self.noStores }
-                return try await context.attempt(isIdempotent: false) { try await body(stores) }
+                return try await stores.perform(for: context) { try await body(stores) }
             }
         } catch {
             throw Self.publicError(error)

@@ -14,6 +14,17 @@ final class MemoryRows: RowStore {
 
     private let table = Mutex(Table())
 
+    var contents: [TableContents] {
+        table.withLock { table in
+            let appended = table.rows.map { TableContents(tenant: $0, table: TableContents.appended, count: $1.count) }
+            let keyed = table.keyed.map { tenant, keyed in
+                let keys = keyed.rows.keys.map { String(decoding: $0, as: UTF8.self) }
+                return TableContents(tenant: tenant, table: TableContents.keyed, count: keys.count, keys: keys)
+            }
+            return appended + keyed
+        }
+    }
+
     func prepare(_ rows: [NewTenantRow], tenant: Int) throws {
         guard tenant >= 0 else { throw TenantError.unknownTenant(tenant) }
         try NewTenantRow.check(rows)

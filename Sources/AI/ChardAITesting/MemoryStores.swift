@@ -8,17 +8,19 @@ struct MemoryStores: TaskStores {
     private static let dimension = 384
 
     private let model: @Sendable (String) async throws -> String
-    private let rows: any RowStore
-    private let collections = Vectors(
-        [MemoryVectorStore("memory")],
-        options: VectorsOptions(layout: VectorLayout(routing: .md5Modulo, stores: ["memory"], spread: [])),
-        coordination: nil,
-        logger: .errorsOnly
-    )
+    let rows: any RowStore
+    let vectorStore = MemoryVectorStore("memory")
+    private let collections: Vectors
 
     init(rows: any RowStore = MemoryRows(), model: @escaping @Sendable (String) async throws -> String) {
         self.rows = rows
         self.model = model
+        collections = Vectors(
+            [vectorStore],
+            options: VectorsOptions(layout: VectorLayout(routing: .md5Modulo, stores: ["memory"], spread: [])),
+            coordination: nil,
+            logger: .errorsOnly
+        )
     }
 
     func rows(for queue: String) -> any RowStore { rows }

@@ -10,7 +10,18 @@ public import ChardTesting
 ///
 /// Texts are embedded by their words, so a search finds the documents that share words with its text.
 public struct TestStores: Sendable {
-    fileprivate let memory: MemoryStores
+    /// What a test can make unavailable.
+    public enum Store: Sendable, Hashable, CaseIterable {
+        /// The PostgreSQL shards.
+        case rows
+        /// The vector stores.
+        case vectors
+        /// The model servers, which also embed texts.
+        case models
+    }
+
+    let memory: MemoryStores
+    let faults = StoreFaults()
 
     /// - Parameter model: Gives a model's response to a prompt. A conversation's prompt has one line for each message. The
     ///   default repeats the prompt.
@@ -42,6 +53,12 @@ public struct TestStores: Sendable {
 
     /// A tenant's data, to prepare or check it outside a task.
     public func tenant(_ id: Int) -> Tenant { Tenant(id: id, access: .test(memory)) }
+
+    /// Makes the calls of tasks fail as they do during an outage. The test can still use ``tenant(_:)``.
+    public func makeUnavailable(_ store: Store) { faults.set(store, isAvailable: false) }
+
+    /// Ends an outage. The tasks that wait for it can then run.
+    public func makeAvailable(_ store: Store) { faults.set(store, isAvailable: true) }
 }
 
 extension TestWorker {
@@ -53,6 +70,7 @@ extension TestWorker {
         register: (Celery) throws -> Void
     ) throws {
         try self.init(configuration, flowControl: flowControl, register: register)
-        celery.use(stores.memory)
+        celery.use(FaultyStores(stores: stores.memory, faults: stores.faults))
+        celery.use(stores.faults)
     }
 }

@@ -5,6 +5,9 @@ import Synchronization
 
 /// The stores and models behind tasks: a worker's servers, or their stand-ins in a unit test.
 package protocol TaskStores: Sendable {
+    /// Runs a call of a user's task to these stores.
+    func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value
+
     /// - Parameter queue: Each has connections of its own.
     func rows(for queue: String) throws -> any RowStore
 
@@ -16,6 +19,12 @@ package protocol TaskStores: Sendable {
     func embed(_ texts: [String], model: String?, owner: String) async throws -> [[Float]]
 
     func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion
+}
+
+extension TaskStores {
+    package func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value {
+        try await context.attempt(isIdempotent: false, call)
+    }
 }
 
 extension Celery {

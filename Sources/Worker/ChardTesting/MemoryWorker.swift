@@ -65,6 +65,14 @@ final class MemoryWorker: Sendable {
             }
     }
 
+    /// The server that the message waits for, while the test keeps it unavailable.
+    func missingServer(of entry: MemoryQueues.Entry) -> String? {
+        guard let server = entry.task?.awaitedServer, let outages = celery.awaitedServers as? any TestOutages else {
+            return nil
+        }
+        return outages.isUnavailable(server) ? server : nil
+    }
+
     /// Lets the time pass that the message has to wait, and delivers it.
     ///
     /// - Throws: `CeleryError` if two tasks have one name, `ExceptionRecord` if this one is not registered.

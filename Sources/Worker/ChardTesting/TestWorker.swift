@@ -60,6 +60,18 @@ public final class TestWorker: Sendable {
         try await value(of: try await celery.send(name, args: args, kwargs: kwargs, options).id)
     }
 
+    /// Runs a task by its name, with any `Encodable` values as its arguments.
+    @_disfavoredOverload
+    public func run(
+        _ name: String,
+        args: [Any] = [],
+        kwargs: [String: Any] = [:],
+        _ options: SendOptions = SendOptions()
+    ) async throws -> CeleryValue {
+        let args = try args.map(CeleryValue.init(converting:))
+        return try await run(name, args: args, kwargs: CeleryMap(converting: kwargs), options)
+    }
+
     /// Runs a chain, a group or a chord, and returns its value: of a group the list of its members'.
     ///
     /// - Throws: `TaskFailure`, as its sender sees it.
@@ -73,23 +85,33 @@ public final class TestWorker: Sendable {
     @discardableResult
     public func runWaiting() async throws -> [Attempt] {
         var attempts: [Attempt] = []
-        while let next = worker.waiting.min(by: { $0.due < $1.due }) {
+        while let next = worker.waiting.filter({ worker.missingServer(of: $0) == nil }).min(by: { $0.due < $1.due }) {
             let running = try RunningAttempt(next, worker)
             if await running.hasRun { attempts.append(try await running.end) }
         }
         return attempts
     }
 
-    private func value(of result: CanvasResult) async throws -> CeleryValue {
-        guard let children = result.children else {
-            return try await value(
-                of: result.id,
-                roots: Set(([result] + result.parents).flatMap { [$0.id] + $0.tasks.map(\.id) })
-            )
+    /// Runs the registered tasks that wait without a delay, and those that they send, with their retries.
+    ///
+    /// - Throws: `TaskFailure` for the first that fails.
+    package func runFollowingTasks() async throws {
+        while let next = waiting.first(where: { $0.delay == .zero && celery.knows($0.name) }) {
+            _ = try await value(of: next.id, roots: [next.message.rootID ?? next.id])
         }
+    }
+
+    /// - Parameter outer: The tasks before the group that the result is a member of.
+    func value(of result: CanvasResult, after outer: Set<String> = []) async throws -> CeleryValue {
+        let roots = outer.union(Self.tasks(leadingTo: result))
+        guard let children = result.children else { return try await value(of: result.id, roots: roots) }
         var values: [CeleryValue] = []
-        for child in children { values.append(try await value(of: child)) }
+        for child in children { values.append(try await value(of: child, after: roots)) }
         return .array(values)
+    }
+
+    private static func tasks(leadingTo result: CanvasResult) -> [String] {
+        ([result] + result.parents).flatMap { [$0.id] + ($0.children ?? []).flatMap(tasks(leadingTo:)) }
     }
 
     private func value(of id: String) async throws -> CeleryValue { try await value(of: id, roots: [id]) }
@@ -98,6 +120,13 @@ public final class TestWorker: Sendable {
     private func value(of id: String, roots: Set<String>) async throws -> CeleryValue {
         var failure: TaskFailure?
         while let next = worker.next(leadingTo: id, roots: roots) {
+            if let server = worker.missingServer(of: next) {
+                let cause = ExceptionRecord.builtin(
+                    "ConnectionError",
+                    "the task waits for \(server) to become available"
+                )
+                throw TaskFailure(id: next.task?.id ?? id, state: .retry, exception: cause)
+            }
             let attempt = try await RunningAttempt(next, worker).end
             switch attempt.ending {
             case .succeeded(let value) where attempt.id == id: return value

@@ -36,6 +36,15 @@ struct HelpdeskTests {
         #expect(try await stores.tenant(7).articles.search("pay by card", limit: 1).map(\.id) == ["invoice"])
     }
 
+    @Test func aRetriedEditAddsItsParagraphOnce() async throws {
+        let edit = EditArticle(tenantID: 7, articleID: "invoice", paragraph: "Pay by card.")
+        try await TestStores.checkRetries(of: edit, register: HelpdeskWorker.register) { stores in
+            for article in articles { try await stores.tenant(7).put(article, key: article.key) }
+        } comparing: { stores in
+            try await stores.tenant(7).get(Article.self, key: "article/invoice")
+        }
+    }
+
     /// For example postgres://postgres@localhost/postgres.
     static let postgres = ProcessInfo.processInfo.environment["CHARD_TEST_POSTGRES_1"]
 

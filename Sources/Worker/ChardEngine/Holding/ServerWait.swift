@@ -29,7 +29,7 @@ extension TaskMessage {
     fileprivate var waits: Int { retries > 0 ? min(max(header(Self.waitsHeader)?.intValue ?? 0, 0), retries) : 0 }
 
     var countedRetries: Int { retries - waits }
-    var awaitedServer: String? { retries > 0 ? header(Self.serverHeader)?.stringValue : nil }
+    package var awaitedServer: String? { retries > 0 ? header(Self.serverHeader)?.stringValue : nil }
 }
 
 extension TaskRun {

@@ -1,0 +1,34 @@
+import ChardAI
+import ChardAIClients
+import ChardBuiltinTasks
+import ChardTenantStore
+
+/// The stores as a test's tasks see them. The test itself uses them without faults.
+struct FaultyStores: TaskStores {
+    let stores: MemoryStores
+    let faults: StoreFaults
+
+    func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value {
+        try await faults.perform(for: context) { try await stores.perform(for: context, call) }
+    }
+
+    func rows(for queue: String) throws -> any RowStore {
+        try faults.require(.rows)
+        return stores.rows(for: queue)
+    }
+
+    func vectors() throws -> Vectors {
+        try faults.require(.vectors)
+        return stores.vectors()
+    }
+
+    func embed(_ texts: [String], model: String?, owner: String) throws -> [[Float]] {
+        try faults.require(.models)
+        return try stores.embed(texts, model: model, owner: owner)
+    }
+
+    func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion {
+        try faults.require(.models)
+        return try await stores.complete(request, owner: owner)
+    }
+}

@@ -1,0 +1,62 @@
+public import ChardAI
+
+extension TestStores {
+    /// Checks that a task is safe to retry.
+    ///
+    /// It runs the task on new stores again and again, interrupts it after each of its store calls in turn, and retries
+    /// it. The registered tasks that it sends without a delay run too. The numbers of rows and documents, and their keys
+    /// and IDs, must be those of an undisturbed run. Keys and IDs that differ between undisturbed runs are only counted.
+    ///
+    /// - Parameters:
+    ///   - task: It must succeed when undisturbed.
+    ///   - configuration: The settings, as for a `TestWorker`.
+    ///   - postgres: For tasks that use SQL, a server as in ``withPostgres(_:migrations:model:_:)``.
+    ///   - migrations: The folder of your SQL files.
+    ///   - model: As in ``init(model:)``.
+    ///   - register: Registers the tasks.
+    ///   - setUp: Fills the new stores of each run.
+    ///   - comparing: Reads more from the stores after each run, such as a balance. It must be equal in all runs.
+    /// - Throws: ``RetryCheckFailure``, or the error of an undisturbed run.
+    public nonisolated(nonsending) static func checkRetries<Extra: Equatable>(
+        of task: some CeleryTask,
+        configuration: WorkerConfiguration = WorkerConfiguration(),
+        postgres: String? = nil,
+        migrations: String? = nil,
+        model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 },
+        register: @escaping (Celery) throws -> Void,
+        setUp: @escaping (TestStores) async throws -> Void = { _ in },
+        comparing: @escaping (TestStores) async throws -> Extra = { (_: TestStores) in true }
+    ) async throws {
+        try await RetryCheck(
+            configuration: configuration,
+            postgres: postgres,
+            migrations: migrations,
+            model: model,
+            register: register,
+            setUp: setUp,
+            extra: comparing
+        ).check(task.s)
+    }
+
+    /// Checks that every task of a workflow is safe to retry. The parameters are those for a single task.
+    public nonisolated(nonsending) static func checkRetries<Output, Extra: Equatable>(
+        of workflow: Workflow<Void, Output>,
+        configuration: WorkerConfiguration = WorkerConfiguration(),
+        postgres: String? = nil,
+        migrations: String? = nil,
+        model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 },
+        register: @escaping (Celery) throws -> Void,
+        setUp: @escaping (TestStores) async throws -> Void = { _ in },
+        comparing: @escaping (TestStores) async throws -> Extra = { (_: TestStores) in true }
+    ) async throws {
+        try await RetryCheck(
+            configuration: configuration,
+            postgres: postgres,
+            migrations: migrations,
+            model: model,
+            register: register,
+            setUp: setUp,
+            extra: comparing
+        ).check(workflow.signature)
+    }
+}
