@@ -8,6 +8,7 @@ let libraries: [(repository: String, version: Version, modules: String)] = [
     ("apple/swift-distributed-tracing", "1.7.3", "Instrumentation Tracing"),
     ("apple/swift-http-types", "1.8.0", "HTTPTypes"),
     ("apple/swift-log", "1.16.2", "Logging"),
+    ("apple/swift-metrics", "2.13.0", "CoreMetrics Metrics MetricsTestKit"),
     ("apple/swift-nio", "2.101.2", "NIOCore NIOEmbedded NIOHTTP1 NIOPosix"),
     ("apple/swift-nio-extras", "1.35.2", "NIOHTTPTypes"),
     ("groue/GRDB.swift", "7.10.0", "GRDB"),
@@ -30,16 +31,16 @@ let sources: Layers = [
         CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardBroker ChardCompression ChardConsul ChardCrypto
         ChardDeadLetters ChardDurableProcesses ChardHistory ChardHTTP ChardIO ChardMonitorModel ChardNIOTLS
         ChardPostgres ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardRedisBroker ChardServices ChardStores
-        ChardWeb ProcessEngine HTTPTypes Hummingbird Logging Mustache NIOCore NIOHTTP1 OrderedCollections
-        ServiceLifecycle
+        ChardWeb ProcessEngine HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOHTTP1 NIOHTTPTypes
+        OrderedCollections ServiceLifecycle
         """,
         "ChardCLI": """
-        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardBuiltinTasks ChardChildProcesses
-        ChardCommit ChardConsul ChardCrypto ChardDeadLetters ChardDependencyChecks ChardDurableProcesses ChardGateway
-        ChardHistory ChardHTTP ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS ChardOutbox ChardPostgres
-        ChardPython ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardReencryption ChardSecurityAudit ChardServices
-        ChardSettingsSchema ChardSharding ChardState ChardStores ChardTenantStore Cluster ProcessEngine ArgumentParser
-        Logging OrderedCollections ServiceLifecycle UnixSignals
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAutoscaler ChardBuiltinTasks
+        ChardChildProcesses ChardCommit ChardConsul ChardCrypto ChardDeadLetters ChardDependencyChecks
+        ChardDurableProcesses ChardGateway ChardHistory ChardHTTP ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS
+        ChardOutbox ChardPostgres ChardPython ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardReencryption
+        ChardSecurityAudit ChardServices ChardSettingsSchema ChardSharding ChardState ChardStores ChardTenantStore
+        Cluster ProcessEngine ArgumentParser Logging OrderedCollections ServiceLifecycle UnixSignals
         """,
         "ChardCommit": "CChardCommit",
         "ChardDependencyChecks": """
@@ -54,7 +55,7 @@ let sources: Layers = [
     "AI": [
         "ChardAI": """
         CeleryWorker ChardAIClients ChardBuiltinTasks ChardChildProcesses ChardHTTP ChardIO ChardTenantStore
-        ProcessEngine
+        ProcessEngine ServiceLifecycle
         """,
         "ChardAIClients": "CeleryProtocol ChardHTTP ChardIO OrderedCollections",
         "ChardAITesting": "ChardAI ChardAIClients ChardBuiltinTasks ChardTenantStore ChardTesting",
@@ -77,6 +78,10 @@ let sources: Layers = [
         "ChardAlerts": """
         CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardMail
         ChardMonitorModel ChardRabbitMQManagement ChardServices ChardWeb Logging OrderedCollections
+        """,
+        "ChardAutoscaler": """
+        CeleryProtocol CeleryWorker ChardAdmin ChardBroker ChardDocker ChardHTTP ChardIO ChardKubernetes Logging
+        OrderedCollections
         """,
         "ChardDeadLetters": """
         CeleryProtocol CeleryWorker ChardClient ChardCompression ChardCrypto ChardDurableProcesses ChardIO
@@ -102,8 +107,8 @@ let sources: Layers = [
         OrderedCollections
         """,
         "Cluster": """
-        CeleryProtocol CeleryWorker ChardAdmin ChardBroker ChardConsul ChardDocker ChardHTTP ChardIO ChardKubernetes
-        ChardNIOTLS ChardRedis ChardServices HTTPTypes Hummingbird Logging NIOCore NIOPosix OrderedCollections
+        CeleryWorker ChardConsul ChardHTTP ChardIO ChardNIOTLS ChardRedis ChardServices Logging NIOCore NIOHTTP1
+        NIOPosix
         """,
         "ProcessEngine": """
         CeleryProtocol CeleryWorker ChardCompression ChardCrypto ChardDurableProcesses ChardIO ChardPostgres
@@ -114,7 +119,7 @@ let sources: Layers = [
         "CeleryWorker": """
         CeleryProtocol ChardBeat ChardChildProcesses ChardConfig ChardEngine ChardIO ChardPython
         ChardRabbitMQManagement ChardRedis ChardServices ChardState ChardStores ChardTelemetry ArgumentParser
-        DequeModule Instrumentation Logging OrderedCollections ServiceLifecycle Tracing UnixSignals
+        CoreMetrics DequeModule Instrumentation Logging OrderedCollections ServiceLifecycle Tracing UnixSignals
         """,
         "ChardBeat": """
         CeleryProtocol ChardClient ChardConsul ChardCrypto ChardHTTP ChardIO ChardKubernetes ChardRedis ChardServices
@@ -122,7 +127,8 @@ let sources: Layers = [
         """,
         "ChardEngine": """
         CeleryProtocol ChardChildProcesses ChardClient ChardCompression ChardCrypto ChardHTTP ChardIO ChardPython
-        ChardRedis ChardServices ChardState ChardStores DequeModule HeapModule Logging OrderedCollections Tracing
+        ChardRedis ChardServices ChardState ChardStores CoreMetrics DequeModule HeapModule Logging OrderedCollections
+        Tracing
         """,
         "ChardMemory": "ChardClient ChardIO ChardState ChardStores OrderedCollections",
         "ChardPython": """
@@ -140,7 +146,7 @@ let sources: Layers = [
     "Client": [
         "ChardClient": """
         CeleryProtocol ChardBroker ChardCompression ChardCrypto ChardIO ChardRabbitMQ ChardRedis ChardRedisBroker
-        ChardState Logging OrderedCollections Tracing
+        ChardState Logging OrderedCollections ServiceLifecycle Tracing
         """,
         "ChardState": "ChardCompression ChardCrypto ChardIO ChardRedis Logging",
     ],
@@ -170,7 +176,7 @@ let sources: Layers = [
         "ChardIO": "CChardOpenSSL CChardReactor",
         "ChardKubernetes": "ChardHTTP ChardIO",
         "ChardMail": "CChardCurl ChardHTTP ChardIO",
-        "ChardNIOTLS": "ChardIO Hummingbird HummingbirdCore Logging NIOCore NIOHTTPTypes",
+        "ChardNIOTLS": "ChardIO Logging NIOCore",
         "ChardPostgres": "CChardLibpq ChardIO DequeModule Logging",
         "ChardRedis": "CChardHiredis CChardReactor ChardIO DequeModule",
         "ChardSystemCalls": "",
@@ -184,7 +190,7 @@ let tests: Layers = [
         CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAMQP ChardBroker ChardClient
         ChardCompression ChardConsul ChardDeadLetters ChardHistory ChardHTTP ChardIO ChardMemory ChardMonitorModel
         ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardTestServers ChardWeb GRDB
-        HTTPTypes Hummingbird Logging Mustache OrderedCollections
+        HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOEmbedded OrderedCollections
         """,
         "ChardCLITests": "ChardCLI ArgumentParser",
         "ChardGatewayTests": """
@@ -220,6 +226,10 @@ let tests: Layers = [
         "ChardAlertsTests": """
         CeleryProtocol ChardAlerts ChardMonitorModel ChardTestHistory OrderedCollections
         """,
+        "ChardAutoscalerTests": """
+        CeleryProtocol CeleryWorker ChardAutoscaler ChardBeat ChardBroker ChardDocker ChardHTTP ChardKubernetes
+        OrderedCollections
+        """,
         "ChardDeadLettersTests": """
         CeleryProtocol CeleryWorker ChardAMQP ChardClient ChardDeadLetters ChardMemory ChardMonitorModel ChardRabbitMQ
         ChardTestHistory OrderedCollections
@@ -236,8 +246,7 @@ let tests: Layers = [
         "ChardSecurityAuditTests": "CeleryWorker ChardAdmin ChardSecurityAudit",
         "ChardWebTests": "ChardHTTP ChardIO ChardWeb Logging",
         "ClusterTests": """
-        CeleryProtocol CeleryWorker ChardBeat ChardBroker ChardClient ChardConsul ChardDocker ChardEngine ChardHTTP
-        ChardIO ChardKubernetes ChardServices Cluster OrderedCollections
+        CeleryWorker ChardAutoscaler ChardClient ChardConsul ChardEngine ChardHTTP ChardIO ChardServices Cluster
         """,
         "ProcessEngineIntegrationTests": "CeleryProtocol ChardPostgres ChardTestWaiting ProcessEngine",
     ],
@@ -307,7 +316,7 @@ let tests: Layers = [
         "ChardHTTPTests": "ChardCompression ChardDocker ChardHTTP ChardIO ChardTestServers",
         "ChardIOTests": "ChardHTTP ChardIO ChardTestServers",
         "ChardMailTests": "ChardMail",
-        "ChardNIOTLSTests": "ChardIO ChardNIOTLS ChardTestServers HummingbirdCore Logging NIOCore NIOEmbedded",
+        "ChardNIOTLSTests": "ChardIO ChardNIOTLS ChardTestServers NIOCore NIOEmbedded",
         "ChardPostgresIntegrationTests": """
         ChardIO ChardPostgres ChardTestPorts ChardTestPrograms ChardTestWaiting Logging
         """,
@@ -353,6 +362,16 @@ let programs = [
         name: "HelpdeskTests",
         dependencies: imports("helpdesk-worker ChardAITesting"),
         path: "Examples/helpdesk/Tests/HelpdeskTests"
+    ),
+    program(
+        "word-count-service",
+        in: "Examples/word-count/Sources/word-count-service",
+        uses: "ChardAI Hummingbird ServiceLifecycle UnixSignals"
+    ),
+    program(
+        "lifecycle-worker",
+        in: "Tests/Lifecycle/worker",
+        uses: "ChardAI Metrics MetricsTestKit ServiceLifecycle UnixSignals"
     ),
     program("ledger-worker", in: "Tests/Ledger/worker", uses: "ChardAI"),
     program("conformance-worker", in: "Tests/Conformance/worker", uses: "CeleryWorker ChardRedis"),
@@ -446,6 +465,15 @@ if let names = Context.environment["CHARD_OPTIMISED"]?.split(separator: ",") {
     let flags = ["-Osize", "-assert-config", "Debug"]
     for target in package.targets where names.contains(target.name[...]) {
         target.swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .debug)))
+    }
+}
+
+// A package that depends on Chard compiles it once. One process for each module, and debug information only for
+// backtraces, make that build faster. Chard's own scripts set this variable, and choose their flags themselves.
+if Context.environment["CHARD_OPTIMISED"] == nil {
+    let flags = "-wmo -num-threads 2 -no-emit-module-separately-wmo -disable-batch-mode -Xfrontend -gline-tables-only"
+    for target in package.targets where target.type == .regular && target.name != "CChardCommit" {
+        target.swiftSettings?.append(.unsafeFlags(words(flags), .when(configuration: .debug)))
     }
 }
 

@@ -8,7 +8,12 @@ let package = Package(
     name: "helpdesk",
     dependencies: [.package(url: chard, branch: "main")],
     targets: [
-        .executableTarget(name: "helpdesk-worker", dependencies: [.product(name: "ChardAI", package: "chard")]),
+        .executableTarget(
+            name: "helpdesk-worker",
+            dependencies: [.product(name: "ChardAI", package: "chard")],
+            // This linker makes rebuilds faster.
+            linkerSettings: [.unsafeFlags(["-use-ld=lld"], .when(configuration: .debug))]
+        ),
         .testTarget(
             name: "HelpdeskTests",
             dependencies: ["helpdesk-worker", .product(name: "ChardAITesting", package: "chard")]

@@ -174,7 +174,7 @@ package struct MonitorServer: Service {
             }
             defer { group.cancelAll() }
             do {
-                try await listener.serve(responder, maxConnections: 2000, isStrict: true, logger: quiet) {
+                try await listener.serve(responder, maxConnections: 2000, logger: quiet) {
                     await onReady("\(listener.url(boundPort: $0))\(settings.urlPrefix)/")
                 }
             } catch {

@@ -1,10 +1,10 @@
 import CeleryMonitor
 import CeleryWorker
+import ChardAutoscaler
 import ChardBuiltinTasks
 import ChardGateway
 import ChardMonitorModel
 import ChardOutbox
-import Cluster
 import ProcessEngine
 
 /// The sections of queues.yaml that belong to the tasks of `chard` rather than to every worker.

@@ -2,13 +2,15 @@ import CeleryWorker
 import ChardNIOTLS
 import ChardServices
 import Foundation
-import HTTPTypes
-import Hummingbird
 import Logging
 import NIOCore
+import NIOHTTP1
+import NIOPosix
 import Synchronization
 
 /// Answers `/health`, `/ready`, `/live` and `/metrics` over HTTP or HTTPS, and nothing else.
+///
+/// It uses SwiftNIO alone, because every worker's first build would otherwise compile a web framework.
 final class HealthServer: Sendable {
     /// What keeps it from listening, in one line.
     struct Failure: Error, CustomStringConvertible {
@@ -18,9 +20,9 @@ final class HealthServer: Sendable {
     private let source: any HealthSource
     private let listener: HTTPListener
     private let files: [CertificateFile]
-    private let said: Logger
     private let logger: Logger
-    private let state = Mutex<(task: Task<Void, Never>?, port: Int)>((nil, 0))
+    private let open: NIOLoopBoundBox<HealthConnection.List>
+    private let channel = Mutex<(any Channel)?>(nil)
 
     /// - Throws: `TLSError` if the certificate cannot be used.
     init(_ source: any HealthSource, _ configuration: WorkerConfiguration, port: Int, logger: Logger) throws {
@@ -28,62 +30,45 @@ final class HealthServer: Sendable {
         let health = configuration.health
         listener = try HTTPListener(address: health.address, port: port, tls: health.tls, name: "health", logger: logger)
         files = configuration.certificateFiles(of: source.kind)
-        said = logger
-        // The server calls it an error that it is told to end; what keeps it from starting is thrown.
-        var quiet = logger
-        quiet.logLevel = .critical
-        self.logger = quiet
+        self.logger = logger
+        open = .makeBoxSendingValue(HealthConnection.List(), eventLoop: MultiThreadedEventLoopGroup.singleton.next())
     }
 
     /// Where it listens: `http://127.0.0.1:8080`.
-    var url: String { listener.url(boundPort: state.withLock { $0.port }) }
+    var url: String { listener.url(boundPort: channel.withLock { $0?.localAddress?.port } ?? 0) }
 
     /// Returns when it listens.
     ///
     /// - Throws: `Failure`.
     func start() async throws {
-        let (ports, continuation) = AsyncThrowingStream.makeStream(of: Int.self)
-        let task = Task { [listener, logger, responder = router().buildResponder()] in
-            do {
-                try await listener.serve(responder, maxConnections: 100, isStrict: false, logger: logger) {
-                    continuation.yield($0)
-                }
-            } catch {
-                continuation.finish(throwing: error)
+        let bootstrap = ServerBootstrap(group: open.eventLoop)
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .childChannelOption(.allowRemoteHalfClosure, value: true)
+            .childChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture { try self.addHandlers(to: channel.pipeline.syncOperations) }
             }
-            continuation.finish()
-        }
         do {
-            for try await port in ports {
-                state.withLock { $0 = (task, port) }
-                said.info("serving health checks at \(url)/health")
-                return
-            }
+            let bound = try await bootstrap.bind(host: listener.address, port: listener.port).get()
+            channel.withLock { $0 = bound }
         } catch {
             throw failure(error)
         }
-        throw Failure(description: "serving health checks at \(listener.address):\(listener.port): the server stopped")
+        logger.info("serving health checks at \(url)/health")
     }
 
     func stop() async {
-        let task = state.withLock { $0.task }
-        task?.cancel()
-        await task?.value
+        try? await channel.withLock { $0 }?.close().get()
+        try? await open.eventLoop.submit { [open] in open.value.closeAll() }.get()
     }
 
-    private func router() -> Router<BasicRequestContext> {
-        let router = Router(options: .autoGenerateHeadEndpoints)
-        for path in HealthAnswer.Path.allCases {
-            router.get(RouterPath(path.rawValue)) { [source, files] _, _ in
-                let answer = await HealthAnswer.make(path, of: source, certificates: CertificateReport(files))
-                return Response(
-                    status: .init(code: answer.status),
-                    headers: [.contentType: answer.contentType, .cacheControl: "no-store"],
-                    body: ResponseBody(byteBuffer: ByteBuffer(bytes: answer.body))
-                )
+    private func addHandlers(to pipeline: ChannelPipeline.SynchronousOperations) throws {
+        if let certificate = listener.certificate { try pipeline.addHandler(TLSHandler(certificate.current())) }
+        try pipeline.configureHTTPServerPipeline()
+        try pipeline.addHandler(
+            HealthConnection(in: open.value) { [source, files] path in
+                await HealthAnswer.make(path, of: source, certificates: CertificateReport(files))
             }
-        }
-        return router
+        )
     }
 
     private func failure(_ error: any Error) -> Failure {

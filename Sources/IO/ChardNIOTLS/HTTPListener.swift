@@ -1,7 +1,5 @@
 import ChardIO
 import Foundation
-import Hummingbird
-import HummingbirdCore
 import Logging
 import NIOCore
 
@@ -27,41 +25,6 @@ package struct HTTPListener: Sendable {
     /// For example `http://127.0.0.1:8080`.
     package func url(boundPort: Int) -> String {
         "\(certificate == nil ? "http" : "https")://\(address.contains(":") ? "[\(address)]" : address):\(boundPort)"
-    }
-
-    /// Serves until it is cancelled or shut down. Connections that are idle for 15 s are closed.
-    ///
-    /// - Parameters:
-    ///   - isStrict: Whether to accept only 32 KiB of headers, and to close connections whose client does not read.
-    ///   - onReady: Called with the bound port when connections are accepted.
-    package func serve<Responder: HTTPResponder>(
-        _ responder: Responder,
-        maxConnections: Int,
-        isStrict: Bool,
-        logger: Logger,
-        onReady: @escaping @Sendable (Int) async -> Void
-    ) async throws where Responder.Context: InitializableFromSource<ApplicationRequestContextSource> {
-        var http = HTTP1Channel.Configuration(idleTimeout: .seconds(15))
-        if isStrict {
-            http.additionalChannelHandlers = { [SlowReaders()] }
-            http.httpDecoder = .init(
-                maxHeaderFieldSize: 16 << 10,
-                maxHeaderListSize: 32 << 10,
-                maxHeaderFieldCount: 100
-            )
-        }
-        try await Application(
-            responder: responder,
-            server: HTTPServerBuilder { [certificate, http] in
-                HTTPServerChannel(certificate: certificate, http: HTTP1Channel(responder: $0, configuration: http))
-            },
-            configuration: ApplicationConfiguration(
-                address: .hostname(address, port: port),
-                availableConnectionsDelegate: .maximum(maxConnections, logger: logger)
-            ),
-            onServerRunning: { await onReady($0.localAddress?.port ?? 0) },
-            logger: logger
-        ).run()
     }
 
     /// Explains why a command with `--port` cannot bind the address. Other errors are returned unchanged.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardAutoscaler
 import Cluster
 
 /// `chard autoscale`: lets Kubernetes Deployments or Docker Swarm services follow the work in their queues.

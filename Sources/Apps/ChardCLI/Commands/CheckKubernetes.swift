@@ -1,7 +1,7 @@
 import CeleryWorker
 import ChardAdmin
+import ChardAutoscaler
 import ChardKubernetes
-import Cluster
 
 /// Checks for `chard check` that the Leases and Deployments in the settings can be read.
 enum CheckKubernetes {

@@ -2,6 +2,7 @@ import CeleryWorker
 import ChardIO
 import Testing
 
+@testable import ChardAutoscaler
 @testable import ChardClient
 @testable import ChardEngine
 @testable import ChardServices

@@ -2,7 +2,7 @@ import CeleryWorker
 import ChardDocker
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 @Suite("autoscale: in queues.yaml")
 struct AutoscaleSettingsTests {

@@ -5,7 +5,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 @Suite(.timeLimit(.minutes(5)))
 struct KubernetesClientTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 /// A service seen every 10 s, and the last decision.
 private struct Watched {

@@ -1,7 +1,7 @@
 import ChardBroker
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 @Suite("Tasks that more replicas cannot help with")
 struct HoldGaugeTests {

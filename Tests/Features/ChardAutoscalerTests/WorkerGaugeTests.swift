@@ -2,7 +2,7 @@ import CeleryProtocol
 import OrderedCollections
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 @Suite("What workers say of a service")
 struct WorkerGaugeTests {

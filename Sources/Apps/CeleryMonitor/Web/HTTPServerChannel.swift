@@ -1,3 +1,4 @@
+import ChardNIOTLS
 import HummingbirdCore
 import Logging
 import NIOCore

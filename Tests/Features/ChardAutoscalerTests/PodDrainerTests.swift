@@ -4,7 +4,7 @@ import OrderedCollections
 import Synchronization
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 struct PodDrainerTests {
     /// Pods with one worker each, which has the pod's name.

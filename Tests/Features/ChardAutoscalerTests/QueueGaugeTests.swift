@@ -1,7 +1,7 @@
 import ChardBroker
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 @Suite("How long messages wait")
 struct QueueGaugeTests {

@@ -3,7 +3,7 @@ import ChardBroker
 import OrderedCollections
 import Testing
 
-@testable import Cluster
+@testable import ChardAutoscaler
 
 @Suite("Celery's workers on a broker that does not see them")
 struct CeleryWorkerMetricsTests {

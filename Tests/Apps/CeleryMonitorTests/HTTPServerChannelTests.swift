@@ -1,4 +1,4 @@
-import ChardNIOTLS
+import CeleryMonitor
 import HummingbirdCore
 import Logging
 import NIOCore
