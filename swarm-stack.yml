@@ -259,7 +259,8 @@ services:
   worker-inference: &worker
     <<: *chard
     command: [worker, -Q, inference, -n, "inference@%h"]
-    environment: {<<: *environment, IDENTITY: worker}
+    # With SWARM_SERVICE, a service that has run your own image does not start Chard's: see deploy/own-workers.yml.
+    environment: {<<: *environment, IDENTITY: worker, SWARM_SERVICE: "{{.Service.Name}}"}
     secrets: [ca.crt, {source: worker.pem, target: tls.pem, uid: "10001", mode: 0400}, rabbitmq_worker, redis_worker, consul_worker, postgres_worker]
     # Longer than worker.grace_period in deploy/queues.yaml: running tasks finish, prefetched ones are requeued.
     stop_grace_period: 90s

@@ -3,13 +3,18 @@
 #
 #   WORKER_IMAGE=helpdesk:1 docker stack deploy -c swarm-stack.yml -c deploy/own-workers.yml chard
 #
+# A worker service that has run your image rolls back a deployment without this file. To return to Chard's image, deploy
+# once with WORKER_IMAGE set to CHARD_IMAGE.
+#
 # This is a separate file because `docker stack` cannot use one variable as the default of another.
 version: "3.9"
 
 services:
-  worker-inference: &own {image: "${WORKER_IMAGE:?set it to the image of your workers}"}
+  worker-inference: &own
+    image: &image "${WORKER_IMAGE:?set it to the image of your workers}"
+    environment: {WORKER_IMAGE: *image, DEFAULT_IMAGE: "${CHARD_IMAGE:-chard:latest}"}
   worker-health: *own
   worker-processing: *own
   worker-training: *own
   worker-default: *own
-  tables: {<<: *own, entrypoint: [chard]}
+  tables: {image: *image, entrypoint: [chard]}

@@ -38,6 +38,7 @@ queues:
     soft_time_limit: 30
     time_limit: 60
     retry: {max_retries: 2, backoff: [1, 2]}
+    fair: {key: tenant_id}                      # under a backlog, tenants share the run time equally
   health:
     routes: ["system.health.*"]
     routing_key: system.health
@@ -56,6 +57,7 @@ queues:
     prefetch: 256
     soft_time_limit: 5m
     time_limit: 10m
+    fair: {key: tenant_id}
   training:
     routes: ["ai.training.*"]
     routing_key: ai.training

@@ -126,6 +126,28 @@ def test_your_own_tasks_run_on_the_four_queues(stack, client):
 
 
 @pytest.mark.short
+@pytest.mark.faults
+def test_a_deployment_that_forgets_your_image_is_rolled_back(stack, client):
+    services = ("worker-inference", "worker-health", "worker-processing", "worker-training")
+    image = stack.settings.pop("WORKER_IMAGE")
+    try:
+        stack.deploy()
+    finally:
+        stack.settings["WORKER_IMAGE"] = image
+
+    def all_rolled_back():
+        assert client.send_task("data.processing.add_articles", [43, ARTICLES]).get(timeout=180) == 2
+        names = [f"{stack_under_test.NAME}_{service}" for service in services]
+        states = stack.docker("service", "inspect", "-f", "{{.UpdateStatus.State}}", *names)
+        return set(states.split()) == {"rollback_completed"}
+
+    eventually(all_rolled_back, 240, 1, what="the rollback of all workers")
+    assert client.send_task("system.health.tenant", [43]).get(timeout=180) == {"has_articles": True}
+    stack.deploy()
+    stack.converge(300)
+
+
+@pytest.mark.short
 @pytest.mark.parametrize("send", foreign_clients.SENDERS, ids=lambda send: send.__name__)
 def test_a_client_in_another_language_gets_its_result(stack, send):
     replicas = int(send is foreign_clients.gocelery)

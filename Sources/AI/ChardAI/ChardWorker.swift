@@ -2,18 +2,102 @@ public import CeleryWorker
 import ChardBuiltinTasks
 import ChardChildProcesses
 import ProcessEngine
+public import ServiceLifecycle
 
-/// A program that can replace `chard worker`.
-public enum ChardWorker {
+/// A worker with your tasks, the built-in tasks, health checks and Consul registration. It reads `queues.yaml`, and your tasks
+/// can use `TaskContext.tenant(_:)` and `TaskContext.inference`.
+///
+/// It is a service for your own `ServiceGroup`, which handles signals and ends the process:
+///
+///     let worker = try await ChardWorker(logger: logger) { celery in celery.register(Answer.self) }
+///     let group = ServiceGroup(services: [worker, api], gracefulShutdownSignals: [.sigterm, .sigint], logger: logger)
+///     try await group.run()
+///
+/// The short form is a program that can replace `chard worker`:
+///
+///     await ChardWorker.run { celery in celery.register(Answer.self) }
+public struct ChardWorker: Service {
+    private let parts: BuiltinWorker
+    private let runtime: WorkerRuntime
+
+    /// The worker's client, for your other services. It closes when the worker has stopped.
+    public var celery: Celery { parts.celery }
+
+    /// Reads the settings and registers the tasks.
+    ///
+    /// A child of `pool: .processes` is another instance of your program. There, this runs tasks and never returns, so the
+    /// child starts none of your services.
+    ///
+    /// - Parameters:
+    ///   - queues: The queues to consume. The default is all in `queues.yaml`.
+    ///   - beat: Whether to also send periodic tasks, as `chard beat` does.
+    ///   - overrides: Settings that take precedence over `queues.yaml` and the environment.
+    ///   - logger: Gets all of Chard's log lines.
+    ///   - setUp: Registers the tasks.
+    public init(
+        queues: [String]? = nil,
+        beat: Bool = false,
+        overrides: ConfigurationOverrides = ConfigurationOverrides(),
+        logger: Logger = Logger(label: "chard"),
+        _ setUp: @Sendable (Celery) async throws -> Void
+    ) async throws {
+        Self.prepareProcess()
+        guard queues?.isEmpty != true else {
+            throw CeleryError.notRunning("starting a worker: `queues` is empty; name a queue, or pass nil for all")
+        }
+        var overrides = overrides
+        overrides.queues = queues?.joined(separator: ",") ?? overrides.queues
+        parts = try await BuiltinWorker(overrides, logger: logger, setUp: setUp)
+        try await WorkerRuntime.prepare(parts.celery, companion: parts.companion)
+        runtime = try WorkerRuntime(parts.celery, companion: parts.companion, sendsPeriodicTasks: beat)
+    }
+
+    /// Runs tasks until its group shuts down or is cancelled. Running tasks then get `worker.grace_period` to finish.
+    ///
+    /// - Throws: An error if the worker cannot start, or if it has stopped because the program must read its settings again.
+    public func run() async throws {
+        defer { celery.close() }
+        try await parts.run { try await runtime.runAsService() }
+    }
+
     /// Runs `chard worker` with your tasks added, and ends the process.
     ///
-    /// The worker has the built-in tasks, health checks and Consul registration, and reads `queues.yaml`. Your tasks can use
-    /// `TaskContext.tenant(_:)` and `TaskContext.inference`.
+    /// - Parameters:
+    ///   - logger: Gets all of Chard's log lines. By default, they go to standard error in Celery's format.
+    ///   - register: Registers the tasks.
+    public static func run(logger: Logger? = nil, _ register: @Sendable (Celery) throws -> Void) async -> Never {
+        await run(logger: logger) { celery, _ in try register(celery) }
+    }
+
+    /// Runs `chard worker` after an asynchronous setup, and ends the process.
+    public static func run(logger: Logger? = nil, _ setUp: @Sendable (Celery) async throws -> Void) async -> Never {
+        await run(logger: logger) { celery, _ in try await setUp(celery) }
+    }
+
+    /// Runs `chard worker` with services of your own, and ends the process.
     ///
-    ///     await ChardWorker.run { celery in celery.register(Answer.self) }
-    public static func run(_ register: @Sendable (Celery) throws -> Void) async -> Never {
+    ///     await ChardWorker.run { celery, services in
+    ///         let mailer = try await Mailer.connect()
+    ///         services.append(mailer)
+    ///         celery.register(Welcome.self) { task, _ in try await mailer.send(to: task.address) }
+    ///     }
+    ///
+    /// The services start before the first task, and stop after the last. If one ends earlier, the worker shuts down
+    /// gracefully and exits with status 1. A child of `pool: .processes` runs the setup, but none of the services.
+    public static func run(
+        logger: Logger? = nil,
+        _ setUp: @Sendable (_ celery: Celery, _ services: inout [any Service]) async throws -> Void
+    ) async -> Never {
+        prepareProcess()
+        await Celery.runProgram { options in
+            var services: [any Service] = []
+            let parts = try await BuiltinWorker(options.overrides, logger: logger) { try await setUp($0, &services) }
+            try await parts.run { try await options.run(parts.celery, companion: parts.companion, services: services) }
+        }
+    }
+
+    private static func prepareProcess() {
         ProcessImage.rememberPath()
         WorkerConfiguration.register(sections: BuiltinTasks.sections + [ProcessSettings.self])
-        await Celery.runProgram { options in try await BuiltinWorker.run(options, register: register) }
     }
 }

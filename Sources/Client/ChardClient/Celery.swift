@@ -16,6 +16,8 @@ public final class Celery: Sendable {
     public let logger: Logger
     /// The level of `logger`, unless the program brought a logger of its own.
     package let logLevel: LogLevelSwitch
+    /// Whether the program has brought that logger.
+    package let hasOwnLogger: Bool
     package let directory = TaskDirectory()
     let directTasks = DirectTasks()
     package let attachments = Attachments()
@@ -55,6 +57,7 @@ public final class Celery: Sendable {
         self.configuration = configuration
         logLevel = LogLevelSwitch(configuration.worker.logLevel)
         self.logger = logger ?? CeleryLogHandler.logger(logLevel, configuration.worker.logFormat)
+        hasOwnLogger = logger != nil
         troubles = FailureTracker(logger: self.logger)
         denials = DeniedCommands(logger: self.logger)
         onDenial = { [denials] in denials.record($0) }
@@ -102,13 +105,7 @@ public final class Celery: Sendable {
         var options = options
         if options.agentID == nil { options.queue = options.queue ?? T.options.queue }
         options.ignoreResult = options.ignoreResult ?? T.options.ignoreResult ?? false
-        let encoder = CeleryEncoder()
-        let drafts = try tasks.map { task in
-            guard case .map(let kwargs) = try encoder.encode(task) else {
-                throw CeleryError.unencodable("task \(T.name) does not encode as keyword arguments")
-            }
-            return draft(T.name, args: [], kwargs: kwargs, options)
-        }
+        let drafts = try tasks.map { draft(T.name, args: [], kwargs: try T.keywords(of: $0), options) }
         return try await send(drafts, task: T.name, options).map { AsyncResult(id: $0, results: resultStore) }
     }
 

@@ -108,7 +108,7 @@ package final class SettingsContext {
 
     /// Says which `CHARD_…` variables mean nothing, once everything has been read.
     package func warnOfUnknownVariables() {
-        let foreign = ["CHARD_TEST_", "CHARD_BENCH_", "CHARD_INSTANCE"]
+        let foreign = ["CHARD_TEST_", "CHARD_BENCH_", "CHARD_INSTANCE", "CHARD_URL", "CHARD_IMAGE"]
         for name in environment.keys.sorted() where name.hasPrefix("CHARD_") && !knownVariables.contains(name) {
             guard !foreign.contains(where: name.hasPrefix) else { continue }
             let near = Suggestion.nearest(to: name, among: knownVariables.sorted())

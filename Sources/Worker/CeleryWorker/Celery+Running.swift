@@ -4,6 +4,7 @@ import ChardIO
 import ChardPython
 import ChardServices
 import Foundation
+public import ServiceLifecycle
 
 extension Celery {
     /// Runs a worker as the command line says, with the options of `chard worker`, and ends the process.
@@ -13,16 +14,39 @@ extension Celery {
     /// - Parameters:
     ///   - companion: Makes what answers health checks and registers with Consul: module Cluster's
     ///     `ClusterMember.companion`.
+    ///   - logger: Gets all of Chard's log lines. By default, they go to standard error in Celery's format.
     ///   - register: Registers the tasks.
     public static func runWorker(
         companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
+        logger: Logger? = nil,
         _ register: @Sendable (Celery) throws -> Void
     ) async -> Never {
+        await runWorker(companion: companion, logger: logger) { celery, _ in try register(celery) }
+    }
+
+    /// Runs a worker after an asynchronous setup, and ends the process.
+    public static func runWorker(
+        companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
+        logger: Logger? = nil,
+        _ setUp: @Sendable (Celery) async throws -> Void
+    ) async -> Never {
+        await runWorker(companion: companion, logger: logger) { celery, _ in try await setUp(celery) }
+    }
+
+    /// Runs a worker with the services that the setup appends, and ends the process.
+    ///
+    /// The services start before the first task, and stop after the last. If one ends earlier, the worker shuts down
+    /// gracefully and exits with status 1. A child of `pool: .processes` runs the setup, but none of the services.
+    public static func runWorker(
+        companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
+        logger: Logger? = nil,
+        _ setUp: @Sendable (_ celery: Celery, _ services: inout [any Service]) async throws -> Void
+    ) async -> Never {
         await runProgram { command in
-            let celery = Celery(configuration: try WorkerConfiguration.load(overrides: command.overrides))
-            celery.startTraces()
-            try register(celery)
-            try await command.run(celery, companion: try companion(celery))
+            let celery = Celery.forWorker(try WorkerConfiguration.load(overrides: command.overrides), logger: logger)
+            var services: [any Service] = []
+            try await setUp(celery, &services)
+            try await command.run(celery, companion: try companion(celery), services: services)
         }
     }
 

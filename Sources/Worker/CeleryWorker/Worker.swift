@@ -71,7 +71,14 @@ public final class Worker: Service {
         // A program may come here without WorkerCommand.
         try await PoolServer.serveIfChild(core.celery)
         // A shutdown has to wait for tasks and call servers, which a cancelled task cannot do.
-        let life = Task { try await live() }
+        let life = Task {
+            let metrics = MetricsExport.start(for: core)
+            defer { metrics?.cancel() }
+            let report = try await live()
+            metrics?.cancel()
+            await metrics?.value
+            return report
+        }
         return try await withTaskCancellationHandler {
             try await withGracefulShutdownHandler {
                 try await life.value
@@ -147,6 +154,7 @@ public final class Worker: Service {
         guard await core.passStartupChecks() else { return false }
         await core.partitions?.start()
         logger.notice("\(nodename) ready.")
+        core.readiness.continuation.finish()
         ServiceManager.notifyReady()
         ProcessUsage.letGoOfCode()
         return true

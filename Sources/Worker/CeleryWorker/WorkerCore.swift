@@ -19,6 +19,8 @@ final class WorkerCore: WorkerComponent {
     let coldShutdown = Shutdown()
     let suspension = Mutex(Suspension())
     let background = BackgroundWork()
+    /// Finishes when the worker has become ready.
+    let readiness = AsyncStream.makeStream(of: Never.self)
 
     init(
         celery: Celery,

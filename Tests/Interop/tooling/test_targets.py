@@ -7,7 +7,7 @@ MANIFEST = (ROOT / "Package.swift").read_text("utf-8")
 # Released products, and programs whose names no module of another package is likely to have.
 WITHOUT_PREFIX = {"CeleryMonitor", "CeleryProtocol", "CeleryWorker", "Cluster", "ProcessEngine",
                   "chard-fuzz", "conformance-worker", "example-worker", "helpdesk-worker", "ledger-worker",
-                  "store-bench"}
+                  "lifecycle-worker", "store-bench", "word-count-service"}
 
 
 def test_no_target_has_a_generic_name() -> None:

@@ -26,6 +26,8 @@ public struct WorkerSettings: Sendable, Hashable {
     /// Whether running tasks end when the broker's connection is lost, since their messages are delivered again.
     public var cancelOnConnectionLoss = false
     public var logLevel = Logger.Level.info
+    /// Nil unless a setting or an option names the level.
+    package private(set) var explicitLogLevel: Logger.Level?
     public var logFormat = LogFormat.text
     /// Whether children of a task have its priority unless they have one of their own; Celery's task_inherit_parent_priority.
     public var inheritParentPriority = false
@@ -88,7 +90,8 @@ public struct WorkerSettings: Sendable, Hashable {
         softShutdownTimeout =
             reader.duration(keys.softShutdownTimeout, in: .zero ... .seconds(30 * 86400)) ?? softShutdownTimeout
         cancelOnConnectionLoss = reader.flag(keys.cancelOnConnectionLoss) ?? cancelOnConnectionLoss
-        logLevel = Self.logLevel(reader) ?? logLevel
+        explicitLogLevel = Self.logLevel(reader)
+        logLevel = explicitLogLevel ?? logLevel
         logFormat = reader.choice(keys.logFormat, of: LogFormat.self) ?? logFormat
         inheritParentPriority = reader.flag(keys.inheritParentPriority) ?? inheritParentPriority
         taskEvents = reader.flag(keys.taskEvents) ?? taskEvents

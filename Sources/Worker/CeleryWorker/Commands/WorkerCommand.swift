@@ -2,6 +2,7 @@ public import ArgumentParser
 import ChardPython
 import Foundation
 import Logging
+import ServiceLifecycle
 import Synchronization
 import UnixSignals
 
@@ -126,10 +127,18 @@ public struct WorkerCommand: AsyncParsableCommand {
     /// Runs a worker for `celery` until a signal, then ends it warmly. Its `companion` answers health checks and registers it, as
     /// module Cluster's does.
     public func run(_ celery: Celery, companion: (any ProcessCompanion)? = nil) async throws {
+        try await run(celery, companion: companion, services: [])
+    }
+
+    /// The last two parameters are those of `WorkerRuntime.run`.
+    package func run(
+        _ celery: Celery,
+        companion: (any ProcessCompanion)?,
+        services: [any Service],
+        isChard: Bool = false
+    ) async throws {
         celery.startTraces()
-        try await PoolServer.serveIfChild(celery)
-        await companion?.prepare()
-        for warning in celery.configuration.warnings { celery.logger.warning("\(warning)") }
+        try await WorkerRuntime.prepare(celery, companion: companion)
         if let pool {
             celery.logger.warning(
                 """
@@ -145,16 +154,8 @@ public struct WorkerCommand: AsyncParsableCommand {
             throw ValidationError("--purge would delete messages at each restart by --reload; run `chard purge` first")
         }
         if purge { try await dropWaiting(celery) }
-        let worker = try Worker(celery)
-        let beat = beat ? try Beat(celery) : nil
-        do { try await companion?.begin(worker) } catch {
-            await companion?.end()
-            throw error
-        }
-        worker.onStop { Task { await companion?.withdraw() } }
-        let beating = Task { await beat?.run() }
-        let watching = Task { await beat?.watchForOtherBeats() }
-        defer { watching.cancel() }
+        let runtime = try WorkerRuntime(celery, companion: companion, sendsPeriodicTasks: beat)
+        let worker = runtime.worker
         let decisions = Decisions()
         let signals = Task { [logger = celery.logger] in await Self.obeySignals(worker, decisions, logger) }
         let renewal = Task { if await worker.core.needsRestart() { kill(celery.processID, SIGHUP) } }
@@ -162,19 +163,7 @@ public struct WorkerCommand: AsyncParsableCommand {
             signals.cancel()
             renewal.cancel()
         }
-        do {
-            try await worker.run()
-        } catch {
-            beat?.stop()
-            await companion?.end()
-            await celery.flushTraces()
-            throw error
-        }
-        beat?.stop()
-        await beating.value
-        await companion?.end()
-        await celery.closeState()
-        await celery.flushTraces()
+        try await runtime.run(services: services, isChard: isChard)
         let (restarts, exitCode) = decisions.value.withLock { ($0.restarts, $0.exitCode) }
         let appStatus = worker.core.python?.pool.exitStatus ?? 0
         if restarts, appStatus == 0 { await celery.restartProgram() }

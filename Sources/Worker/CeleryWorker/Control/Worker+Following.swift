@@ -37,6 +37,10 @@ final class SettingsFollower: WorkerComponent {
             do throws(FollowedSetting.Problem) {
                 let subject = try FollowedSetting.Subject(path)
                 if let text = settings[path] {
+                    if case .logLevel = subject, celery.hasOwnLogger {
+                        logger.error("setting \(path) was not applied: this program's own logger sets the level")
+                        continue
+                    }
                     take(try FollowedSetting(subject, text))
                     logger.notice("setting \(path) is now \(text.trimmed)")
                 } else {

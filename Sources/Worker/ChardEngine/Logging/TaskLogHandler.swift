@@ -21,6 +21,10 @@ struct TaskLogHandler: LogHandler {
         get { inner.metadata }
         set { inner.metadata = newValue }
     }
+    var metadataProvider: Logger.MetadataProvider? {
+        get { inner.metadataProvider }
+        set { inner.metadataProvider = newValue }
+    }
 
     subscript(metadataKey key: String) -> Logger.Metadata.Value? {
         get { inner[metadataKey: key] }

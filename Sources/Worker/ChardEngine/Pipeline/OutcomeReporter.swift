@@ -7,17 +7,21 @@ final class OutcomeReporter: Sendable {
     private let runs: Runs
     private let events: EventSink
     private let log: RunLog
+    private let timers: RuntimeTimers?
     private let observer: (@Sendable (String, Outcome) -> Void)?
 
     init(_ services: TaskServices) {
         (self.services, runs, events, log) = (services, services.runs, services.events, services.log)
+        timers = RuntimeTimers(services.celery)
         observer = services.resources.embedding?.ended
     }
 
     /// Call it when the outcome is final.
     func ended(_ run: TaskRun, _ report: RunReport) {
         runs.totals.count(report.outcome)
-        run.known.task.runtimes.add(run.elapsed(at: .now))
+        let elapsed = run.elapsed(at: .now)
+        run.known.task.runtimes.add(elapsed)
+        timers?.record(elapsed, of: run.known.task.name)
         if runs.isTraced { run.span?.record(report.outcome) }
         // The event of a retry must precede the next attempt. All others follow the stored state.
         if report.outcome.retryDelay != nil { events.ended(run, report) }

@@ -38,7 +38,7 @@ package final class RunLog: WorkerComponent {
 
     /// What a line about a task has beside its text, where somebody reads it.
     func details(_ message: TaskMessage, _ run: TaskRun? = nil) -> Logger.Metadata? {
-        guard context.configuration.worker.logFormat != .text else { return nil }
+        guard context.configuration.worker.logFormat != .text || context.celery.hasOwnLogger else { return nil }
         var details: Logger.Metadata = [
             LogKeys.taskName: "\(message.name)", LogKeys.taskID: "\(message.id)",
             LogKeys.attempt: "\(message.retries + 1)",

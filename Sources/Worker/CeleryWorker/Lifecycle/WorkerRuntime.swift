@@ -1,0 +1,89 @@
+import Logging
+import ServiceLifecycle
+
+/// A worker with the parts that run beside it. It handles no signals, and does not end the process.
+package final class WorkerRuntime: Sendable {
+    let worker: Worker
+    private let beat: Beat?
+    private let companion: (any ProcessCompanion)?
+
+    private var celery: Celery { worker.core.celery }
+
+    package init(_ celery: Celery, companion: (any ProcessCompanion)?, sendsPeriodicTasks: Bool) throws {
+        worker = try Worker(celery)
+        beat = sendsPeriodicTasks ? try Beat(celery) : nil
+        self.companion = companion
+    }
+
+    /// Call it when the tasks are registered. In a child of `pool: .processes`, it runs them and never returns.
+    package static func prepare(_ celery: Celery, companion: (any ProcessCompanion)?) async throws {
+        try await PoolServer.serveIfChild(celery)
+        await companion?.prepare()
+        for warning in celery.configuration.warnings { celery.logger.warning("\(warning)") }
+    }
+
+    /// Runs until the worker has shut down. It leaves the client's connections open.
+    ///
+    /// - Parameters:
+    ///   - services: They start before the first task, and stop after the last.
+    ///   - isChard: Whether the program is `chard` itself, which has no Swift tasks of a user.
+    func run(services: [any Service] = [], isChard: Bool = false) async throws {
+        do {
+            try await companion?.begin(worker)
+            worker.onStop { [companion] in Task { await companion?.withdraw() } }
+            let imageGuard = WorkerImageGuard(celery, isChard: isChard)
+            if try await imageGuard?.allowsStart(unless: worker.core.shutdown) != false {
+                worker.core.background.add { [core = worker.core] in await imageGuard?.record(whenReady: core) }
+                try await ProgramServices(services, of: worker).run { try await self.consume() }
+            }
+        } catch {
+            await finish()
+            throw error
+        }
+        await finish()
+    }
+
+    /// Runs as a service of the app's own group.
+    ///
+    /// - Throws: `CeleryError` after a graceful shutdown, if the program must be restarted to read changed settings.
+    package func runAsService() async throws {
+        // Shutting down calls servers, which a cancelled task cannot do.
+        let life = Task { try await runUntilRestart() }
+        try await withTaskCancellationOrGracefulShutdownHandler {
+            try await life.value
+        } onCancelOrGracefulShutdown: { [worker] in
+            worker.stop()
+        }
+    }
+
+    private func runUntilRestart() async throws {
+        let restart = Task { [worker] in
+            let isNeeded = await worker.core.needsRestart()
+            if isNeeded { worker.stop() }
+            return isNeeded
+        }
+        defer { restart.cancel() }
+        try await run()
+        restart.cancel()
+        guard await restart.value else { return }
+        throw CeleryError.notRunning("the worker has stopped, because its settings or a secret changed; restart it")
+    }
+
+    private func consume() async throws {
+        let beating = Task { await beat?.run() }
+        let watching = Task { await beat?.watchForOtherBeats() }
+        defer {
+            beat?.stop()
+            watching.cancel()
+        }
+        try await worker.run()
+        beat?.stop()
+        await beating.value
+    }
+
+    private func finish() async {
+        await companion?.end()
+        await celery.closeState()
+        await celery.flushTraces()
+    }
+}
