@@ -443,7 +443,7 @@ secrets:
 
 # Configs with a template driver contain placeholders for secrets.
 configs:
-  queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-a00d2f32", template_driver: golang}
+  queues: {file: deploy/queues.yaml, name: "${STACK:-chard}-queues-6e8a31fd", template_driver: golang}
   check_certificate: {file: deploy/check-certificate.sh, name: "${STACK:-chard}-check-certificate-36a575cc"}
   haproxy: {file: deploy/haproxy.cfg, name: "${STACK:-chard}-haproxy-b4eb34ce", template_driver: golang}
   rabbitmq: {file: deploy/rabbitmq/rabbitmq.conf, name: "${STACK:-chard}-rabbitmq-801e4059", template_driver: golang}

@@ -86,9 +86,9 @@ def test_swift_is_compiled(tmp_path: Path) -> None:
     words = build_command("ChardCLI")
     package = words[words.index("-package-name") + 1]
     for folder in (ROOT / "Sources/Worker/ChardTesting", ROOT / "Sources/AI/ChardAITesting"):
+        own = ["-enable-upcoming-feature", "NonisolatedNonsendingByDefault"] if folder.name == "ChardTesting" else []
         swiftc(package, "-emit-module", "-module-name", folder.name, "-I", tmp_path, "-emit-module-path",
-               tmp_path / f"{folder.name}.swiftmodule", "-enable-upcoming-feature", "NonisolatedNonsendingByDefault",
-               *folder.rglob("*.swift"))
+               tmp_path / f"{folder.name}.swiftmodule", *own, *folder.rglob("*.swift"))
     files = []
     for number, example in enumerate(blocks("swift")):
         if "import PackageDescription" not in example.text and not example.text.lstrip().startswith(".testTarget("):

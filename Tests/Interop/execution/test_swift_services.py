@@ -177,7 +177,7 @@ def test_idle_connections_do_not_keep_a_health_check_out(worker, queue):
 
 def test_a_swarm_service_that_has_run_your_image_does_not_start_chards(worker, queue, app, redis):
     service = {"SWARM_SERVICE": queue}
-    key = f"chard:own-image:{queue}"
+    key = f"chard-own-image.{queue}"
     worker(queue, program=[CHARD, "worker"], env=service).stop()
     own = worker(queue, program=[PROGRAM], env=service)
     eventually(lambda: redis.exists(key), 30, what="the record of the image")

@@ -35,7 +35,8 @@ struct WorkerImageGuard: Sendable {
         }
         self.service = service
         self.redis = redis
-        key = "chard:own-image:\(service)"
+        let prefix = RedisNamespace(keyPrefix: celery.configuration.resultBackend.keyPrefix).resultPrefix
+        key = "\(prefix)chard-own-image.\(service)"
         troubles = celery.troubles
     }
 
