@@ -1,6 +1,6 @@
 # Everything here installs what it needs and runs its own RabbitMQ and Redis on loopback; see scripts/.
 .DEFAULT_GOAL := help
-.PHONY: help run demo test test-all test-races lint test-cluster test-versions test-combinations test-fleet conformance soak fuzz bench bench-instructions build package wheel format clean install services-up services-down services-status
+.PHONY: help run demo test test-all test-races lint test-cluster test-versions test-combinations test-fleet conformance soak fuzz bench bench-instructions build package wheel docs format clean install services-up services-down services-status
 
 help: ## List these targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -62,6 +62,9 @@ wheel: ## Build the chard-worker Python wheels: the portable one, and the one fo
 
 install: ## Install missing Debian packages and the Python virtualenv
 	@scripts/install
+
+docs: ## Build the Swift API reference, and serve it until Ctrl-C (option: PORT=8000)
+	@scripts/docs
 
 format: ## Format the Swift sources
 	swift format --in-place --parallel --recursive Package.swift Sources Tests Examples

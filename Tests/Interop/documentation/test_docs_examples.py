@@ -5,6 +5,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -112,6 +113,14 @@ def test_documentation_has_no_warning(module: str, tmp_path: Path) -> None:
     run(compiler.with_name("docc"), "convert", "--additional-symbol-graph-dir", tmp_path, "--fallback-display-name",
         module, "--output-dir", tmp_path / "archive", "--analyze", "--warnings-as-errors",
         "--no-transform-for-static-hosting")
+
+
+@pytest.mark.skipif(not (ROOT / ".build/debug/Modules/ChardAITesting.swiftmodule").exists(), reason="not built here")
+def test_the_catalogue_has_no_warning_and_a_topic_for_every_symbol(tmp_path: Path) -> None:
+    run(sys.executable, ROOT / "scripts/api_reference.py", tmp_path / "archive")
+    sections = json.loads((tmp_path / "archive/data/documentation/chard.json").read_text("utf-8"))["topicSections"]
+    assert sections[0]["title"] == "Writing tasks"
+    assert [section["identifiers"] for section in sections if section.get("generated")] == []
 
 
 # Commands
