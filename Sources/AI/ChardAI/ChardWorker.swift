@@ -19,6 +19,7 @@ public import ServiceLifecycle
 public struct ChardWorker: Service {
     private let parts: BuiltinWorker
     private let runtime: WorkerRuntime
+    private let services: [any Service]
 
     /// The worker's client, for your other services. It closes when the worker has stopped.
     public var celery: Celery { parts.celery }
@@ -41,13 +42,30 @@ public struct ChardWorker: Service {
         logger: Logger = Logger(label: "chard"),
         _ setUp: @Sendable (Celery) async throws -> Void
     ) async throws {
+        try await self.init(queues: queues, beat: beat, overrides: overrides, logger: logger) { celery, _ in
+            try await setUp(celery)
+        }
+    }
+
+    /// A worker with the services that its tasks use.
+    ///
+    /// The services that the setup appends start before the first task, and stop after the last, even if your group is cancelled.
+    public init(
+        queues: [String]? = nil,
+        beat: Bool = false,
+        overrides: ConfigurationOverrides = ConfigurationOverrides(),
+        logger: Logger = Logger(label: "chard"),
+        _ setUp: @Sendable (_ celery: Celery, _ services: inout [any Service]) async throws -> Void
+    ) async throws {
         Self.prepareProcess()
         guard queues?.isEmpty != true else {
             throw CeleryError.notRunning("starting a worker: `queues` is empty; name a queue, or pass nil for all")
         }
         var overrides = overrides
         overrides.queues = queues?.joined(separator: ",") ?? overrides.queues
-        parts = try await BuiltinWorker(overrides, logger: logger, setUp: setUp)
+        var services: [any Service] = []
+        parts = try await BuiltinWorker(overrides, logger: logger) { try await setUp($0, &services) }
+        self.services = services
         try await WorkerRuntime.prepare(parts.celery, companion: parts.companion)
         runtime = try WorkerRuntime(parts.celery, companion: parts.companion, sendsPeriodicTasks: beat)
     }
@@ -57,7 +75,7 @@ public struct ChardWorker: Service {
     /// - Throws: An error if the worker cannot start, or if it has stopped because the program must read its settings again.
     public func run() async throws {
         defer { celery.close() }
-        try await parts.run { try await runtime.runAsService() }
+        try await parts.run { try await runtime.runAsService(services: services) }
     }
 
     /// Runs `chard worker` with your tasks added, and ends the process.

@@ -1,36 +1,38 @@
 import ChardAI
 import ChardTesting
+import Synchronization
 
 /// A task gave another outcome when it was interrupted and retried. The `checkRetries` methods of ``TestStores`` throw it.
 public struct RetryCheckFailure: Error, Sendable, CustomStringConvertible {
     /// The name of the task that was interrupted.
     public let task: String
-    /// The number of the store or model call after which it was interrupted, counted from 1.
-    public let call: Int
+    /// The number of the store or model call after which it was interrupted, counted from 1. Nil if it was at its end.
+    public let call: Int?
     /// How the outcome differs from that of an undisturbed run.
     public let differences: [String]
 
     public var description: String {
-        """
-        \(task) is not safe to retry. Interrupted after store call \(call) and retried, it left: \
-        \(differences.joined(separator: ". ")). Pass a key to `insert`, derive keys and IDs from the task's arguments, \
-        or use a named transaction
-        """
+        let place = call.map { "after store call \($0)" } ?? "at its end"
+        return """
+            \(task) is not safe to retry. Interrupted \(place) and retried, it left: \
+            \(differences.joined(separator: ". ")). Pass a key to `insert`, derive keys and IDs from the task's \
+            arguments, use a named transaction, or send children inside `context.once`
+            """
     }
 }
 
-/// Runs the same work on new stores, first undisturbed, and then with an interruption after each of its calls.
+/// Runs the same work on new stores, first undisturbed, and then with an interruption after each of its calls, and at each task's end.
 struct RetryCheck<Extra: Equatable> {
     private struct Run {
         var contents: StoreContents
         let extra: Extra
-        let callers: [String]
+        let points: [StoreFaults.Point]
     }
 
     let configuration: WorkerConfiguration
     let postgres: String?
     let migrations: String?
-    let model: @Sendable (String) async throws -> String
+    let model: (@Sendable (String) async throws -> String)?
     let register: (Celery) throws -> Void
     let setUp: (TestStores) async throws -> Void
     let extra: (TestStores) async throws -> Extra
@@ -39,22 +41,24 @@ struct RetryCheck<Extra: Equatable> {
         guard postgres != nil || migrations == nil else {
             throw ExceptionRecord.valueError("migrations need a server; pass its URL as `postgres`")
         }
-        var expected = try await run(work, interruptAfter: nil)
-        let repeated = try await run(work, interruptAfter: nil)
+        var expected = try await run(work, interruptAt: nil)
+        let repeated = try await run(work, interruptAt: nil)
         expected.contents.keepNames(sharedWith: repeated.contents)
         if let difference = differences(of: repeated, from: expected).first {
             throw ExceptionRecord.valueError(
                 "retries cannot be checked, because undisturbed runs differ: \(difference)"
             )
         }
-        for (number, task) in zip(1..., expected.callers) {
+        for (number, point) in zip(1..., expected.points) {
             let found: [String]
             do {
-                found = differences(of: try await run(work, interruptAfter: number), from: expected)
+                found = differences(of: try await run(work, interruptAt: number), from: expected)
             } catch let failure as TaskFailure {
                 found = ["a failure: \(failure)"]
             }
-            guard found.isEmpty else { throw RetryCheckFailure(task: task, call: number, differences: found) }
+            guard !found.isEmpty else { continue }
+            let call = expected.points.prefix(number).count { $0.task == point.task && !$0.isEnd }
+            throw RetryCheckFailure(task: point.task, call: point.isEnd ? nil : call, differences: found)
         }
     }
 
@@ -63,26 +67,52 @@ struct RetryCheck<Extra: Equatable> {
         return run.contents.differences(from: expected.contents) + extra
     }
 
-    private nonisolated(nonsending) func run(_ work: Signature, interruptAfter call: Int?) async throws -> Run {
-        guard let postgres else { return try await run(work, on: TestStores(model: model), interruptAfter: call) }
+    private nonisolated(nonsending) func run(_ work: Signature, interruptAt point: Int?) async throws -> Run {
+        let model = model ?? VaryingModel().respond
+        guard let postgres else { return try await run(work, on: TestStores(model: model), interruptAt: point) }
         return try await TestStores.withPostgres(postgres, migrations: migrations, model: model) { stores in
-            try await run(work, on: stores, interruptAfter: call)
+            try await run(work, on: stores, interruptAt: point)
         }
     }
 
     private nonisolated(nonsending) func run(
         _ work: Signature,
         on stores: TestStores,
-        interruptAfter call: Int?
+        interruptAt point: Int?
     ) async throws -> Run {
         try await setUp(stores)
         let worker = try TestWorker(configuration, stores: stores, register: register)
-        stores.faults.interrupt(afterCall: call)
+        worker.celery.use(EndInterruption(faults: stores.faults))
+        stores.faults.interrupt(at: point)
         _ = try await worker.run(work)
         try await worker.runFollowingTasks()
-        let callers = stores.faults.callers
-        stores.faults.interrupt(afterCall: nil)
+        let points = stores.faults.points
+        stores.faults.interrupt(at: nil)
         let extra = try await extra(stores)
-        return Run(contents: try await StoreContents(of: stores.memory), extra: extra, callers: callers)
+        return Run(contents: try await StoreContents(of: stores.memory), extra: extra, points: points)
+    }
+}
+
+/// Interrupts a task that has done its work, as a crash before the acknowledgement does.
+private struct EndInterruption: TaskMiddleware {
+    let faults: StoreFaults
+
+    func run(_ context: TaskContext, next: NextRun) async throws -> TaskValue {
+        let value = try await next()
+        try faults.pass(context, isEnd: true)
+        return value
+    }
+}
+
+/// Repeats a prompt, but never with the same words twice, because a real model would not either.
+private final class VaryingModel: Sendable {
+    private let counts = Mutex<[String: Int]>([:])
+
+    func respond(to prompt: String) -> String {
+        let count = counts.withLock { counts in
+            counts[prompt, default: 0] += 1
+            return counts[prompt, default: 0]
+        }
+        return count == 1 ? prompt : "\(prompt) (\(count))"
     }
 }

@@ -19,17 +19,23 @@ final class StoreFaults: TestOutages {
         }
     }
 
+    /// A place where a task can be interrupted.
+    struct Point {
+        let task: String
+        /// False after a store call. True when the task has done all its work, but its message is not yet acknowledged.
+        let isEnd: Bool
+    }
+
     private struct State {
         var unavailable: Set<TestStores.Store> = []
-        /// The name of the task that made each call.
-        var callers: [String] = []
-        var interruptAfter: Int?
+        var points: [Point] = []
+        var interruptAt: Int?
         var interrupted: Run?
     }
 
     private let state = Mutex(State())
 
-    var callers: [String] { state.withLock { $0.callers } }
+    var points: [Point] { state.withLock { $0.points } }
 
     func set(_ store: TestStores.Store, isAvailable: Bool) {
         state.withLock { state in
@@ -37,11 +43,11 @@ final class StoreFaults: TestOutages {
         }
     }
 
-    /// Starts counting calls, and interrupts the attempt that makes the call with this number.
-    func interrupt(afterCall number: Int?) {
+    /// Starts counting points, and interrupts the attempt that reaches the one with this number.
+    func interrupt(at number: Int?) {
         state.withLock { state in
-            state.callers = []
-            state.interruptAfter = number
+            state.points = []
+            state.interruptAt = number
         }
     }
 
@@ -53,21 +59,26 @@ final class StoreFaults: TestOutages {
 
     /// Runs a task's call, and ends its attempt as a worker does for an unavailable server.
     func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value {
-        let run = Run(context)
-        guard state.withLock({ $0.interrupted }) != run else { throw Self.interruption(of: context) }
+        guard state.withLock({ $0.interrupted }) != Run(context) else { throw Self.interruption(of: context) }
         let value: Value
         do {
             value = try await call()
         } catch let outage as Outage {
             throw Self.error(for: outage.store, context)
         }
-        let isInterrupted = state.withLock { state in
-            state.callers.append(context.message.task)
-            if state.callers.count == state.interruptAfter { state.interrupted = run }
-            return state.interrupted == run
-        }
-        guard !isInterrupted else { throw Self.interruption(of: context) }
+        try pass(context, isEnd: false)
         return value
+    }
+
+    /// Counts a point, and throws if the task is to be interrupted there.
+    func pass(_ context: TaskContext, isEnd: Bool) throws {
+        let isInterrupted = state.withLock { state in
+            state.points.append(Point(task: context.message.task, isEnd: isEnd))
+            guard state.points.count == state.interruptAt else { return false }
+            state.interrupted = Run(context)
+            return true
+        }
+        if isInterrupted { throw Self.interruption(of: context) }
     }
 
     private static func error(for store: TestStores.Store, _ context: TaskContext) -> any Error {

@@ -3,8 +3,8 @@ public import ChardAI
 extension TestStores {
     /// Checks that a task is safe to retry.
     ///
-    /// It runs the task on new stores again and again, interrupts it after each of its store calls in turn, and retries
-    /// it. The registered tasks that it sends without a delay run too. The numbers of rows and documents, and their keys
+    /// It runs the task on new stores again and again, interrupts it after each of its store calls in turn and at its end,
+    /// and retries it. The registered tasks that it sends without a delay run too. The numbers of rows and documents, and their keys
     /// and IDs, must be those of an undisturbed run. Keys and IDs that differ between undisturbed runs are only counted.
     ///
     /// - Parameters:
@@ -12,7 +12,7 @@ extension TestStores {
     ///   - configuration: The settings, as for a `TestWorker`.
     ///   - postgres: For tasks that use SQL, a server as in ``withPostgres(_:migrations:model:_:)``.
     ///   - migrations: The folder of your SQL files.
-    ///   - model: As in ``init(model:)``.
+    ///   - model: As in ``init(model:)``. By default, the same prompt gets another response each time.
     ///   - register: Registers the tasks.
     ///   - setUp: Fills the new stores of each run.
     ///   - comparing: Reads more from the stores after each run, such as a balance. It must be equal in all runs.
@@ -22,7 +22,7 @@ extension TestStores {
         configuration: WorkerConfiguration = WorkerConfiguration(),
         postgres: String? = nil,
         migrations: String? = nil,
-        model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 },
+        model: (@Sendable (_ prompt: String) async throws -> String)? = nil,
         register: @escaping (Celery) throws -> Void,
         setUp: @escaping (TestStores) async throws -> Void = { _ in },
         comparing: @escaping (TestStores) async throws -> Extra = { (_: TestStores) in true }
@@ -44,7 +44,7 @@ extension TestStores {
         configuration: WorkerConfiguration = WorkerConfiguration(),
         postgres: String? = nil,
         migrations: String? = nil,
-        model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 },
+        model: (@Sendable (_ prompt: String) async throws -> String)? = nil,
         register: @escaping (Celery) throws -> Void,
         setUp: @escaping (TestStores) async throws -> Void = { _ in },
         comparing: @escaping (TestStores) async throws -> Extra = { (_: TestStores) in true }
@@ -58,5 +58,27 @@ extension TestStores {
             setUp: setUp,
             extra: comparing
         ).check(workflow.signature)
+    }
+
+    /// Checks that every task of a workflow that ends with a group is safe to retry.
+    public nonisolated(nonsending) static func checkRetries<Element, Extra: Equatable>(
+        of group: WorkflowGroup<Void, Element>,
+        configuration: WorkerConfiguration = WorkerConfiguration(),
+        postgres: String? = nil,
+        migrations: String? = nil,
+        model: (@Sendable (_ prompt: String) async throws -> String)? = nil,
+        register: @escaping (Celery) throws -> Void,
+        setUp: @escaping (TestStores) async throws -> Void = { _ in },
+        comparing: @escaping (TestStores) async throws -> Extra = { (_: TestStores) in true }
+    ) async throws {
+        try await RetryCheck(
+            configuration: configuration,
+            postgres: postgres,
+            migrations: migrations,
+            model: model,
+            register: register,
+            setUp: setUp,
+            extra: comparing
+        ).check(group.signature)
     }
 }

@@ -105,7 +105,10 @@ public final class Celery: Sendable {
         var options = options
         if options.agentID == nil { options.queue = options.queue ?? T.options.queue }
         options.ignoreResult = options.ignoreResult ?? T.options.ignoreResult ?? false
-        let drafts = try tasks.map { draft(T.name, args: [], kwargs: try T.keywords(of: $0), options) }
+        let drafts = try tasks.map { task in
+            let (args, kwargs) = try task.messageArguments()
+            return draft(T.name, args: args, kwargs: kwargs, options)
+        }
         return try await send(drafts, task: T.name, options).map { AsyncResult(id: $0, results: resultStore) }
     }
 

@@ -1,7 +1,20 @@
 import CeleryProtocol
 import OrderedCollections
 
+/// A task that has positional arguments too.
+protocol PositionalTask {
+    func allArguments() throws -> (args: [CeleryValue], kwargs: CeleryMap)
+}
+
 extension CeleryTask {
+    /// The arguments that a sender passes for this task.
+    func messageArguments() throws -> (args: [CeleryValue], kwargs: CeleryMap) {
+        guard Self.self is any PositionalTask.Type, let task = self as? any PositionalTask else {
+            return ([], try Self.keywords(of: self))
+        }
+        return try task.allArguments()
+    }
+
     /// The properties of a value as this task's keyword arguments.
     package static func keywords(of value: some Encodable) throws -> CeleryMap {
         guard case .map(let properties) = try CeleryEncoder().encode(value) else {

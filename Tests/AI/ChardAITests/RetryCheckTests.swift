@@ -73,10 +73,25 @@ struct RetryCheckTests {
 
     @Test func findsAChildThatIsSentTwice() async throws {
         let found = try await failure { context in
-            try await context.send(Child())
             try await context.tenant(7).put(1, key: "sent")
+            try await context.send(Child())
         }
+        #expect(found?.call == nil)
         #expect(found?.differences == ["appended rows of tenant 7: 2 instead of 1"])
+    }
+
+    @Test func passesAChildThatIsSentOnce() async throws {
+        let found = try await failure { context in
+            try await context.once("child") { _ = try await context.send(Child()) }
+        }
+        #expect(found == nil)
+    }
+
+    @Test func findsAnUnkeyedInsertOfGeneratedText() async throws {
+        let found = try await failure { context in
+            try await context.tenant(7).insert([context.inference.generate("Summarize", model: "any").text])
+        }
+        #expect(found?.call == 2)
     }
 
     @Test func findsARetryThatFails() async throws {

@@ -76,7 +76,7 @@ def in_its_place(example: Example, number: int) -> str:
         function = f"func example{number}(celery: Celery, context: TaskContext, task: Append) async throws"
         before, after = f"{function} {{", "}"
     else:
-        before, after = f"enum Example{number} {{", "}"
+        before, after = f"struct Example{number} {{", "}"
     where = f'#sourceLocation(file: "{example.page}", line: {example.line})'
     return f"{imports or 'import ChardAI'}\n{before}\n{where}\n{text}\n#sourceLocation()\n{after}\n"
 

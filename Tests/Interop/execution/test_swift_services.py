@@ -88,7 +88,13 @@ def test_a_service_that_does_not_stop_is_cancelled(worker, queue):
     process = worker(queue, program=[PROGRAM], env={"DEAF": "1"}, top={"worker": {"grace_period": 0.2}})
     process.stop()
     assert events(process)[-1] == "first stopped"
-    assert "cancelled the service Part" in process.log()
+    assert process.log().count("cancelled the service Part") == 1
+
+
+def test_a_cold_shutdown_does_not_wait_for_a_service(worker, queue):
+    process = worker(queue, program=[PROGRAM], env={"DEAF": "1"}, top={"worker": {"grace_period": 3600}})
+    process.signal(signal.SIGQUIT)
+    assert process.wait() == 1
 
 
 @pytest.mark.parametrize("form", ["short", "group"])
@@ -135,7 +141,7 @@ def test_a_cancelled_group_lets_running_tasks_finish(start_group, app, tmp_path)
     (tmp_path / "go").touch()
     assert process.wait() == 7
     assert result.get(timeout=30) is None
-    assert "the group failed: Broken()" in events(process)
+    assert events(process)[-4:-1] == ["task ended", "first stopped", "the group failed: Broken()"]
 
 
 def test_a_group_is_asked_to_restart_for_new_settings(start_group, tmp_path):

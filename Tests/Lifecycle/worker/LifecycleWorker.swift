@@ -30,9 +30,12 @@ struct LifecycleWorker {
     static func runGroup() async throws {
         let metrics = TestMetrics()
         MetricsSystem.bootstrap(metrics)
-        let worker = try await ChardWorker(setUp)
+        let worker = try await ChardWorker { celery, services in
+            try await setUp(celery)
+            services.append(Part(name: "first"))
+        }
         let group = ServiceGroup(
-            services: [Part(name: "first"), worker, Part(name: "second")],
+            services: [worker, Part(name: "second")],
             gracefulShutdownSignals: [.sigusr2],
             logger: Logger(label: "app")
         )
@@ -50,7 +53,7 @@ func waitForFile(_ path: String) async throws {
     while !FileManager.default.fileExists(atPath: path) { try await Task.sleep(for: .milliseconds(10)) }
 }
 
-/// The second one fails when the file FAIL appears, and the first one ignores a graceful shutdown if DEAF is set.
+/// The second one fails when the file FAIL appears, and ignores a graceful shutdown if DEAF is set.
 struct Part: Service {
     struct Broken: Error {}
 
@@ -63,7 +66,7 @@ struct Part: Service {
             try await waitForFile(path)
             throw Broken()
         }
-        if name == "first", LifecycleWorker.variables["DEAF"] != nil { try await Task.sleep(for: .seconds(3600)) }
+        if name == "second", LifecycleWorker.variables["DEAF"] != nil { try await Task.sleep(for: .seconds(3600)) }
         try await gracefulShutdown()
     }
 }

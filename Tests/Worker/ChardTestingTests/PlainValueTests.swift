@@ -52,6 +52,8 @@ struct PlainValueTests {
         let missing: String? = nil
         let signature = Describe.s(id, "r-\(id)", names, missing, Size.small, ["n": id], 1.5)
         #expect(signature.args == [7, "r-7", ["a", "b"], nil, "small", ["n": 7], 1.5])
+        #expect(Signature("a", args: [id], kwargs: ["n": id]) == Signature("a", args: [7], kwargs: ["n": 7]))
+        #expect(Describe.map([id]) == Describe.map([7]))
         #expect(Describe.si(id).isImmutable)
         #expect(Describe.s().stamped(["tenant": id]) == Describe.s().stamped(["tenant": 7]))
     }

@@ -107,8 +107,27 @@ struct TypedWorkflowTests {
 
     @Test func aStepIsAlsoATask() async throws {
         #expect(try await worker.run(Plus(addedValue: 2).with(input: 1)) == 3)
+        #expect(try Plus(addedValue: 2).with(input: 1).s == Signature("plus", args: [1], kwargs: ["added_value": 2]))
         #expect(try await worker.run("plus", args: [1, 2]) == 3)
         #expect(try await worker.run("plus", kwargs: ["added_value": 2, "start_value": 1]) == 3)
+    }
+
+    @Test func aPropertyCannotHaveTheNameOfTheInput() async throws {
+        struct Clash: WorkflowStep {
+            typealias Input = Int
+            static let name = "clash"
+            var input = 1
+        }
+        await #expect(throws: CeleryError.self) { try await worker.celery.send(one.then(Clash())) }
+        await #expect(throws: CeleryError.self) { try await worker.celery.send(Clash().with(input: 2)) }
+    }
+
+    @Test(arguments: 0...2) func aFailureBeforeAGroupIsItsResult(size: Int) async throws {
+        let group = one.then(Reject()).then(Idle()).then(all: Array(repeating: Number(value: 1), count: size))
+        let result = try await worker.celery.send(group.onError(Number(value: 42)))
+        #expect(try await worker.runWaiting().count { $0.ending == .succeeded(42) } == 1)
+        let failure = await #expect(throws: TaskFailure.self) { try await result.value(timeout: .seconds(30)) }
+        #expect(failure?.exception?.type == "ValueError")
     }
 
     @Test func optionsApplyToTheLastTask() async throws {

@@ -6,7 +6,12 @@ extension CeleryTask {
     /// The task with these arguments, by their names.
     ///
     /// - Throws: what its encoding throws.
-    public var s: Signature { get throws { Self.signature([], try Self.keywords(of: self)) } }
+    public var s: Signature {
+        get throws {
+            let (args, kwargs) = try messageArguments()
+            return Self.signature(args, kwargs)
+        }
+    }
 
     /// The same, immutable: it ignores the result of the task before it.
     public var si: Signature { get throws { try s.immutable } }
@@ -29,6 +34,10 @@ extension CeleryTask {
 
     /// One message that runs the task for each item, one after the other, and answers the list of results.
     public static func map(_ items: [CeleryValue]) -> Signature { .map(s(), items) }
+
+    /// As `map`, for Swift values.
+    @_disfavoredOverload
+    public static func map(_ items: [some CeleryValueConvertible]) -> Signature { .map(s(), items.map(\.celeryValue)) }
 
     /// As `map`, with several arguments for each call.
     public static func starmap(_ items: [[CeleryValue]]) -> Signature { .starmap(s(), items) }

@@ -59,12 +59,6 @@ extension Signature {
         return signature
     }
 
-    /// With stamps that are Swift values.
-    @_disfavoredOverload
-    public func stamped(_ stamps: [String: any CeleryValueConvertible]) -> Signature {
-        stamped(CeleryMap(sorting: stamps.mapValues(\.celeryValue)))
-    }
-
     /// Calls `callback` with the result; of a group with that of its first task, of a chord with its body's.
     ///
     /// - Throws: `CanvasError` for a container that cannot be read or has no task to link to.

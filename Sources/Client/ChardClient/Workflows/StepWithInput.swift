@@ -1,4 +1,5 @@
 public import CeleryProtocol
+import OrderedCollections
 
 /// A ``WorkflowStep`` together with its input.
 public struct StepWithInput<Step: WorkflowStep>: CeleryTask {
@@ -35,5 +36,22 @@ public struct StepWithInput<Step: WorkflowStep>: CeleryTask {
         init() {}
         init?(stringValue: String) { nil }
         init?(intValue: Int) { nil }
+    }
+}
+
+// The input is positional, as in a chain, because the name of a Python task's first parameter is unknown here.
+extension StepWithInput: PositionalTask {
+    func allArguments() throws -> (args: [CeleryValue], kwargs: CeleryMap) {
+        ([try CeleryEncoder().encode(input)], try Self.keywords(ofStep: step))
+    }
+
+    static func keywords(ofStep step: Step) throws -> CeleryMap {
+        let keywords = try keywords(of: step)
+        guard keywords[parameterStyle.parameter(Step.inputName)] == nil else {
+            throw CeleryError.unencodable(
+                "step \(name) has a property with the name of its input, \(Step.inputName); rename it, or set inputName"
+            )
+        }
+        return keywords
     }
 }

@@ -21,7 +21,7 @@ public struct Workflow<Input, Output: Sendable>: Sendable {
 
     /// Starts with a step, which takes the result of an earlier workflow.
     public init<Step: WorkflowStep>(_ step: Step) where Input == Step.Input, Output == Step.Output {
-        plan = WorkflowPlan { StepWithInput<Step>.signature([], try StepWithInput<Step>.keywords(of: step)) }
+        plan = WorkflowPlan { StepWithInput<Step>.signature([], try StepWithInput<Step>.keywords(ofStep: step)) }
     }
 
     /// The untyped form, for a callback or another canvas.
@@ -91,14 +91,14 @@ public struct Workflow<Input, Output: Sendable>: Sendable {
         return Workflow(plan: plan.changingLast(set))
     }
 
-    /// Runs a task if one of the tasks so far fails.
+    /// Runs a task if one of the tasks so far fails. It gets only its own arguments.
     public func onError(_ task: some CeleryTask) -> Workflow {
-        Workflow(plan: WorkflowPlan { try plan.signature.onError(task.si) })
+        Workflow(plan: plan.onError { try task.si })
     }
 
     /// Calls an errback if one of the tasks so far fails, with the arguments that Celery passes to it.
     public func onError(_ errback: Signature) -> Workflow {
-        Workflow(plan: WorkflowPlan { try plan.signature.onError(errback) })
+        Workflow(plan: plan.onError { errback })
     }
 }
 

@@ -49,5 +49,10 @@ public struct WorkflowGroup<Input, Element: Sendable>: Sendable {
         Workflow(plan: ending(with: .chord(members, body: next.plan)))
     }
 
+    /// Runs a task for each of the tasks so far that fails.
+    public func onError(_ task: some CeleryTask) -> WorkflowGroup {
+        WorkflowGroup(after: before?.onError { try task.si }, members: members.map { $0.onError { try task.si } })
+    }
+
     private func ending(with last: WorkflowPlan) -> WorkflowPlan { before?.followed(by: last) ?? last }
 }

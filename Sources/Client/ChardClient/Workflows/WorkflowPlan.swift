@@ -31,6 +31,10 @@ struct WorkflowPlan: Sendable {
         })
     }
 
+    func onError(_ errback: () throws -> Signature) -> WorkflowPlan {
+        WorkflowPlan { try signature.onError(errback()) }
+    }
+
     static func group(_ members: [WorkflowPlan]) -> WorkflowPlan {
         WorkflowPlan { Signature.group(try members.map { try $0.signature }) }
     }

@@ -19,17 +19,37 @@ public struct WorkflowResult<Output: Sendable>: Sendable {
     ///
     /// - Throws: `TaskFailure` if a task failed or was revoked, `CeleryError.timedOut`, or a decoding error.
     public func value(timeout: Duration = .seconds(60)) async throws -> Output where Output: Decodable {
-        try decode(try await canvas.value(timeout: timeout))
+        try decode(try await wait(timeout: timeout))
     }
 
     /// Waits until a workflow without a result has succeeded.
     public func value(timeout: Duration = .seconds(60)) async throws where Output == Void {
-        _ = try await canvas.value(timeout: timeout)
+        _ = try await wait(timeout: timeout)
     }
 
     /// Waits until a group of tasks without results has succeeded.
     public func value(timeout: Duration = .seconds(60)) async throws where Output == [Void] {
-        _ = try await canvas.value(timeout: timeout)
+        _ = try await wait(timeout: timeout)
+    }
+
+    /// The failure of a task is stored for the tasks after it, but not for the members of a group.
+    private func wait(timeout: Duration) async throws -> CeleryValue {
+        guard canvas.children != nil, let before = canvas.parents.first else {
+            return try await canvas.value(timeout: timeout)
+        }
+        return try await withThrowingTaskGroup(of: CeleryValue?.self) { group in
+            group.addTask { try await canvas.value(timeout: timeout) }
+            group.addTask {
+                // Not awaited first, because that task may ignore its result.
+                if let meta = try? await before.task.ended(timeout: timeout) {
+                    try TaskFailure.check(meta, id: before.id)
+                }
+                return nil
+            }
+            defer { group.cancelAll() }
+            for try await case let value? in group { return value }
+            throw CancellationError()
+        }
     }
 
     package func decode(_ value: CeleryValue) throws -> Output where Output: Decodable {

@@ -1,3 +1,4 @@
+import ChardServices
 import Logging
 import ServiceLifecycle
 import Synchronization
@@ -6,27 +7,23 @@ import Synchronization
 ///
 /// A service that ends by itself shuts the worker down gracefully, and the others keep running until its last task has ended.
 final class ProgramServices: Sendable {
-    private struct Member: Service, CustomStringConvertible {
-        let service: any Service
-        let owner: ProgramServices
-
-        var description: String { "\(type(of: service))" }
-
-        func run() async { await owner.serve(self) }
+    /// Each service has a group of its own, so that one that must be cancelled does not take the others with it.
+    private struct Running {
+        let group: ServiceGroup
+        let task: Task<Void, Never>
     }
 
-    private struct State {
-        var isStopping = false
-        var failure: CeleryError?
+    private struct Member: Service {
+        let body: @Sendable () async -> Void
+
+        func run() async { await body() }
     }
 
     private let services: [any Service]
     private let worker: Worker
-    private let starts = AsyncStream.makeStream(of: Void.self)
-    private let state = Mutex(State())
+    private let failure = Mutex<CeleryError?>(nil)
 
-    private var logger: Logger { worker.core.logger }
-    private var gracePeriod: Duration { worker.core.configuration.worker.gracePeriod }
+    private var core: WorkerCore { worker.core }
 
     init(_ services: [any Service], of worker: Worker) {
         self.services = services
@@ -35,48 +32,59 @@ final class ProgramServices: Sendable {
 
     /// Starts the services, runs `body`, and then shuts them down in reverse order.
     func run(_ body: () async throws -> Void) async throws {
-        guard !services.isEmpty else { return try await body() }
-        var configuration = ServiceGroupConfiguration(
-            services: services.map {
-                .init(service: Member(service: $0, owner: self), successTerminationBehavior: .ignore)
-            },
-            logger: logger
-        )
-        configuration.maximumGracefulShutdownDuration = gracePeriod
-        let group = ServiceGroup(configuration: configuration)
-        let running = Task { try await group.run() }
-        for await _ in starts.stream.prefix(services.count) {}
-        var failure: (any Error)?
-        do { try await body() } catch { failure = error }
-        state.withLock { $0.isStopping = true }
-        await group.triggerGracefulShutdown()
-        // The members record their own errors.
-        _ = await running.result
-        if let failure = failure ?? state.withLock({ $0.failure }) { throw failure }
+        var started: [Running] = []
+        for service in services { started.append(await start(service)) }
+        var own: (any Error)?
+        do { try await body() } catch { own = error }
+        for running in started.reversed() {
+            await running.group.triggerGracefulShutdown()
+            core.coldShutdown.onBegin { running.task.cancel() }
+            await running.task.value
+        }
+        if let error = own ?? failure.withLock({ $0 }) { throw error }
     }
 
-    private func serve(_ member: Member) async {
-        starts.continuation.yield()
+    private func start(_ service: any Service) async -> Running {
+        let (starts, start) = AsyncStream.makeStream(of: Never.self)
+        let member = Member {
+            start.finish()
+            await self.serve(service)
+        }
+        var configuration = ServiceGroupConfiguration(
+            services: [.init(service: member, successTerminationBehavior: .ignore)],
+            logger: core.logger
+        )
+        configuration.maximumGracefulShutdownDuration = core.configuration.worker.gracePeriod
+        let group = ServiceGroup(configuration: configuration)
+        // Detached, or it would shut down together with the app's group. The member records its own errors.
+        let task = Task.detached { _ = try? await group.run() }
+        for await _ in starts {}
+        return Running(group: group, task: task)
+    }
+
+    private func serve(_ service: any Service) async {
+        let name = "the service \(type(of: service))"
         do {
-            try await member.service.run()
-            if !state.withLock(\.isStopping) {
-                fail("the service \(member) ended while the worker was running; wait for `gracefulShutdown()` in it")
+            try await service.run()
+            if !Task.isShuttingDownGracefully, !Task.isCancelled {
+                fail("\(name) ended while the worker was running; wait for `gracefulShutdown()` in it")
             }
         } catch {
-            if !(error is CancellationError && Task.isCancelled) { fail("the service \(member) failed: \(error)") }
+            let isStopped = error is CancellationError && (Task.isCancelled || Task.isShuttingDownGracefully)
+            if !isStopped { fail("\(name) failed: \(error)") }
         }
-        guard Task.isCancelled else { return }
-        logger.warning(
+        guard Task.isCancelled, !core.coldShutdown.hasBegun else { return }
+        core.logger.warning(
             """
-            cancelled the service \(member), because the services did not stop within worker.grace_period; use \
-            `cancelWhenGracefulShutdown` in those that run until they are cancelled
+            cancelled \(name), because it did not stop within worker.grace_period; if it runs until it is cancelled, \
+            wrap its work in `cancelWhenGracefulShutdown`
             """
         )
     }
 
     private func fail(_ reason: String) {
-        logger.error("\(reason)")
-        state.withLock { $0.failure = $0.failure ?? .notRunning(reason) }
+        core.logger.error("\(reason)")
+        failure.withLock { $0 = $0 ?? .notRunning(reason) }
         worker.stop()
     }
 }

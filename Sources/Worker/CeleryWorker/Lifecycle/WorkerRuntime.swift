@@ -27,7 +27,7 @@ package final class WorkerRuntime: Sendable {
     /// - Parameters:
     ///   - services: They start before the first task, and stop after the last.
     ///   - isChard: Whether the program is `chard` itself, which has no Swift tasks of a user.
-    func run(services: [any Service] = [], isChard: Bool = false) async throws {
+    func run(services: [any Service], isChard: Bool = false) async throws {
         do {
             try await companion?.begin(worker)
             worker.onStop { [companion] in Task { await companion?.withdraw() } }
@@ -46,9 +46,9 @@ package final class WorkerRuntime: Sendable {
     /// Runs as a service of the app's own group.
     ///
     /// - Throws: `CeleryError` after a graceful shutdown, if the program must be restarted to read changed settings.
-    package func runAsService() async throws {
+    package func runAsService(services: [any Service]) async throws {
         // Shutting down calls servers, which a cancelled task cannot do.
-        let life = Task { try await runUntilRestart() }
+        let life = Task { try await runUntilRestart(services: services) }
         try await withTaskCancellationOrGracefulShutdownHandler {
             try await life.value
         } onCancelOrGracefulShutdown: { [worker] in
@@ -56,14 +56,14 @@ package final class WorkerRuntime: Sendable {
         }
     }
 
-    private func runUntilRestart() async throws {
+    private func runUntilRestart(services: [any Service]) async throws {
         let restart = Task { [worker] in
             let isNeeded = await worker.core.needsRestart()
             if isNeeded { worker.stop() }
             return isNeeded
         }
         defer { restart.cancel() }
-        try await run()
+        try await run(services: services)
         restart.cancel()
         guard await restart.value else { return }
         throw CeleryError.notRunning("the worker has stopped, because its settings or a secret changed; restart it")
