@@ -79,15 +79,15 @@ public struct ChardWorker: Service {
     }
 
     /// Runs `chard worker` with your tasks added, and ends the process.
-    ///
-    /// - Parameters:
-    ///   - logger: Gets all of Chard's log lines. By default, they go to standard error in Celery's format.
-    ///   - register: Registers the tasks.
-    public static func run(logger: Logger? = nil, _ register: @Sendable (Celery) throws -> Void) async -> Never {
-        await run(logger: logger) { celery, _ in try register(celery) }
+    public static func run(_ register: @Sendable (Celery) throws -> Void) async -> Never {
+        await run { celery, _ in try register(celery) }
     }
 
     /// Runs `chard worker` after an asynchronous setup, and ends the process.
+    ///
+    /// - Parameters:
+    ///   - logger: Gets all of Chard's log lines. By default, they go to standard error in Celery's format.
+    ///   - setUp: Registers the tasks.
     public static func run(logger: Logger? = nil, _ setUp: @Sendable (Celery) async throws -> Void) async -> Never {
         await run(logger: logger) { celery, _ in try await setUp(celery) }
     }

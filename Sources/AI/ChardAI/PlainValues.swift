@@ -8,7 +8,7 @@ extension Tenant {
     @_disfavoredOverload
     public func rows<Value: Decodable>(
         of type: Value.Type,
-        containing members: [String: Any],
+        containing members: [some StringProtocol: Any],
         agent: UUID? = nil,
         since: Date? = nil,
         until: Date? = nil,
@@ -30,7 +30,12 @@ extension Tenant {
 extension Tenant.Document {
     /// A document with Swift values as its metadata.
     @_disfavoredOverload
-    public init(id: String, text: String, metadata: [String: any CeleryValueConvertible], vector: [Float]? = nil) {
+    public init(
+        id: String,
+        text: String,
+        metadata: [some StringProtocol: any CeleryValueConvertible],
+        vector: [Float]? = nil
+    ) {
         self.init(id: id, text: text, metadata: CeleryMap(sorting: metadata.mapValues(\.celeryValue)), vector: vector)
     }
 }
@@ -41,7 +46,7 @@ extension Tenant.Collection {
     public func search(
         _ text: String,
         limit: Int = 10,
-        where conditions: [String: Any],
+        where conditions: [some StringProtocol: Any],
         model: String? = nil
     ) async throws -> [Tenant.Match] {
         try await search(text, limit: limit, where: CeleryMap(converting: conditions), model: model)
@@ -52,14 +57,14 @@ extension Tenant.Collection {
     public func search(
         vector: [Float],
         limit: Int = 10,
-        where conditions: [String: Any]
+        where conditions: [some StringProtocol: Any]
     ) async throws -> [Tenant.Match] {
         try await search(vector: vector, limit: limit, where: CeleryMap(converting: conditions))
     }
 
     /// Deletes documents, with Swift values in the conditions.
     @_disfavoredOverload
-    public func delete(where conditions: [String: Any]) async throws {
+    public func delete(where conditions: [some StringProtocol: Any]) async throws {
         try await delete(where: CeleryMap(converting: conditions))
     }
 }
@@ -71,7 +76,7 @@ extension Inference {
         _ prompt: String,
         model: String,
         system: String? = nil,
-        options: [String: Any],
+        options: [some StringProtocol: Any],
         format: CeleryValue? = nil
     ) async throws -> Completion {
         try await generate(
@@ -88,7 +93,7 @@ extension Inference {
     public func chat(
         _ messages: [Message],
         model: String,
-        options: [String: Any],
+        options: [some StringProtocol: Any],
         format: CeleryValue? = nil
     ) async throws -> Completion {
         try await chat(messages, model: model, options: CeleryMap(converting: options), format: format)

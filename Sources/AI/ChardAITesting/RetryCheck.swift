@@ -6,22 +6,21 @@ import Synchronization
 public struct RetryCheckFailure: Error, Sendable, CustomStringConvertible {
     /// The name of the task that was interrupted.
     public let task: String
-    /// The number of the store or model call after which it was interrupted, counted from 1. Nil if it was at its end.
-    public let call: Int?
+    /// Where it was interrupted, such as "after store call 2". The calls of models count too.
+    public let place: String
     /// How the outcome differs from that of an undisturbed run.
     public let differences: [String]
 
     public var description: String {
-        let place = call.map { "after store call \($0)" } ?? "at its end"
-        return """
-            \(task) is not safe to retry. Interrupted \(place) and retried, it left: \
-            \(differences.joined(separator: ". ")). Pass a key to `insert`, derive keys and IDs from the task's \
-            arguments, use a named transaction, or send children inside `context.once`
-            """
+        """
+        \(task) is not safe to retry. Interrupted \(place) and retried, it left: \
+        \(differences.joined(separator: ". ")). Pass a key to `insert`, derive keys and IDs from the task's \
+        arguments, use a named transaction, or send children inside `context.once`
+        """
     }
 }
 
-/// Runs the same work on new stores, first undisturbed, and then with an interruption after each of its calls, and at each task's end.
+/// Runs the same work on new stores, first undisturbed, and then with an interruption around each of its calls, and at each task's end.
 struct RetryCheck<Extra: Equatable> {
     private struct Run {
         var contents: StoreContents
@@ -57,8 +56,14 @@ struct RetryCheck<Extra: Equatable> {
                 found = ["a failure: \(failure)"]
             }
             guard !found.isEmpty else { continue }
-            let call = expected.points.prefix(number).count { $0.task == point.task && !$0.isEnd }
-            throw RetryCheckFailure(task: point.task, call: point.isEnd ? nil : call, differences: found)
+            let call = expected.points.prefix(number).count { $0.task == point.task && $0.moment == point.moment }
+            let place =
+                switch point.moment {
+                case .beforeCall: "before store call \(call)"
+                case .afterCall: "after store call \(call)"
+                case .end: "at its end"
+                }
+            throw RetryCheckFailure(task: point.task, place: place, differences: found)
         }
     }
 
@@ -81,8 +86,11 @@ struct RetryCheck<Extra: Equatable> {
         interruptAt point: Int?
     ) async throws -> Run {
         try await setUp(stores)
-        let worker = try TestWorker(configuration, stores: stores, register: register)
-        worker.celery.use(EndInterruption(faults: stores.faults))
+        let worker = try TestWorker(configuration, stores: stores) { celery in
+            // First, so that it follows the work of the app's own middleware.
+            celery.use(EndInterruption(faults: stores.faults))
+            try register(celery)
+        }
         stores.faults.interrupt(at: point)
         _ = try await worker.run(work)
         try await worker.runFollowingTasks()
@@ -98,8 +106,14 @@ private struct EndInterruption: TaskMiddleware {
     let faults: StoreFaults
 
     func run(_ context: TaskContext, next: NextRun) async throws -> TaskValue {
-        let value = try await next()
-        try faults.pass(context, isEnd: true)
+        let value: TaskValue
+        do {
+            value = try await next()
+        } catch  where error is TaskReplaced || error is TaskIgnored {
+            try faults.pass(context, .end)
+            throw error
+        }
+        try faults.pass(context, .end)
         return value
     }
 }

@@ -19,11 +19,17 @@ final class StoreFaults: TestOutages {
         }
     }
 
+    enum Moment {
+        case beforeCall
+        case afterCall
+        /// The task has done all its work, but its message is not yet acknowledged.
+        case end
+    }
+
     /// A place where a task can be interrupted.
     struct Point {
         let task: String
-        /// False after a store call. True when the task has done all its work, but its message is not yet acknowledged.
-        let isEnd: Bool
+        let moment: Moment
     }
 
     private struct State {
@@ -60,20 +66,21 @@ final class StoreFaults: TestOutages {
     /// Runs a task's call, and ends its attempt as a worker does for an unavailable server.
     func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value {
         guard state.withLock({ $0.interrupted }) != Run(context) else { throw Self.interruption(of: context) }
+        try pass(context, .beforeCall)
         let value: Value
         do {
             value = try await call()
         } catch let outage as Outage {
             throw Self.error(for: outage.store, context)
         }
-        try pass(context, isEnd: false)
+        try pass(context, .afterCall)
         return value
     }
 
     /// Counts a point, and throws if the task is to be interrupted there.
-    func pass(_ context: TaskContext, isEnd: Bool) throws {
+    func pass(_ context: TaskContext, _ moment: Moment) throws {
         let isInterrupted = state.withLock { state in
-            state.points.append(Point(task: context.message.task, isEnd: isEnd))
+            state.points.append(Point(task: context.message.task, moment: moment))
             guard state.points.count == state.interruptAt else { return false }
             state.interrupted = Run(context)
             return true

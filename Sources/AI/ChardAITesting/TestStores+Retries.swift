@@ -3,7 +3,7 @@ public import ChardAI
 extension TestStores {
     /// Checks that a task is safe to retry.
     ///
-    /// It runs the task on new stores again and again, interrupts it after each of its store calls in turn and at its end,
+    /// It runs the task on new stores again and again, interrupts it before and after each store call, and at its end,
     /// and retries it. The registered tasks that it sends without a delay run too. The numbers of rows and documents, and their keys
     /// and IDs, must be those of an undisturbed run. Keys and IDs that differ between undisturbed runs are only counted.
     ///

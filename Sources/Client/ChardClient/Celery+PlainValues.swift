@@ -7,7 +7,7 @@ extension Celery {
     public func send(
         _ name: String,
         args: [Any] = [],
-        kwargs: [String: Any] = [:],
+        kwargs: [some StringProtocol: Any] = [String: Any](),
         _ options: SendOptions = SendOptions()
     ) async throws -> AsyncResult<CeleryValue> {
         let args = try args.map(CeleryValue.init(converting:))

@@ -1,21 +1,23 @@
 import OrderedCollections
 
 // Swift gives a nested literal with mixed values, such as a filter, no other type than `Any`.
+//
+// The public overloads that take such dictionaries have generic keys. With `String` keys, the compiler would choose them for
+// plain literals too, in spite of `@_disfavoredOverload`, and `[40, 0.5]` would become two doubles.
 
 extension CeleryValue {
     /// Converts anything `Encodable`, and arrays and dictionaries of it.
     ///
     /// - Throws: A `TypeError` for another value.
     package init(converting value: Any) throws {
-        // Casts convert the elements of a collection, so they would turn bytes into a list.
-        if let value = value as? any Encodable {
+        if let values = value as? [String: Any] {
+            self = .map(try CeleryMap(converting: values))
+        } else if let values = value as? [Any], type(of: value) != [UInt8].self {
+            self = .array(try values.map(CeleryValue.init(converting:)))
+        } else if let value = value as? any Encodable {
             self = try CeleryEncoder().encode(value)
         } else if let value = value as? any CeleryValueConvertible {
             self = value.celeryValue
-        } else if let values = value as? [Any] {
-            self = .array(try values.map(CeleryValue.init(converting:)))
-        } else if let values = value as? [String: Any] {
-            self = .map(try CeleryMap(converting: values))
         } else if case Optional<Any>.none = value {
             self = .null
         } else {
@@ -25,7 +27,7 @@ extension CeleryValue {
 }
 
 extension CeleryMap {
-    package init(converting values: [String: Any]) throws {
+    package init(converting values: [some StringProtocol: Any]) throws {
         self.init(sorting: try values.mapValues(CeleryValue.init(converting:)))
     }
 }

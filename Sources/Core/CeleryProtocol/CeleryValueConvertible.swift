@@ -1,7 +1,7 @@
 public import Foundation
 public import OrderedCollections
 
-/// A Swift value that a signature or a document's metadata takes as it is.
+/// A Swift value that a signature takes as it is. A document's metadata takes the strings, numbers and bools among them.
 ///
 /// Strings, numbers, bools, `Date`, `UUID`, `Decimal`, `URL` and `Data` conform, and so do optionals, arrays and
 /// dictionaries of them. An enum with raw values only needs to declare the conformance.
@@ -92,7 +92,7 @@ extension CeleryMap: CeleryValueConvertible {
     public var celeryValue: CeleryValue { .map(self) }
 
     /// Sorted by key, so that equal dictionaries give equal messages.
-    package init(sorting values: [String: CeleryValue]) {
-        self.init(uniqueKeysWithValues: values.sorted { $0.key < $1.key })
+    package init(sorting values: [some StringProtocol: CeleryValue]) {
+        self.init(uniqueKeysWithValues: values.map { (String($0), $1) }.sorted { $0.0 < $1.0 })
     }
 }

@@ -14,17 +14,17 @@ extension Celery {
     /// - Parameters:
     ///   - companion: Makes what answers health checks and registers with Consul: module Cluster's
     ///     `ClusterMember.companion`.
-    ///   - logger: Gets all of Chard's log lines. By default, they go to standard error in Celery's format.
     ///   - register: Registers the tasks.
     public static func runWorker(
         companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
-        logger: Logger? = nil,
         _ register: @Sendable (Celery) throws -> Void
     ) async -> Never {
-        await runWorker(companion: companion, logger: logger) { celery, _ in try register(celery) }
+        await runWorker(companion: companion) { celery, _ in try register(celery) }
     }
 
     /// Runs a worker after an asynchronous setup, and ends the process.
+    ///
+    /// A `logger` gets all of Chard's log lines. By default, they go to standard error in Celery's format.
     public static func runWorker(
         companion: @Sendable (Celery) throws -> (any ProcessCompanion)? = { _ in nil },
         logger: Logger? = nil,

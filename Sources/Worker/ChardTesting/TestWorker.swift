@@ -65,7 +65,7 @@ public final class TestWorker: Sendable {
     public func run(
         _ name: String,
         args: [Any] = [],
-        kwargs: [String: Any] = [:],
+        kwargs: [some StringProtocol: Any] = [String: Any](),
         _ options: SendOptions = SendOptions()
     ) async throws -> CeleryValue {
         let args = try args.map(CeleryValue.init(converting:))

@@ -39,7 +39,7 @@ struct RetryCheckTests {
             _ = try await context.tenant(7).get(Int.self, key: "n")
             try await context.tenant(7).insert([Date()])
         }
-        #expect(found?.call == 2)
+        #expect(found?.place == "after store call 2")
         #expect(found?.differences == ["appended rows of tenant 7: 2 instead of 1"])
     }
 
@@ -76,8 +76,25 @@ struct RetryCheckTests {
             try await context.tenant(7).put(1, key: "sent")
             try await context.send(Child())
         }
-        #expect(found?.call == nil)
+        #expect(found?.place == "at its end")
         #expect(found?.differences == ["appended rows of tenant 7: 2 instead of 1"])
+    }
+
+    @Test func findsAChildThatIsSentBeforeAReplacement() async throws {
+        let found = try await failure { context in
+            try await context.send(Child())
+            throw try context.replace(with: Workflow(Child()))
+        }
+        #expect(found?.place == "at its end")
+    }
+
+    @Test func findsACheckpointThatPrecedesItsWrite() async throws {
+        let found = try await failure { context in
+            guard try await context.lastCheckpoint(as: Int.self) == nil else { return }
+            try await context.checkpoint(1)
+            try await context.tenant(7).put(1, key: "n")
+        }
+        #expect(found?.place == "before store call 1")
     }
 
     @Test func passesAChildThatIsSentOnce() async throws {
@@ -91,7 +108,7 @@ struct RetryCheckTests {
         let found = try await failure { context in
             try await context.tenant(7).insert([context.inference.generate("Summarize", model: "any").text])
         }
-        #expect(found?.call == 2)
+        #expect(found?.place == "after store call 2")
     }
 
     @Test func findsARetryThatFails() async throws {

@@ -58,6 +58,43 @@ struct PlainValueTests {
         #expect(Describe.s().stamped(["tenant": id]) == Describe.s().stamped(["tenant": 7]))
     }
 
+    /// Programs from before the overloads for variables must send the same messages.
+    @Test func literalsKeepTheirTypesAndTheirOrder() async throws {
+        let args: [CeleryValue] = [[1, 2.5]]
+        let kwargs: CeleryMap = ["z": ["top_k": 40, "heat": 0.5], "a": ["y": 1, "x": 2]]
+        let expected = Signature("echo", args: args, kwargs: kwargs)
+        let written = Signature(
+            "echo",
+            args: [[1, 2.5]],
+            kwargs: ["z": ["top_k": 40, "heat": 0.5], "a": ["y": 1, "x": 2]]
+        )
+        #expect(written == expected)
+        let onlyKeywords = Signature("echo", kwargs: ["z": ["top_k": 40, "heat": 0.5], "a": ["y": 1, "x": 2]])
+        #expect(onlyKeywords.kwargs == kwargs)
+        let onlyArguments = Signature("echo", args: [[1, 2.5]])
+        #expect(onlyArguments.args == args)
+        let positional = Describe.s([1, 2.5])
+        #expect(positional.args == args)
+        let mapped = Describe.map([1, 2.5])
+        #expect(mapped == Describe.map([CeleryValue.int(1), .double(2.5)]))
+        let stamped = expected.stamped(["z": ["top_k": 40, "heat": 0.5], "a": ["y": 1, "x": 2]])
+        #expect(stamped == expected.stamped(kwargs))
+
+        let celery = worker.celery
+        try await celery.send(
+            "echo",
+            args: [[1, 2.5]],
+            kwargs: ["z": ["top_k": 40, "heat": 0.5], "a": ["y": 1, "x": 2]]
+        )
+        try await celery.send("echo", args: args, kwargs: kwargs)
+        try await celery.send("echo", args: [[1, 2.5]])
+        try await celery.send("echo", args: args)
+        try await celery.send("echo", kwargs: ["z": ["top_k": 40, "heat": 0.5], "a": ["y": 1, "x": 2]])
+        try await celery.send("echo", kwargs: kwargs)
+        let sent = worker.waiting.map { $0.message.argsRepr + $0.message.kwargsRepr }
+        #expect([sent[0], sent[2], sent[4]] == [sent[1], sent[3], sent[5]])
+    }
+
     @Test func aValueIsConvertedAsItIsEncoded() throws {
         let values: [any CeleryValueConvertible & Encodable] = [
             Date(timeIntervalSince1970: 1.5), UUID(), Decimal(12), Data([1]), URL(string: "https://a.example/b")!,

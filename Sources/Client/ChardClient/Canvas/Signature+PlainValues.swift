@@ -7,14 +7,14 @@ extension Signature {
     public init(
         _ task: String,
         args: [any CeleryValueConvertible] = [],
-        kwargs: [String: any CeleryValueConvertible] = [:]
+        kwargs: [some StringProtocol: any CeleryValueConvertible] = [String: any CeleryValueConvertible]()
     ) {
         self.init(task, args: args.map(\.celeryValue), kwargs: CeleryMap(sorting: kwargs.mapValues(\.celeryValue)))
     }
 
     /// With stamps that are Swift values.
     @_disfavoredOverload
-    public func stamped(_ stamps: [String: any CeleryValueConvertible]) -> Signature {
+    public func stamped(_ stamps: [some StringProtocol: any CeleryValueConvertible]) -> Signature {
         stamped(CeleryMap(sorting: stamps.mapValues(\.celeryValue)))
     }
 }
