@@ -8,10 +8,15 @@
 //
 // What the page lists as changed, <li data-changed="seconds since 1970">, is marked on each chart of times.
 
+import { wrapNames } from "./names.js";
+
 const charts = new Map();
 const probe = document.createElement("i");
 probe.hidden = true;
-document.body.append(probe);
+const tip = document.createElement("div");
+tip.className = "chart-tip";
+tip.hidden = true;
+document.body.append(probe, tip);
 
 /** The colour of a custom property as the theme has it now. */
 function color(name, alpha = 1) {
@@ -167,6 +172,58 @@ function datasets(data) {
   });
 }
 
+const element = (tag, ...children) => {
+  const made = document.createElement(tag);
+  made.append(...children);
+  return made;
+};
+
+/** Shows a chart's tooltip beside the pointer, and inside the window. */
+function showTip({ chart, tooltip }) {
+  tip.hidden = tooltip.opacity === 0;
+  if (tip.hidden) return;
+  const rows = tooltip.dataPoints.map(({ dataset }, place) => {
+    const row = element("li", dataset.label, element("b", ...tooltip.body[place].lines));
+    row.style.setProperty("--swatch", dataset.borderColor);
+    return row;
+  });
+  const notes = tooltip.footer.map((text) => element("p", text));
+  tip.replaceChildren(element("b", ...tooltip.title), element("ul", ...rows), ...notes);
+  wrapNames(tip);
+  const { left, top } = chart.canvas.getBoundingClientRect();
+  const { clientWidth, clientHeight } = document.documentElement;
+  const [x, gap] = [left + tooltip.caretX, 12];
+  const fitsRight = x + tip.offsetWidth + 2 * gap <= clientWidth;
+  tip.style.left = `${Math.max(gap, fitsRight ? x + gap : x - gap - tip.offsetWidth)}px`;
+  tip.style.top = `${Math.max(gap, Math.min(top, clientHeight - tip.offsetHeight - gap))}px`;
+}
+// A finger does not leave the chart as a pointer does.
+for (const type of ["scroll", "pointerdown"]) addEventListener(type, () => (tip.hidden = true), { passive: true });
+
+const legendOf = (canvas) => [...canvas.closest(".chart").querySelectorAll(".legend button")];
+
+/** Gives the legend (chart.html) the colours of the series, and marks the hidden ones. A live update resets both. */
+function paintLegend(chart) {
+  const isBlank = !chart.options.scales.x.display;
+  legendOf(chart.canvas).forEach((button, place) => {
+    const { borderColor, borderDash } = chart.data.datasets[place];
+    button.style.visibility = isBlank ? "hidden" : "";
+    button.style.setProperty("--swatch", borderColor);
+    button.classList.toggle("dashed", borderDash.length > 0);
+    button.setAttribute("aria-pressed", chart.isDatasetVisible(place));
+  });
+}
+
+document.addEventListener("click", ({ target }) => {
+  const button = target.closest?.(".legend button");
+  const chart = charts.get(button?.closest(".chart").querySelector("canvas"))?.chart;
+  if (!chart) return;
+  const place = legendOf(chart.canvas).indexOf(button);
+  chart.setDatasetVisibility(place, !chart.isDatasetVisible(place));
+  chart.update("none");
+  paintLegend(chart);
+});
+
 function options(data) {
   const hasData = !isEmpty(data);
   const lines = hasData ? marks(data) : [];
@@ -224,22 +281,14 @@ function options(data) {
     plugins: {
       marks: { lines },
       empty: { isShown: !hasData },
-      legend: {
-        display: hasData && data.series.length > 0,
-        position: "bottom",
-        align: "start",
-        labels: { color: color("muted"), boxWidth: 8, boxHeight: 8, padding: 10, font: { size: 11 } },
-      },
+      legend: { display: false },
       tooltip: {
-        backgroundColor: color("text"),
-        titleColor: color("page"),
-        bodyColor: color("page"),
-        footerColor: color("page"),
-        footerFont: { weight: "normal" },
+        enabled: false,
+        external: showTip,
         callbacks: {
           title: (items) => data.times
             ? new Date(data.times[items[0].dataIndex] * 1000).toLocaleString([], zone()) : items[0].label,
-          label: (item) => ` ${item.dataset.label}: ${figure(item.raw, data.unit ?? "")}`,
+          label: (item) => figure(item.raw, data.unit ?? ""),
           footer: (items) => [
             ...lines.filter(({ place }) => Math.floor(place) === items[0].dataIndex).map(({ text }) => text),
             ...(data.link ? [linkAt(data, items[0].dataIndex) ? "Click: the failures" : "Click: the tasks"] : []),
@@ -296,8 +345,10 @@ function drawAll(isForced = false) {
     if (canvas.isConnected) continue;
     chart.destroy();
     charts.delete(canvas);
+    tip.hidden = true;
   }
   for (const canvas of document.querySelectorAll("canvas[data-chart]")) draw(canvas, isForced);
+  for (const { chart } of charts.values()) paintLegend(chart);
 }
 
 document.addEventListener("chard:updated", () => drawAll());

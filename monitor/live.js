@@ -2,6 +2,8 @@
 // it. It is morphed into the page, so that focus, selection, scroll, open details and typed text stay. Without this script the
 // page is a page. It is quiet in hidden tabs, and can be paused.
 
+import { wrapNames } from "./names.js";
+
 const main = document.querySelector("main[data-live]");
 const live = document.querySelector(".live");
 const output = live?.querySelector("output");
@@ -115,6 +117,7 @@ requestAnimationFrame(() => setTimeout(() => {
 function update(html) {
   const template = document.createElement("template");
   template.innerHTML = html;
+  wrapNames(template.content);
   const isHeld = [...main.querySelectorAll("[data-hold]")].some(isInUse);
   morphChildren(main, template.content);
   document.dispatchEvent(new CustomEvent("chard:updated"));
