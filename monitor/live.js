@@ -302,6 +302,12 @@ for (const strip of document.querySelectorAll(".chips, .tabs")) {
   strip.scrollLeft += current.getBoundingClientRect().left - strip.getBoundingClientRect().left - strip.clientWidth / 3;
 }
 
+// A tall graph has its first step halfway down, and would open on an empty corner.
+for (const graph of document.querySelectorAll(".graph")) {
+  const first = graph.querySelector(".node")?.getBoundingClientRect();
+  if (first) graph.scrollTop += first.top - graph.getBoundingClientRect().top - (graph.clientHeight - first.height) / 2;
+}
+
 // A notice is told once: reloading the page must not tell it again.
 const address = new URL(location.href);
 if (address.searchParams.has("notice")) {

@@ -17,6 +17,8 @@ struct WorkflowGraph: Sendable {
         var states: [String: Int]
         var count: Int
         var group: String?
+
+        var label: GraphLabel { GraphLabel(name + (count > 1 ? " ×\(Format.count(count))" : "")) }
     }
 
     /// Of the workflow.
@@ -124,8 +126,16 @@ struct WorkflowGraph: Sendable {
         }
     }
 
-    /// For graphviz; only keys of ours, never a name.
+    /// The size of every node: at least the given one, and large enough for the longest name.
+    func nodeSize(width: Double, height: Double) -> (width: Double, height: Double) {
+        let labels = nodes.map(\.label)
+        let padding = 22.0
+        return (max(width, (labels.map(\.width).max() ?? 0) + padding), height + (labels.map(\.extraHeight).max() ?? 0))
+    }
+
+    /// For graphviz; only keys of ours, never a name. `width` and `height` are the smallest size of a node.
     func dot(width: Double, height: Double) -> String {
+        let (width, height) = nodeSize(width: width, height: height)
         var text = "digraph w{rankdir=LR;nodesep=0.18;ranksep=0.5;node[shape=box,fixedsize=true,label=\"\","
         text += "width=\(width / 72),height=\(height / 72)];\n"
         for node in nodes { text += "\(node.key);" }

@@ -1,0 +1,38 @@
+/// A whole name in a node of a graph. SVG does not wrap text, so this breaks it where monitor/names.js would.
+struct GraphLabel {
+    static let lineHeight = 15.0
+    /// In characters.
+    private static let longestLine = 40
+    /// A generous average for the graph's font, because the server cannot measure text.
+    private static let characterWidth = 7.0
+
+    let lines: [Substring]
+
+    init(_ name: String) {
+        var lines: [Substring] = []
+        var rest = name[...]
+        while rest.count > Self.longestLine {
+            let room = rest.prefix(Self.longestLine)
+            let separator = room.lastIndex(of: ".") ?? room.lastIndex { "_-@:/ ".contains($0) }
+            let line = separator.map { room[...$0] } ?? room
+            lines.append(line)
+            rest = rest[line.endIndex...]
+        }
+        self.lines = lines + [rest]
+    }
+
+    var width: Double { Double(lines.map(\.count).max() ?? 0) * Self.characterWidth }
+
+    /// What the lines after the first add to a node's height.
+    var extraHeight: Double { Double(lines.count - 1) * Self.lineHeight }
+
+    /// - Parameter y: The baseline of the first line.
+    func svg(x: Double, y: Double) -> String {
+        let left = GraphLayout.text(x)
+        let others = lines.dropFirst().map {
+            "<tspan x=\"\(left)\" dy=\"\(Self.lineHeight)\">\(Sparkline.escape(String($0)))</tspan>"
+        }
+        let first = Sparkline.escape(String(lines[0]))
+        return "<text x=\"\(left)\" y=\"\(GraphLayout.text(y))\">\(first)\(others.joined())</text>"
+    }
+}
