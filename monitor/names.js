@@ -10,11 +10,11 @@ const others = ".clip, .line, .run-arguments, .values, .log, .sides, pre, textar
 const longestPart = 36;
 const anyPart = new RegExp(`.{1,${longestPart}}`, "gu");
 
-/** A dotted path breaks at its dots. Other names, and parts that are still too long, also break at underscores. */
+/** A dotted path breaks at its dots. Other names, and parts that are still too long, also break at _, - and /. */
 function parts(word) {
   const dotted = word.split(/(?<=[.@])(?=\w)/);
   return dotted
-    .flatMap((part) => (dotted.length < 3 || part.length > longestPart ? part.split(/(?<=_)(?!_)/) : part))
+    .flatMap((part) => (dotted.length < 3 || part.length > longestPart ? part.split(/(?<=[_/-])(?=[^_/-])/) : part))
     .flatMap((part) => part.match(anyPart));
 }
 
