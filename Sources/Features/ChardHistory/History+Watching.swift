@@ -82,8 +82,8 @@ extension History {
         }
     }
 
-    /// By name, the newest tasks without a parent, the newest first; and since when the history has all tasks.
-    package func arrivals(of names: Set<String>) async throws -> (byName: [String: [Arrival]], since: Double?) {
+    /// By name, the newest tasks without a parent, the newest first.
+    package func arrivals(of names: Set<String>) async throws -> [String: [Arrival]] {
         try await database.read { db in
             var byName: [String: [Arrival]] = [:]
             for name in names {
@@ -99,8 +99,7 @@ extension History {
                     arguments: [name]
                 ).map { Arrival(id: $0[0], time: $0[1]) }
             }
-            let oldest = "SELECT min(arrived) FROM tasks INDEXED BY tasks_state_arrived WHERE state = 'SUCCESS'"
-            return (byName, try Double.fetchOne(db, sql: oldest))
+            return byName
         }
     }
 }

@@ -11,7 +11,7 @@ public struct BeatListing: Sendable {
         public var last: Timestamp?
         /// The id of the task that this run has sent.
         public var lastID: String?
-        /// A time that has passed is overdue. nil: it does not run, or never again.
+        /// A time that has passed is overdue. nil: it does not run, never again, or Celery's beat may be sending it.
         public var next: Timestamp?
         /// A run was begun and not confirmed yet.
         public var isPending: Bool
@@ -19,6 +19,7 @@ public struct BeatListing: Sendable {
         public var pause: BeatPause?
         /// The unfinished run that a due run would wait for or be skipped for, as the active beat last saw it.
         public var blocker: BeatBlocker?
+        package var owner = ScheduleOwner.chard
     }
 
     public var rows: [Row]
@@ -26,8 +27,7 @@ public struct BeatListing: Sendable {
     public var leader: String?
     /// Whether `leader` can be told: it is kept in Redis.
     public var knowsLeader = false
-    /// Whether a Chard beat has ever led with this schedule.
-    package var hasHadLeader = false
+    package private(set) var ownership = ScheduleOwnership()
 
     /// How long somebody waits who wants to see it.
     private static let patience = Duration.seconds(3)
@@ -60,7 +60,8 @@ public struct BeatListing: Sendable {
         } else {
             memory = BeatMemory()
         }
-        hasHadLeader = entries.contains { memory.last[$0.name] != nil }
+        let isLeading = knowsLeader || celery.results?.client == nil ? leader != nil : nil
+        ownership = try await celery.scheduleOwnership(of: entries.map(\.name), isLeading: isLeading)
         let now = Timestamp(microsecondsSince1970: celery.clock.wallTime)
         let resumed = pauses.compactMapValues { $0.isOver(at: now) ? $0.until : nil }
         pauses = pauses.filter { !$0.value.isOver(at: now) }
@@ -78,6 +79,25 @@ public struct BeatListing: Sendable {
                 pause: pauses[entry.name],
                 blocker: blockers[entry.name]
             )
+        }
+        assignOwners()
+    }
+
+    /// The listing for someone who has seen Celery's beat at work.
+    package func assumingCeleryBeat(_ reason: String) -> BeatListing {
+        var listing = self
+        listing.ownership.successorReason = ownership.successorReason ?? reason
+        listing.assignOwners()
+        return listing
+    }
+
+    /// Chard's records and pauses say nothing about a task that another beat sends.
+    private mutating func assignOwners() {
+        rows = rows.map { [ownership] row in
+            let owner = ownership.owner(of: row.entry.name)
+            var row = owner.takesChanges ? row : Row(entry: row.entry, isPending: false)
+            row.owner = owner
+            return row
         }
     }
 

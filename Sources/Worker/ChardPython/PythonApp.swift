@@ -127,14 +127,18 @@ package final class PythonApp: Sendable {
             .result
     }
 
+    /// Returns only if the manifest's `replacement` cannot be started.
+    package static func becomeReplacement(_ loader: PythonLoader) async -> any Error {
+        for note in loader.manifest.notes { StandardError.write("note: \(note)") }
+        await loader.exit.wait()
+        return OwnProcess.replace(with: loader.manifest.replacement)
+    }
+
     /// Applies Celery's daemon options to this process.
     private static func prepareProcess(_ loader: PythonLoader) async throws {
         let manifest = loader.manifest
-        if !manifest.replacement.isEmpty {
-            for note in manifest.notes { StandardError.write("note: \(note)") }
-            await loader.exit.wait()
-            throw OwnProcess.replace(with: manifest.replacement)
-        }
+        // `chard beat` first records that it becomes Celery's beat.
+        if !manifest.replacement.isEmpty, !manifest.runsCeleryBeat { throw await becomeReplacement(loader) }
         if let (user, group, groups) = manifest.user { try OwnProcess.become(user: user, group: group, groups: groups) }
         if let path = manifest.pidFile { try PIDFile.create(path) }
         guard let path = manifest.logFile else { return }

@@ -233,6 +233,10 @@ def test_the_command_line_reads_results_from_the_database(deploy, migrated):
 def test_beat_uses_the_scheduler_of_django_celery_beat(django):
     assert alike(django, lambda site: site.periodic["result"]) == "42"
     assert re.search(r"running Celery's own beat.*DatabaseScheduler", django[1].beat.log())
+    # This app has no Redis, which is not the reason to report.
+    site, words = django[1], [CHARD, "-A", "mysite", "beat", "pause", "once"]
+    pause = subprocess.run(words, cwd=site.folder, env=site.environment, capture_output=True, text=True, timeout=120)
+    assert pause.returncode == 1 and "DatabaseScheduler" in pause.stderr
 
 
 def sentry_errors(site):

@@ -68,10 +68,10 @@ def start(proj: PythonApp, name: str, *command: str) -> WorkerProcess:
 
 
 class Overview(Client):
-    def __init__(self, proj: PythonApp, rules: dict | None = None) -> None:
+    def __init__(self, proj: PythonApp, rules: dict | None = None, **alerts: str) -> None:
         # A busy test machine must not become the headline.
         rules = {"worker-cpu": {"enabled": False}, **(rules or {})}
-        proj.configure(monitor={"alerts": {"rules": rules}, "page_timeout": "10s"})
+        proj.configure(monitor={"alerts": {"rules": rules, **alerts}, "page_timeout": "10s"})
         command = [proj.chard, "-A", "proj", "monitor", "--port", "0", "--history", "history.db"]
         self.process = start(proj, f"monitor-{len(proj.workers)}", *command)
         super().__init__(self.process.wait_for_log(LISTENING, 60)[0][1])

@@ -94,6 +94,8 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         "steps_follow_backend": "chard_worker.features" in sys.modules and not app.conf.get("chard_result_backend"),
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
+    if beat_reasons:
+        manifest |= _running_celery_beat(beat_reasons)
     return manifest, Setup(worker, pool, bool(asynchronous), bool(beat_reasons), max(1, connections // loops))
 
 
@@ -114,7 +116,8 @@ def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, A
                 "chard_worker.signing.setup(app) in the app"
             )
         return {
-            "protocol": PROTOCOL,
+            **_common(beat.app, translation, ["beat", *own_options]),
+            **_running_celery_beat(reasons),
             "replacement": [*environment.celery_command(beat.app), *line.globals, "beat", *line.rest],
             "notes": [f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"],
         }
@@ -159,6 +162,7 @@ def _common(app: Any, translation: Translation, arguments: list[str]) -> dict[st
         "arguments": arguments,
         "settings": translation.settings,
         "notes": translation.notes,
+        "celery_beat_reason": next(iter(translation.beat_notes), None),
         "task_names": list(translation.tasks),
         "has_routes": bool(app.conf.task_routes),
         "content_types": sorted(translation.content_types),
@@ -188,6 +192,11 @@ def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_optio
     if not has_redis and not has_own_settings(own_options):
         reasons.append("Chard's beat needs Redis for its lock and the last runs")
     return reasons
+
+
+def _running_celery_beat(reasons: list[str]) -> dict[str, Any]:
+    """Chard records this for the monitor and the commands, which do not see beat's command line."""
+    return {"runs_celery_beat": True, "celery_beat_reason": reasons[0]}
 
 
 def has_own_settings(own_options: list[str]) -> bool:

@@ -62,9 +62,7 @@ def _check_scheduler(app: Celery, report: Report) -> None:
     if not isinstance(scheduler, str):
         scheduler = f"{scheduler.__module__}.{scheduler.__name__}"
     if scheduler.replace(":", ".") not in _SCHEDULERS:
-        can_import = any(name in scheduler for name in ("redbeat", "django_celery_beat"))
-        advice = " (`chard beat import` copies it)" if can_import else ""
-        report.note(f"beat_scheduler is {scheduler}, whose schedule only Celery's beat can read{advice}")
+        report.note(f"beat_scheduler is {scheduler}, which Chard's beat cannot run")
     if app.conf.get("beat_enable_remote_control"):
         report.note("beat_enable_remote_control is set, but Chard's beat does not answer control commands")
     if signals.beat_init.receivers:

@@ -11,8 +11,10 @@ struct PauseSchedule: Action {
     init(_ form: ActionForm) throws(PageError) { entry = try form.text("entry") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        try await monitor.schedules(with: entry).pause(entry, BeatPause(reason: "by \(identity.name)"))
-        return "\(entry) is paused. Its runs are skipped until you resume it."
+        try await monitor.steer(.change, entry) { control in
+            try await control.pause(entry, BeatPause(reason: "by \(identity.name)"))
+            return "\(entry) is paused. Its runs are skipped until you resume it."
+        }
     }
 }
 
@@ -26,8 +28,10 @@ struct ResumeSchedule: Action {
     init(_ form: ActionForm) throws(PageError) { entry = try form.text("entry") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        try await monitor.schedules(with: entry).resume(entry)
-        return "\(entry) is resumed and will run at its next scheduled time."
+        try await monitor.steer(.change, entry) { control in
+            try await control.resume(entry)
+            return "\(entry) is resumed and will run at its next scheduled time."
+        }
     }
 }
 
@@ -42,7 +46,7 @@ struct TriggerSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
-            "\(entry) was sent as \(try await monitor.schedules(with: entry).trigger(entry))."
+            try await monitor.steer(.send, entry) { "\(entry) was sent as \(try await $0.trigger(entry))." }
         }
     }
 }
@@ -61,8 +65,9 @@ struct SetSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
-            let set = try await BeatControl(monitor.celery).set(entry, to: definition)
-            return "Saved \(entry): \(ScheduleWords.text(set.schedule))."
+            try await monitor.steer(.change, entry, mayBeNew: true) { control in
+                "Saved \(entry): \(ScheduleWords.text(try await control.set(entry, to: definition).schedule))."
+            }
         }
     }
 }
@@ -77,23 +82,33 @@ struct DeleteSchedule: Action {
     init(_ form: ActionForm) throws(PageError) { entry = try form.text("entry") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        let control = try await monitor.schedules(with: entry)
-        do {
-            return try await control.delete(entry)
-                ? "\(entry) is reset to its definition in queues.yaml." : "\(entry) is deleted."
-        } catch let error as CeleryError {
-            throw PageError.badRequest("\(error)")
+        try await tellingRefusals {
+            try await monitor.steer(.change, entry) { control in
+                try await control.delete(entry)
+                    ? "\(entry) is reset to its definition in queues.yaml." : "\(entry) is deleted."
+            }
         }
     }
 }
 
 extension Monitor {
-    /// - Throws: `PageError` if the entry does not exist, or without Redis.
-    fileprivate func schedules(with entry: String) async throws -> BeatControl {
-        let control = try BeatControl(celery)
-        guard try await control.entries().contains(where: { $0.name == entry }) else {
+    /// - Parameter work: Returns the line for the operator.
+    /// - Throws: `PageError` if the request cannot take effect or the entry does not exist.
+    fileprivate func steer(
+        _ request: ScheduleOwnership.Request,
+        _ entry: String,
+        mayBeNew: Bool = false,
+        _ work: (BeatControl) async throws -> String
+    ) async throws -> String {
+        let listing = try await withEvidence(try await BeatListing(celery)).listing
+        if let rejection = listing.ownership.rejection(of: request, for: entry) {
+            throw PageError.badRequest(rejection)
+        }
+        guard mayBeNew || listing.rows.contains(where: { $0.entry.name == entry }) else {
             throw PageError.notFound("there is no periodic task \(entry)")
         }
-        return control
+        let line = try await work(try BeatControl(celery))
+        guard request == .change, let caveat = listing.ownership.owner(of: entry).caveat else { return line }
+        return "\(line) \(caveat)"
     }
 }

@@ -116,10 +116,8 @@ final class AlertGatherer: Sendable {
     private func schedule(_ monitor: Monitor) async -> [AlertInputs.ScheduledRun]? {
         // Without Redis nobody remembers a run.
         guard monitor.celery.configuration.resultBackend.url != nil else { return [] }
-        guard let listing = try? await monitor.ask(.redis, { try await BeatListing(monitor.celery) }) else { return nil }
-        // After a move back to Celery's beat, Chard's record of the last runs is out of date.
-        if listing.leader == nil, (try? await monitor.beatEvidence(listing))?.foreign.isEmpty == false { return [] }
-        return listing.rows.map { row in
+        guard let listing = try? await monitor.schedule().listing else { return nil }
+        return listing.rows.filter(\.owner.isRecorded).map { row in
             .init(name: row.entry.name, next: row.next?.secondsSince1970, hasRun: row.last != nil)
         }
     }

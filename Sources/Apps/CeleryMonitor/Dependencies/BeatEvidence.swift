@@ -1,7 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
 import ChardHistory
-import ChardMonitorModel
 
 /// What the tasks that arrive say about beats. Celery's beat leaves no other trace. Pure.
 struct BeatEvidence: Sendable {
@@ -14,13 +13,9 @@ struct BeatEvidence: Sendable {
     private(set) var twice: [String] = []
     /// By entry: when its task last arrived, whoever sent it.
     private(set) var seen: [String: Double] = [:]
-    /// The entries that were due while the monitor listened, if no periodic task has arrived since.
-    private(set) var missing: [String] = []
 
-    /// - Parameters:
-    ///   - arrivals: By task name, the newest first.
-    ///   - since: From when on every task that was sent would have been seen. Nil if none would be.
-    init(_ entries: [BeatEntry], arrivals: [String: [History.Arrival]], since: Double?, now: Double) {
+    /// - Parameter arrivals: By task name, the newest first.
+    init(_ entries: [BeatEntry], arrivals: [String: [History.Arrival]], now: Double) {
         for entry in entries {
             let all = arrivals[entry.task] ?? []
             seen[entry.name] = all.first?.time
@@ -32,12 +27,6 @@ struct BeatEvidence: Sendable {
             if overlaps { twice.append(entry.name) }
             if overlaps || own.first ?? 0 < last { foreign[entry.name] = last }
         }
-        guard let since else { return }
-        let newest = seen.values.max() ?? 0
-        missing = entries.filter { entry in
-            guard let due = Self.next(entry, after: max(since, seen[entry.name] ?? 0)) else { return false }
-            return now > max(due, newest) + Self.grace && newest < due - 1
-        }.map(\.name)
     }
 
     /// Chard's beat derives its IDs, which makes them UUIDs of version 5.
@@ -59,20 +48,5 @@ struct BeatEvidence: Sendable {
         guard (0..<1e11).contains(time) else { return nil }
         let moment = Timestamp(microsecondsSince1970: Int64(time * 1e6))
         return entry.next(after: moment, anchor: moment)?.secondsSince1970
-    }
-}
-
-extension Monitor {
-    func beatEvidence(_ listing: BeatListing) async throws -> BeatEvidence {
-        let entries = listing.rows.filter { $0.entry.isEnabled && $0.pause == nil }.prefix(500).map(\.entry)
-        let (arrivals, oldest) = try await history.arrivals(of: Set(entries.map(\.task)))
-        // A task that waits in a backlog, or whose worker sends no events, has been sent but is not seen.
-        let hasBacklog = broker.picture.queues.contains { queue in
-            queue.ready > 0 && !QueueNaming.isInternal(queue.name) && !queue.isDeadLetters
-                && queue.oldest.map { now - $0 > 20 } ?? true
-        }
-        let isHidden = hasBacklog || fleet.workers.contains { $0.isAlive && $0.areEventsOn == false }
-        let since = isHidden ? nil : work.hearingSince.map { max($0, oldest ?? 0) }
-        return BeatEvidence(entries, arrivals: arrivals, since: since, now: now)
     }
 }

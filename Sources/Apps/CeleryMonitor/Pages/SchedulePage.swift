@@ -26,6 +26,9 @@ struct SchedulePage: Page {
         var facts: FactGroup
         var arguments: KeyValues?
         var runs: [Run]
+        /// Who sends it and where to change it, unless it is Chard's.
+        var explanation: String?
+        var alternative: String?
     }
 
     static let path = "/schedules/:name"
@@ -47,39 +50,46 @@ struct SchedulePage: Page {
     func title(_ model: Model) -> String { name }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        let control: BeatControl
-        let (entries, runs): ([BeatEntry], [BeatRun])
+        // Nil without Redis, which an app with another scheduler may not have.
+        let control = try? BeatControl(monitor.celery)
+        let listing: BeatListing
+        var runs: [BeatRun] = []
         do {
-            control = try BeatControl(monitor.celery)
-            (entries, runs) = try await monitor.ask(.redis) { [control] in
-                let entries = try await control.entries()
-                return (entries, entries.contains { $0.name == name } ? try await control.runs(of: name) : [])
+            listing = try await monitor.schedule().listing
+            if let control, listing.rows.contains(where: { $0.entry.name == name }) {
+                runs = try await monitor.ask(.redis) { try await control.runs(of: name) }
             }
         } catch {
             throw PageError.unavailable(
                 "Cannot read the runs from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
-        guard let entry = entries.first(where: { $0.name == name }) else {
-            throw PageError.notFound("There is no periodic task \(name); it may have been deleted.")
+        guard let row = listing.rows.first(where: { $0.entry.name == name }) else {
+            throw PageError.notFound(
+                listing.ownership.rejection(of: .look, for: name)
+                    ?? "There is no periodic task \(name); it may have been deleted."
+            )
         }
-        let blocker = try? await monitor.ask(.redis) { try await control.blocker(of: entry) }
+        let entry = row.entry
         let now = Format.now
         return Model(
             entryName: name,
             words: ScheduleWords.text(entry.schedule),
             isLive: entry.isLive,
             isInFile: monitor.celery.configuration.beat.entries.contains { $0.name == name },
-            canOperate: canOperate,
-            definition: control.text(of: entry),
-            facts: Self.facts(entry, monitor, blocker: blocker),
+            canOperate: canOperate && control != nil && row.owner.takesChanges,
+            definition: control?.text(of: entry) ?? "",
+            facts: Self.facts(row, monitor),
             arguments: KeyValues(args: entry.args, kwargs: entry.kwargs, of: entry.task, monitor.redaction),
-            runs: runs.map { Self.run($0, now) }
+            runs: runs.map { Self.run($0, now) },
+            explanation: row.owner.explanation,
+            alternative: row.owner.alternative
         )
     }
 
-    private static func facts(_ entry: BeatEntry, _ monitor: Monitor, blocker: BeatBlocker?) -> FactGroup {
-        FactGroup(
+    private static func facts(_ row: BeatListing.Row, _ monitor: Monitor) -> FactGroup {
+        let (entry, isChards) = (row.entry, row.owner.takesChanges)
+        return FactGroup(
             "Details",
             [
                 ("Task", entry.task),
@@ -88,8 +98,9 @@ struct SchedulePage: Page {
                     entry.options.queue ?? monitor.celery.configuration.catalogue.queue(forTask: entry.task).name
                 ),
                 ("Schedule", "\(entry.schedule)"), ("Time zone", entry.zone.identifier),
-                ("Missed runs", entry.catchUp.rawValue), ("Overlapping runs", entry.overlap.rawValue),
-                ("Blocked by", blocker.map { "\($0)" }),
+                ("Missed runs", isChards ? entry.catchUp.rawValue : nil),
+                ("Overlapping runs", isChards ? entry.overlap.rawValue : nil),
+                ("Blocked by", row.blocker.map { "\($0)" }),
                 ("Start time", entry.startTime.map { BeatListing.text($0, in: entry.zone) }),
                 ("End time", entry.endTime.map { BeatListing.text($0, in: entry.zone) }),
             ]

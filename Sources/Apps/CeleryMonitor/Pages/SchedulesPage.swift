@@ -32,15 +32,20 @@ struct SchedulesPage: Page {
         var isPaused: Bool
         /// One that queues.yaml has switched off is not sent either way.
         var canPause: Bool
+        var canSend = true
         var noRunText = "never"
     }
 
     struct Model: Sendable {
         var rows: [Row]
-        var canOperate: Bool
         var leaderText: String
         var leaderKind: String
         var leaderAdvice: String?
+        var canAdd: Bool
+        var hasActions: Bool
+        /// What the page cannot show, and where to change it, unless all tasks are Chard's.
+        var blindSpot: String?
+        var alternative: String?
     }
 
     static let path = "/schedules"
@@ -60,39 +65,51 @@ struct SchedulesPage: Page {
     var topics: Set<Topic> { [.every(seconds: 5)] }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        let listing: BeatListing
+        let (listing, evidence): (BeatListing, BeatEvidence)
         do {
-            listing = try await monitor.ask(.redis) { try await BeatListing(monitor.celery) }
+            (listing, evidence) = try await monitor.schedule()
         } catch {
             throw PageError.unavailable(
                 "Cannot read the last runs from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
-        let runs = listing.leader != nil
-        let evidence = try await monitor.beatEvidence(listing)
-        let hasStopped = listing.knowsLeader && listing.hasHadLeader && evidence.foreign.isEmpty
         var rows: [Row] = []
         for row in listing.rows {
-            var shown = Self.row(row, monitor, isSent: runs)
-            if !runs, !hasStopped, row.entry.isEnabled { shown.show(evidence, isPaused: row.pause != nil) }
+            var shown = Self.row(row, monitor, isSent: listing.leader != nil)
+            shown.canSend = listing.ownership.rejection(of: .send, for: row.entry.name) == nil
+            // Without its lock, nobody can tell whether Chard's beat is on time.
+            if !row.owner.isRecorded || !listing.knowsLeader { shown.show(evidence, of: row) }
             if let id = row.lastID, let task = try await monitor.history.task(id) {
                 shown.lastPath = "/tasks/\(Format.path(id))"
                 (shown.lastState, shown.lastClass) = (task.state, Format.stateClass(task.state))
             }
             rows.append(shown)
         }
+        let (owner, unlisted) = (listing.ownership.owner(), listing.ownership.ownerOfUnlisted)
+        let (leaderText, leaderKind) = Self.beat(owner, leader: listing.leader)
         return Model(
             rows: rows,
-            canOperate: canOperate,
-            leaderText: listing.leader.map { "\($0) is the active beat" }
-                ?? (!evidence.foreign.isEmpty
-                    ? "another beat sends them, probably Celery's"
-                    : hasStopped ? "Chard's beat has stopped" : "no beat has been seen yet"),
-            leaderKind: runs || !evidence.foreign.isEmpty ? "good" : hasStopped ? "critical" : "off",
-            leaderAdvice: runs || !evidence.foreign.isEmpty
+            leaderText: leaderText,
+            leaderKind: leaderKind,
+            leaderAdvice: owner != .stopped
                 ? nil
-                : "If no Celery beat is running, start \(monitor.commands.chard) beat. Two beats send every task twice."
+                : "If no Celery beat is running, start \(monitor.commands.chard) beat. Two beats send every task twice.",
+            canAdd: canOperate && owner.takesChanges,
+            hasActions: canOperate && rows.contains(where: \.canSend),
+            blindSpot: unlisted.blindSpot ?? (owner == .notStarted ? Self.withoutApp : nil),
+            alternative: unlisted.alternative
         )
+    }
+
+    private static let withoutApp = """
+        No Chard beat has been seen. If you use Celery's beat, its entries are not listed. Start the monitor with \
+        -A to see those of your app's beat_schedule.
+        """
+
+    private static func beat(_ owner: ScheduleOwner, leader: String?) -> (text: String, kind: String) {
+        if let leader { return ("\(leader) is the active beat", "good") }
+        if case .celery = owner { return ("Celery's beat", "off") }
+        return owner == .stopped ? ("Chard's beat has stopped", "critical") : ("no beat has been seen yet", "off")
     }
 
     private static func row(_ row: BeatListing.Row, _ monitor: Monitor, isSent: Bool) -> Row {
@@ -119,7 +136,7 @@ struct SchedulesPage: Page {
             catchUp: row.entry.catchUp.rawValue,
             queue: row.entry.options.queue ?? monitor.celery.configuration.catalogue.queue(forTask: row.entry.task).name,
             isPaused: row.pause != nil,
-            canPause: row.pause == nil && row.entry.isEnabled
+            canPause: row.owner.takesChanges && row.pause == nil && row.entry.isEnabled
         )
     }
 
@@ -138,18 +155,15 @@ struct SchedulesPage: Page {
 }
 
 extension SchedulesPage.Row {
-    /// Replaces what Chard's beat has recorded with what the events show.
-    fileprivate mutating func show(_ evidence: BeatEvidence, isPaused: Bool) {
+    /// Replaces what Chard's beat has recorded with what the events show. A task that does not arrive is not overdue,
+    /// because another scheduler may have disabled it.
+    fileprivate mutating func show(_ evidence: BeatEvidence, of row: BeatListing.Row) {
+        if row.owner.takesChanges, !row.entry.isEnabled { return }
         if let time = evidence.seen[entryName] { last = Format.time(time) }
         noRunText = "not seen"
-        if !evidence.foreign.isEmpty { (next, nextText) = (nil, "–") }
-        isOverdue = evidence.missing.contains(entryName)
-        if isPaused {
-            stateText += " (Celery's beat ignores pauses)"
-        } else if evidence.foreign[entryName] != nil {
-            (stateText, stateKind) = ("on time", "good")
-        } else {
-            (stateText, stateKind) = isOverdue ? ("overdue", "critical") : ("unknown", "off")
-        }
+        if isOverdue || !row.owner.takesChanges { (next, nextText, isOverdue) = (nil, "unknown", false) }
+        if !row.owner.takesChanges { catchUp = "unknown" }
+        guard !isPaused else { return }
+        (stateText, stateKind) = evidence.foreign[entryName] == nil ? ("unknown", "off") : ("on time", "good")
     }
 }

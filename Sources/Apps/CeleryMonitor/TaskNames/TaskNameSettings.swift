@@ -48,6 +48,7 @@ struct TaskNameSettings: Sendable {
     }
 
     private static func status(_ row: BeatListing.Row, isSentByChard: Bool) -> String? {
+        guard row.owner.takesChanges else { return nil }
         guard row.entry.isEnabled else { return "disabled" }
         guard isSentByChard else { return nil }
         guard row.pause == nil else { return "paused" }

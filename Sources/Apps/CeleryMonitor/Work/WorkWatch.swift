@@ -24,7 +24,6 @@ final class WorkWatch: Sendable {
         var unlisted: [String] = []
         var running: [RunningTask] = []
         var findings: [Finding] = []
-        var hearingSince: Double?
         var isRestored = false
     }
 
@@ -56,9 +55,6 @@ final class WorkWatch: Sendable {
 
     /// The workers that run tasks which neither their events nor their replies have named.
     var unlisted: [String] { state.withLock { $0.unlisted } }
-
-    /// Since when the monitor has heard at least one worker without interruption.
-    var hearingSince: Double? { state.withLock { $0.hearingSince } }
 
     /// The workers that have run a task of a matching name in the last minutes.
     func workers(running matches: (String) -> Bool) -> Set<String> {
@@ -141,7 +137,6 @@ final class WorkWatch: Sendable {
             )
             let threshold = (rules[QueueStalledRule.name] ?? QueueStalledRule.defaults).threshold
             state.activity = QueueStalls.Activity()
-            state.hearingSince = isListening && workers.contains(where: \.isAlive) ? state.hearingSince ?? now : nil
             let stalled = state.stalls.update(sample, threshold: threshold, now: now)
             return (state.counts, state.memory, state.unfinished, stalled)
         }

@@ -44,6 +44,10 @@ package struct PythonManifest: Sendable, Equatable {
     package var arguments: [String] { strings("arguments") }
     /// A command that must run instead of Chard; empty for none.
     package var replacement: [String] { strings("replacement") }
+    /// Why only Celery's beat can send the app's periodic tasks. Nil if Chard's can.
+    package var celeryBeatReason: String? { value["celery_beat_reason"]?.stringValue }
+    /// Whether this command runs that beat, in the worker or as its `replacement`.
+    package var runsCeleryBeat: Bool { value["runs_celery_beat"]?.boolValue ?? false }
     /// Whether the command line uses something that only Celery's own command has.
     package var isForCelery: Bool { value["for_celery"]?.boolValue ?? false }
     /// For `--list`, a line for each control command of the app.

@@ -23,6 +23,8 @@ package struct DependencyCondition: Sendable, Hashable {
     package var problem: String?
     /// The reason and the fix.
     package var advice = ""
+    /// False for something that the monitor never checks. Unlike `unknown`, it does not affect the headline or an alert.
+    package var isChecked = true
 
     package static func ok(_ summary: String = "OK") -> Self { Self(state: .ok, summary: summary) }
 
@@ -39,6 +41,10 @@ package struct DependencyCondition: Sendable, Hashable {
     }
 
     package static func unknown(_ reason: String) -> Self { Self(state: .unknown, summary: "unknown", advice: reason) }
+
+    package static func unchecked(_ summary: String, reason: String) -> Self {
+        Self(state: .ok, summary: summary, advice: reason, isChecked: false)
+    }
 
     package static let unused = Self(state: .unused, summary: "")
 

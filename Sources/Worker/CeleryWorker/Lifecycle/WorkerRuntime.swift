@@ -70,7 +70,10 @@ package final class WorkerRuntime: Sendable {
     }
 
     private func consume() async throws {
-        let beating = Task { await beat?.run() }
+        let beating = Task {
+            await celery.recordCeleryBeat()
+            await beat?.run()
+        }
         let watching = Task { await beat?.watchForOtherBeats() }
         defer {
             beat?.stop()

@@ -9,11 +9,13 @@ import ChardRedis
 /// `pending` by entry those of a run that may not have been sent; `paused` by entry until when and why; `runs:NAME` the times of
 /// its last runs, the newest first; `current` by entry its `CurrentRun`; `imported` a mark that changes with each imported last
 /// run; `imported-runs` by entry the last run of the old scheduler; `grids:NAME` its `IntervalGrid`s; `backfilled:ID` that a
-/// backfill has sent that task; `entries` what `LiveEntries` keeps. Each script compares
+/// backfill has sent that task; `entries` what `LiveEntries` keeps; `successor` why `chard` has started Celery's beat
+/// since the last lease began. Each script compares
 /// the leader and writes in one step. What it knows it also remembers itself, for a Redis that forgets.
 struct RedisBeatStore: BeatStore {
     let client: RedisClient
     private let leaderKey: String
+    private let successorKey: String
     private let lastKey: String
     private let pendingKey: String
     private let begunKey: String
@@ -31,6 +33,7 @@ struct RedisBeatStore: BeatStore {
         self.client = client
         let prefix = client.url.together(prefix)
         leaderKey = prefix + "leader"
+        successorKey = prefix + "successor"
         lastKey = prefix + "last"
         pendingKey = prefix + "pending"
         begunKey = prefix + "begun"
@@ -52,6 +55,7 @@ struct RedisBeatStore: BeatStore {
         local leader = redis.call('GET', KEYS[1])
         if leader and tonumber(string.match(leader, '^%d+')) > tonumber(ARGV[1]) then return -1 end
         redis.call('SET', KEYS[1], ARGV[1] .. ' ' .. ARGV[2])
+        redis.call('DEL', KEYS[2])
         return 1
         """
     )
@@ -120,7 +124,7 @@ struct RedisBeatStore: BeatStore {
     func begin(_ lease: LeaderLease) async throws -> BeatMemory {
         let reply = try await client.evaluate(
             Self.beginScript,
-            keys: [leaderKey],
+            keys: [leaderKey, successorKey],
             arguments: [lease.fence, lease.token]
         )
         guard reply.integer == 1 else { throw BeatError.fenced }
@@ -184,6 +188,17 @@ struct RedisBeatStore: BeatStore {
     func liveEntries() async throws -> [String: String] { try await live.texts().mapValues(Ciphertext.revealed) }
 
     func liveEntry(_ name: String) async throws -> String? { try await live.text(of: name).map(Ciphertext.revealed) }
+
+    /// Whether a beat of Chard's has ever led, and why Celery's was started after it.
+    func leadership() async throws -> (hasLed: Bool, successor: String?) {
+        let leader = try await client.send(RedisCommand("GET", key: leaderKey)).text
+        return (leader != nil, try await client.send(RedisCommand("GET", key: successorKey)).text)
+    }
+
+    /// The timeout is short, because Celery's beat starts afterwards and may not need this Redis.
+    func noteSuccessor(_ reason: String) async throws {
+        _ = try await client.send(RedisCommand("SET", key: successorKey, reason), timeout: .seconds(3))
+    }
 
     func importMark() async throws -> String? { try await client.send(RedisCommand("GET", key: importedKey)).text }
 

@@ -45,8 +45,6 @@ extension BeatControl {
         return sent
     }
 
-    package func blocker(of entry: BeatEntry) async throws -> BeatBlocker? { try await overlaps.blocker(of: entry) }
-
     /// Sends a run that has its turn, and gives the turn back if that fails.
     func sendAdmitted(
         _ entry: BeatEntry,

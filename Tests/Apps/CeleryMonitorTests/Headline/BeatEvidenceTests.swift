@@ -10,30 +10,30 @@ struct BeatEvidenceTests {
     private static let now = 1_800_000_000.0
 
     /// Of an entry that is due every ten seconds. The lists hold the ages of its tasks.
-    private func evidence(celery: [Double] = [], chard: [Double] = [], listened: Double = 600) throws -> BeatEvidence {
+    private func evidence(celery: [Double] = [], chard: [Double] = []) throws -> BeatEvidence {
         let yaml = "queues: {celery: {}}\nbeat: {entries: {water: {task: water, schedule: 10s}}}"
         let entries = try WorkerConfiguration.parse(yaml, file: "queues.yaml").beat.entries
         let arrivals =
             celery.map { History.Arrival(id: "00000000-0000-4000", time: Self.now - $0) }
             + chard.map { History.Arrival(id: "00000000-0000-5000", time: Self.now - $0) }
         let sorted = arrivals.sorted { $0.time > $1.time }
-        return BeatEvidence(entries, arrivals: ["water": sorted], since: Self.now - listened, now: Self.now)
+        return BeatEvidence(entries, arrivals: ["water": sorted], now: Self.now)
     }
 
     @Test(arguments: [true, false]) func celerysBeatIsHealthy(hasChardStopped: Bool) throws {
-        let condition = try evidence(celery: [1, 11, 21, 31]).condition(hasChardStopped: hasChardStopped)
+        let condition = try evidence(celery: [1, 11, 21, 31]).condition(of: hasChardStopped ? .stopped : .unknown)
         #expect(condition == .ok("not Chard's"))
     }
 
-    @Test func aBeatIsMissedOnlyAfterATaskWasDue() throws {
-        #expect(try evidence(listened: 30).condition(hasChardStopped: false).state == .ok)
-        let condition = try evidence(celery: [100, 110, 120, 130]).condition(hasChardStopped: false)
-        #expect(condition.problem == "Periodic task water did not arrive when due.")
-        #expect(condition.advice.contains("only if none is running"))
+    /// Its scheduler may have disabled the entry.
+    @Test(arguments: [ScheduleOwner.unknown, .notStarted, .celery(reason: "")])
+    func anotherBeatsMissingTaskIsNotJudged(owner: ScheduleOwner) throws {
+        let condition = try evidence(celery: [100, 110, 120, 130]).condition(of: owner)
+        #expect(condition.problem == nil && !condition.isChecked)
     }
 
     @Test func theAppsOwnCallsDoNotHideThatChardsBeatHasStopped() throws {
-        #expect(try evidence(celery: [1, 4, 19, 22]).condition(hasChardStopped: true).state == .failing)
+        #expect(try evidence(celery: [1, 4, 19, 22]).condition(of: .stopped).state == .failing)
     }
 
     @Test func twoBeatsAreReportedButNotAReplacement() throws {

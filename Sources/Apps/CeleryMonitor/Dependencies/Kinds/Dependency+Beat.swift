@@ -3,19 +3,17 @@ import ChardAlerts
 import ChardStores
 
 extension Dependency {
-    /// If any periodic task is enabled: whether exactly one beat sends, Chard's or another, and whether it is on time.
+    /// If any periodic task is enabled: whether Chard's beat sends, alone and on time. Another beat is not judged.
     static func beat(_ monitor: Monitor) -> Dependency {
         var dependency = Dependency(ID("beat"), "Beat") {
-            let listing = try await BeatListing(monitor.celery)
+            let (listing, evidence) = try await monitor.withEvidence(try await BeatListing(monitor.celery))
             let active = listing.rows.filter { $0.entry.isEnabled && $0.pause == nil }
             guard !active.isEmpty else { return .unused }
-            let evidence = try await monitor.beatEvidence(listing)
-            if !listing.knowsLeader, let lease = monitor.celery.configuration.beatLease, evidence.foreign.isEmpty {
+            let owner = listing.ownership.owner()
+            if !listing.knowsLeader, let lease = monitor.celery.configuration.beatLease, owner.takesChanges {
                 return .unknown("The monitor cannot read the Kubernetes Lease \(lease).")
             }
-            guard let leader = listing.leader else {
-                return evidence.condition(hasChardStopped: listing.knowsLeader && listing.hasHadLeader)
-            }
+            guard let leader = listing.leader else { return evidence.condition(of: owner) }
             if let twice = evidence.condition(beside: leader) { return twice }
             let limit = monitor.now - SchedulesPage.patience
             let overdue = active.filter { $0.next.map { $0.secondsSince1970 < limit } ?? false }.map(\.entry.name)
@@ -36,21 +34,20 @@ extension Dependency {
 
 extension BeatEvidence {
     /// While no Chard beat is known to lead. That alone is no problem, because `celery beat` may send the tasks.
-    func condition(hasChardStopped: Bool) -> DependencyCondition {
+    func condition(of owner: ScheduleOwner) -> DependencyCondition {
         guard foreign.isEmpty else { return .ok("not Chard's") }
-        if hasChardStopped {
+        switch owner {
+        case .stopped:
             return .failing(
                 "stopped",
                 "Chard's beat has stopped, and no other beat has been seen.",
                 advice: "Start chard beat again, unless Celery's beat has replaced it: two beats send every task twice."
             )
+        case .celery:
+            return .unchecked("not Chard's", reason: "The monitor cannot tell whether Celery's beat is running.")
+        case .chard, .notStarted, .unknown:
+            return .unchecked("not seen", reason: "No Chard beat has been seen, and the monitor cannot check Celery's.")
         }
-        guard !missing.isEmpty else { return .ok("no task overdue") }
-        return .degraded(
-            "tasks overdue",
-            "Periodic \(missing.count == 1 ? "task" : "tasks") \(FindingRules.list(missing)) did not arrive when due.",
-            advice: "Check your beat and its log. Start one only if none is running: two beats send every task twice."
-        )
     }
 
     /// Nil unless another beat sends as well.

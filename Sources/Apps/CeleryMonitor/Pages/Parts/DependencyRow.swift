@@ -21,7 +21,8 @@ struct DependencyRow: Sendable {
         address = dependency.server?.address ?? ""
         (state, summary) = (condition.state.rawValue, condition.summary)
         stateClass =
-            condition.state == .ok ? "good" : condition.state == .unknown ? "off" : Verdict.name(status.severity)
+            condition.state == .unknown || !condition.isChecked
+            ? "off" : condition.state == .ok ? "good" : Verdict.name(status.severity)
         explanation = [condition.problem ?? "", condition.advice].filter { !$0.isEmpty }.joined(separator: " ")
         checked = Format.time(status.checked, now: now)
     }

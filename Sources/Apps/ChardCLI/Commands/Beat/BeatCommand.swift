@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardPython
 import Cluster
 
 /// `chard beat`: sends periodic tasks. The options are those of `celery beat`.
@@ -56,6 +57,14 @@ struct BeatRunCommand: AsyncParsableCommand {
     func validate() throws { try rejectWithoutApp(["--scheduler": scheduler]) }
 
     func run() async throws {
+        if let app = PythonApp.current, app.manifest.runsCeleryBeat {
+            // Celery's beat does not read Chard's settings, so an error in them must not stop it.
+            if let celery = (try? settings.load()).map({ Celery(configuration: $0) }) {
+                await celery.recordCeleryBeat()
+                celery.close()
+            }
+            throw await PythonApp.becomeReplacement(app.loader)
+        }
         let celery = try settings.celery(logLevel: logging.loglevel, logFormat: logging.logFormat)
         defer { celery.close() }
         let interval = maxInterval.map { max($0.duration, .milliseconds(100)) }

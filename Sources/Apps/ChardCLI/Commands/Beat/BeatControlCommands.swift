@@ -9,14 +9,28 @@ struct BeatEntryArgument: ParsableArguments {
     @Argument(help: "The name of the periodic task.")
     var name: String
 
+    /// Fails if the request cannot take effect.
+    ///
     /// - Parameter action: The name for the audit log; nil if nothing changes.
-    func perform(_ action: String? = nil, details: String = "", _ work: (BeatControl) async throws -> Void) async throws
-    {
+    @discardableResult
+    func perform(
+        _ request: ScheduleOwnership.Request,
+        _ action: String? = nil,
+        details: String = "",
+        _ work: (BeatControl) async throws -> Void
+    ) async throws -> ScheduleOwner {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
-        let control = try BeatControl(celery)
-        guard let action else { return try await work(control) }
-        try await celery.audited("schedule-\(action)", name, details: details) { try await work(control) }
+        let ownership = try await celery.scheduleOwnership()
+        try ownership.check(request, for: name)
+        let (control, owner) = (try BeatControl(celery), ownership.owner(of: name))
+        if let action {
+            try await celery.audited("schedule-\(action)", name, details: details) { try await work(control) }
+        } else {
+            try await work(control)
+        }
+        if request == .change, let caveat = owner.caveat { StandardError.write("note: \(caveat)") }
+        return owner
     }
 }
 
@@ -37,11 +51,11 @@ struct BeatPauseCommand: AsyncParsableCommand {
 
     func run() async throws {
         let until = time.map { Timestamp.fromNow($0.duration) }
-        try await entry.perform("pause", details: reason) {
-            try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
-        }
         let length = time.map { "for \($0.duration.settingText)" } ?? "until you run `chard beat resume`"
-        Confirmation.show("Paused the periodic task \(entry.name) \(length).")
+        try await entry.perform(.change, "pause", details: reason) {
+            try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
+            Confirmation.show("Paused the periodic task \(entry.name) \(length).")
+        }
     }
 }
 
@@ -55,7 +69,7 @@ struct BeatResumeCommand: AsyncParsableCommand {
     @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.perform("resume") {
+        try await entry.perform(.change, "resume") {
             guard try await $0.resume(entry.name) else { return print("\(entry.name) was not paused") }
             Confirmation.show("Resumed the periodic task \(entry.name).")
         }
@@ -79,7 +93,7 @@ struct BeatTriggerCommand: AsyncParsableCommand {
     var force = false
 
     func run() async throws {
-        try await entry.perform("trigger", details: force ? "forced" : "") { control in
+        try await entry.perform(.send, "trigger", details: force ? "forced" : "") { control in
             print(try await control.trigger(entry.name, force: force) { StandardError.write("waiting: \($0)") })
         }
         Confirmation.show("Sent the periodic task \(entry.name).")

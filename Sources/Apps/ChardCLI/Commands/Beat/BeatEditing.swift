@@ -23,8 +23,10 @@ struct BeatSetCommand: AsyncParsableCommand {
     var definition: String
 
     func run() async throws {
-        try await entry.perform("set") { try await $0.set(entry.name, to: definition) }
-        Confirmation.show("Saved the periodic task \(entry.name).")
+        try await entry.perform(.change, "set") {
+            try await $0.set(entry.name, to: definition)
+            Confirmation.show("Saved the periodic task \(entry.name).")
+        }
     }
 }
 
@@ -38,7 +40,7 @@ struct BeatDeleteCommand: AsyncParsableCommand {
     @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.perform("delete") {
+        try await entry.perform(.change, "delete") {
             if try await $0.delete(entry.name) { return print("\(entry.name) now uses its definition in queues.yaml") }
             Confirmation.show("Deleted the periodic task \(entry.name).")
         }

@@ -59,6 +59,9 @@ struct ImportOptions: ParsableArguments {
             }
         }
         if !dryRun { Confirmation.show("Imported \(imported.counted("periodic task")).") }
+        if imported > 0, let caveat = try await celery.scheduleOwnership().owner().caveat {
+            StandardError.write("note: \(caveat)")
+        }
         if failed > 0 { throw ExitCode.failure }
     }
 }

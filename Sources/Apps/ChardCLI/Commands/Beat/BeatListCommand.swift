@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardServices
 import Foundation
 
 /// `chard beat list`: shows the periodic tasks and their next runs.
@@ -18,6 +19,8 @@ struct BeatListCommand: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let listing = try await BeatListing(celery)
+        let blindSpot = listing.ownership.ownerOfUnlisted.blindSpot
+        defer { if let blindSpot { StandardError.write("note: \(blindSpot)") } }
         if json { return CeleryValue.array(listing.rows.map(value)).printAsJSON() }
         var table = TextTable("name", "task", "schedule", "last run", "next run", "arguments")
         for row in listing.rows {
@@ -25,7 +28,7 @@ struct BeatListCommand: AsyncParsableCommand {
                 row.entry.name,
                 row.entry.task,
                 "\(row.entry.schedule)",
-                text(row.last, row) ?? "never",
+                text(row.last, row) ?? (row.owner.takesChanges ? "never" : "unknown"),
                 next(row),
                 arguments(row.entry)
             )
@@ -40,6 +43,7 @@ struct BeatListCommand: AsyncParsableCommand {
     }
 
     private func next(_ row: BeatListing.Row) -> String {
+        guard row.owner.takesChanges else { return "unknown" }
         guard row.entry.isEnabled else { return "disabled" }
         guard let pause = row.pause else { return text(row.next, row) ?? "never" }
         let end = text(pause.until, row).map { " until \($0)" } ?? ""
@@ -55,6 +59,10 @@ struct BeatListCommand: AsyncParsableCommand {
         let args = entry.args.map { ReplyText.plain($0) }
         let kwargs = entry.kwargs.map { "\($0.key)=\(ReplyText.plain($0.value))" }
         return (args + kwargs).joined(separator: ", ")
+    }
+
+    private func beat(_ owner: ScheduleOwner) -> String {
+        owner.takesChanges ? "chard" : owner == .unknown ? "unknown" : "celery"
     }
 
     private func value(_ row: BeatListing.Row) -> CeleryValue {
@@ -79,6 +87,7 @@ struct BeatListCommand: AsyncParsableCommand {
                     "sent": .string(BeatListing.text(blocker.sent, in: row.entry.zone)),
                 ]
             } ?? .null,
+            "beat": .string(beat(row.owner)),
             "paused": .bool(row.pause != nil),
             "paused_until": text(row.pause?.until, row).map(CeleryValue.string) ?? .null,
         ]

@@ -16,7 +16,7 @@ struct BeatRunsCommand: AsyncParsableCommand {
 
     func run() async throws {
         var table = TextTable("time", "id", "state", "ended")
-        try await entry.perform { control in
+        let owner = try await entry.perform(.look) { control in
             let zone = try await control.entries().first { $0.name == entry.name }?.zone ?? .gmt
             for run in try await control.runs(of: entry.name) {
                 table.add(
@@ -27,7 +27,10 @@ struct BeatRunsCommand: AsyncParsableCommand {
                 )
             }
         }
-        output.show(table, orElse: "\(entry.name) has not run yet")
+        output.show(table, orElse: "\(entry.name) has \(owner.takesChanges ? "not run yet" : "no recorded runs")")
+        if let explanation = owner.explanation {
+            StandardError.write("note: \(explanation) Chard does not record that beat's runs.")
+        }
     }
 }
 
@@ -89,7 +92,7 @@ struct BeatBackfillCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        try await entry.perform(dryRun ? nil : "backfill") { control in
+        try await entry.perform(.send, dryRun ? nil : "backfill") { control in
             let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
             let end = to?.time ?? now
             let times = try await control.times(of: entry.name, from: from.time, to: end, limit: limit)
