@@ -9,7 +9,7 @@ extension ConsulClient {
         of service: String,
         tag: String? = nil,
         after index: UInt64 = 0,
-        wait: Duration = .seconds(60)
+        wait: Duration = ConsulClient.blockingWait
     ) async throws -> ConsulQuery<[ServerAddress]> {
         var query: [(String, String?)] = [("passing", "true")]
         if let tag { query.append(("tag", tag)) }

@@ -15,7 +15,7 @@ extension ConsulClient {
     package func entries(
         below prefix: String,
         after index: UInt64 = 0,
-        wait: Duration = .seconds(60)
+        wait: Duration = ConsulClient.blockingWait
     ) async throws -> ConsulQuery<[ConsulEntry]> {
         let attempt = "reading the keys under \(prefix)"
         var query: [(String, String?)] = [("recurse", nil)]

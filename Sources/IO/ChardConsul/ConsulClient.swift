@@ -7,6 +7,9 @@ import Foundation
 /// Every call is one request with a time limit and throws `ServiceError`, or `CancellationError`. Nothing is tried again
 /// here: who calls knows whether a second attempt is harmless. The token never reaches an error or a log.
 package struct ConsulClient: Sendable {
+    /// How long a blocking query waits. The HTTP timeouts of some Consul 1.22 releases cut longer ones.
+    package static let blockingWait = Duration.seconds(25)
+
     /// As people see it.
     package let address: String
     private let headers: [(name: String, value: String)]
