@@ -7,8 +7,8 @@ package struct ManagementInspector: QueueInspector {
 
     /// Nil unless `management.url` is set.
     package init?(_ configuration: WorkerConfiguration) {
-        guard let url = configuration.management.url else { return nil }
-        management = RabbitMQManagement(url: url, timeout: min(configuration.management.timeout, .seconds(5)))
+        guard let client = RabbitMQManagement(configuration.management, timeoutAtMost: .seconds(5)) else { return nil }
+        management = client
         virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
     }
 

@@ -2,20 +2,40 @@ import ChardHTTP
 import ChardIO
 import ChardSettings
 import Foundation
+import Synchronization
 
 /// A client of RabbitMQ's management API: what AMQP does not tell, and the policies that AMQP can't set.
 ///
 /// Every call is one HTTP request with a time limit, and throws `ManagementError`. It reads and sets; it never deletes.
 /// Source: the broker's own page `/api/index.html`.
 public struct RabbitMQManagement: Sendable {
-    public let url: ManagementURL
+    /// Remembers which node has responded last, so that a dead one delays only one call.
+    private final class Nodes: Sendable {
+        let urls: [ManagementURL]
+        let current = Atomic(0)
+
+        init(_ urls: [ManagementURL]) { self.urls = urls }
+    }
+
+    private let cluster: Nodes
+    /// The node that is asked first.
+    public var url: ManagementURL { cluster.urls[cluster.current.load(ordering: .relaxed)] }
     public let timeout: Duration
     /// The largest answer that is read, in bytes.
     private static let maxAnswer = 64 << 20
 
     public init(url: ManagementURL, timeout: Duration = .seconds(10)) {
-        self.url = url
+        cluster = Nodes([url])
         self.timeout = timeout
+    }
+
+    /// A client that asks the next URL if one is unavailable. Nil unless `management.url` is set.
+    ///
+    /// - Parameter limit: Shortens the settings' timeout.
+    package init?(_ settings: ManagementSettings, timeoutAtMost limit: Duration? = nil) {
+        guard !settings.urls.isEmpty else { return nil }
+        cluster = Nodes(settings.urls)
+        timeout = min(settings.timeout, limit ?? settings.timeout)
     }
 
     public func overview() async throws(ManagementError) -> Overview {
@@ -175,7 +195,31 @@ public struct RabbitMQManagement: Sendable {
         }
     }
 
+    /// Every request is safe to repeat on another node.
     private func send(
+        _ method: String,
+        _ path: String,
+        body: Data?,
+        attempt: String
+    ) async throws(ManagementError) -> Data {
+        var index = cluster.current.load(ordering: .relaxed)
+        var remaining = cluster.urls.count
+        while true {
+            do {
+                let node = RabbitMQManagement(url: cluster.urls[index], timeout: timeout)
+                return try await node.request(method, path, body: body, attempt: attempt)
+            } catch {
+                guard error.code == .unreachable || error.code == .timedOut else { throw error }
+                // Also after a cancellation, or a caller with a shorter time limit would never get past a hanging node.
+                index = (index + 1) % cluster.urls.count
+                cluster.current.store(index, ordering: .relaxed)
+                remaining -= 1
+                guard remaining > 0, !Task.isCancelled else { throw error }
+            }
+        }
+    }
+
+    private func request(
         _ method: String,
         _ path: String,
         body: Data?,

@@ -104,7 +104,7 @@ extension ConfigKeys {
         public static let url = ConfigKey(
             "url",
             "The management API's http:// or https:// URL with user and password, for example "
-                + "http://guest:guest@localhost:15672. RabbitMQ only. Default: none.",
+                + "http://guest:guest@localhost:15672. Separate failover URLs with `;`. RabbitMQ only. Default: none.",
             environment: "CHARD_MANAGEMENT_URL"
         )
         public static let timeout = ConfigKey("timeout", "Request timeout, 100ms to 10m. Default: 10s.")

@@ -39,8 +39,7 @@ extension SecurityAudit {
     }
 
     func management() async -> [SecurityFinding] {
-        guard let url = configuration.management.url else { return [] }
-        let client = RabbitMQManagement(url: url, timeout: configuration.management.timeout)
+        guard let client = RabbitMQManagement(configuration.management) else { return [] }
         let login = SecurityFinding.rabbitMQLogin("management", user: client.url.user, password: client.url.password)
         do {
             return login + [.managementUser(client.url.user, tags: try await client.ownTags())]

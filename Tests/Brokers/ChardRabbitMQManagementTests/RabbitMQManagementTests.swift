@@ -1,5 +1,6 @@
 import ChardRabbitMQManagement
 import ChardSettings
+import ChardTestServers
 import ChardTestWaiting
 import Foundation
 import Testing
@@ -20,6 +21,17 @@ struct RabbitMQManagementTests {
     init() throws {
         url = try ManagementURL(address ?? "")
         management = RabbitMQManagement(url: url)
+    }
+
+    @Test("A dead node is skipped, and the next one is remembered")
+    func failover() async throws {
+        let closed = try ClosedPort()
+        defer { withExtendedLifetime(closed) {} }
+        var settings = ManagementSettings()
+        settings.urls = [ManagementURL(host: "127.0.0.1", port: Int(closed.number)), url]
+        let client = try #require(RabbitMQManagement(settings))
+        #expect(try await !client.nodes().isEmpty)
+        #expect(client.url == url)
     }
 
     @Test("Version, nodes and alarms")

@@ -34,7 +34,7 @@ struct ConfigurationLayerTests {
             """
             broker: {urls: ["amqp://a", "amqp://b/v"], heartbeat: 10, failover: shuffle, publish_timeout: 1m}
             result_backend: {url: "redis://:pw@r/3", expires: none, key_prefix: app_, extended: yes, timeout: 500ms}
-            management: {url: "http://u:p@m:1/rabbit/api/"}
+            management: {url: "http://u:p@m:1/rabbit/api/; http://u:p;q@n"}
             worker: {hostname: w@%h, grace_period: 2m, log_level: WARN, concurrency: 20, accept_content: [json, msgpack],
               max_body_size: 64 MiB, task_events: true}
             defaults: {queue: inbox, concurrency: 4, retry: {max_retries: none, backoff: 3}, time_limit: 1h}
@@ -66,6 +66,7 @@ struct ConfigurationLayerTests {
         #expect(settings.resultBackend.extended)
         #expect(settings.resultBackend.timeout == .milliseconds(500))
         #expect(settings.management.url?.basePath == "rabbit")
+        #expect(settings.management.urls.map(\.password) == ["p", "p;q"])
         #expect(settings.worker.gracePeriod == .seconds(120))
         #expect("\(settings.worker.logLevel)" == "warning")
         #expect(settings.worker.maxBodySize == 64 << 20)

@@ -48,9 +48,7 @@ final class BrokerWatch: Sendable {
         let configuration = celery.configuration
         (self.fleet, self.inspector) = (fleet, inspector)
         redis = configuration.broker.isRedis ? RedisInspector(configuration) : nil
-        management = (configuration.broker.isRedis ? nil : configuration.management.url).map {
-            RabbitMQManagement(url: $0, timeout: min(configuration.management.timeout, .seconds(5)))
-        }
+        management = redis == nil ? RabbitMQManagement(configuration.management, timeoutAtMost: .seconds(5)) : nil
         virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
         catalogue = configuration.catalogue
         self.settings = settings

@@ -105,7 +105,7 @@ struct BrokerPage: Page {
                     ("Erlang", picture.erlangVersion),
                     ("Cluster", picture.clusterName),
                     ("AMQP", urls.joined(separator: ", ")),
-                    ("Management", monitor.celery.configuration.management.url.map { "\($0)" } ?? "not configured"),
+                    ("Management", monitor.celery.configuration.management.text),
                     ("Last updated", picture.time > 0 ? Format.time(picture.time).ago : "never"),
                 ]
             ),
@@ -159,4 +159,8 @@ struct BrokerPage: Page {
             away: queue.missing
         )
     }
+}
+
+extension ManagementSettings {
+    fileprivate var text: String { urls.isEmpty ? "not configured" : urls.map(\.description).joined(separator: "; ") }
 }

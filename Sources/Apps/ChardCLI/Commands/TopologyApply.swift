@@ -62,5 +62,5 @@ struct TopologyApply: AsyncParsableCommand {
 
 extension ManagementSettings {
     /// nil without a URL.
-    var client: RabbitMQManagement? { url.map { RabbitMQManagement(url: $0, timeout: timeout) } }
+    var client: RabbitMQManagement? { RabbitMQManagement(self) }
 }

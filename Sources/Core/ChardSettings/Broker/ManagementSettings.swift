@@ -2,8 +2,13 @@ import ChardIO
 
 /// RabbitMQ's management API, for policies and for what the broker knows about itself (`management:` in queues.yaml).
 public struct ManagementSettings: Sendable, Hashable {
-    /// nil: nobody named one, and policies are not set.
-    public var url: ManagementURL?
+    /// The nodes of one cluster. If one is unavailable, the next is used. Empty: policies are not set.
+    public var urls: [ManagementURL] = []
+    /// The first of ``urls``. Setting it replaces them all.
+    public var url: ManagementURL? {
+        get { urls.first }
+        set { urls = newValue.map { [$0] } ?? [] }
+    }
     /// How long one request may take.
     public var timeout: Duration = .seconds(10)
     /// What RabbitMQ shall make of queues that are declared without a type; nil: whatever it does.
@@ -18,9 +23,12 @@ public struct ManagementSettings: Sendable, Hashable {
         let block = reader.tlsBlock()
         guard let value = reader.text(keys.url) else { return }
         do {
-            var url = try ManagementURL(value.text)
-            url.client = reader.httpClient(keys.url, isTLS: url.tls, host: url.host, block: block)
-            self.url = url
+            // Only before a scheme, because a password can contain a semicolon.
+            for text in value.text.split(separator: /\s*;\s*(?=[A-Za-z]+:\/\/|$)/) {
+                var url = try ManagementURL(String(text))
+                url.client = reader.httpClient(keys.url, isTLS: url.tls, host: url.host, block: block)
+                urls.append(url)
+            }
         } catch {
             reader.problem(error.description, keys.url, at: value)
         }

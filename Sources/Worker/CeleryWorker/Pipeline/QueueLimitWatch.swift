@@ -16,9 +16,7 @@ struct QueueLimitWatch: WorkerComponent {
     init(_ core: WorkerCore) {
         context = core.context
         pool = core.pool
-        let settings = configuration.management
-        guard let url = settings.url else { return }
-        let management = RabbitMQManagement(url: url, timeout: min(settings.timeout, .seconds(5)))
+        guard let management = RabbitMQManagement(configuration.management, timeoutAtMost: .seconds(5)) else { return }
         let virtualHost = configuration.broker.urls.first?.virtualHost ?? "/"
         lookup = { try await management.queue($0, virtualHost: virtualHost) }
     }
