@@ -41,6 +41,10 @@ package enum Machine {
             size["memory_total"] = .int(memory.total)
             size["memory_available"] = .int(memory.available)
         }
+        // Containers on one machine have different host names, but share its kernel.
+        let boot = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8)
+        size["id"] = boot.map { .string($0.trimmingCharacters(in: .whitespacesAndNewlines)) }
+        size["memory_limited"] = .bool(ControlGroup.own.memoryLimit != nil)
         if let cpuSeconds = ControlGroup.own.cpuSeconds { size["cpu_seconds"] = .double(cpuSeconds) }
         return size
     }

@@ -184,6 +184,29 @@ import Testing
         #expect(readings(WorkerCPURule.self, report) == [] && readings(WorkerMemoryRule.self, report) == [])
     }
 
+    @Test func workersOnOneMachineShareAnAlert() {
+        let places = ["a@one": "boot 1", "b@one": "boot 1", "c@pod": "boot 1", "d@two": "boot 2"]
+        func subjects(_ rule: any AlertRule.Type) -> [String]? {
+            read(rule) { inputs in
+                for (name, id) in places.sorted(by: <) {
+                    var worker = WorkerStatus(name: name)
+                    worker.isAlive = true
+                    worker.load = [7]
+                    inputs.workers.append(worker)
+                    var report = WorkerReport(asked: 9_990)
+                    let machine: CeleryValue = [
+                        "id": .string(id), "processors": 2, "memory_total": 1000, "memory_available": 100,
+                        "memory_limited": .bool(name == "c@pod"),
+                    ]
+                    report.stats = ["chard": ["machine": machine]]
+                    inputs.reports[name] = report
+                }
+            }?.map(\.subject)
+        }
+        #expect(subjects(WorkerCPURule.self) == ["a@one", "d@two"])
+        #expect(subjects(WorkerMemoryRule.self) == ["a@one", "c@pod", "d@two"])
+    }
+
     @Test(arguments: [(9, 0, nil), (100, 49, Level.bad), (100, 52, .near), (100, 60, .good)] as [(Int, Int, Level?)])
     func cacheHits(requests: Int, hits: Int, level: AlertReading.Level?) {
         #expect(read(CacheHitsRule.self) { $0.cache = .init(requests: requests, hits: hits) }?.first?.level == level)

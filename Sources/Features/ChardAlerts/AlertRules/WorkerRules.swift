@@ -37,14 +37,13 @@ package enum WorkerCPURule: AlertRule {
     package static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        inputs.workers.filter(\.isAlive).compactMap { worker in
-            guard let load = MachineLoad(worker, inputs.reports[worker.name]).load else { return nil }
-            let queues = inputs.reports[worker.name]?.queueNames?.compactMap(inputs.broker.queue) ?? []
+        MachineLoad.loads(inputs).map { workers, load in
+            let queues = workers.flatMap { inputs.reports[$0]?.queueNames ?? [] }.compactMap(inputs.broker.queue)
             return AlertReading(
-                subject: worker.name,
+                subject: workers[0],
                 value: load,
                 level: level(load, settings, isDraining: queues.contains { $0.backlog?.isDraining == true }),
-                text: "the load per core on \(worker.name)'s machine is \(unit.text(load))",
+                text: "the load per core on \(MachineLoad.name(workers)) is \(unit.text(load))",
                 advice: "lower the worker's concurrency, or add machines"
             )
         }
@@ -63,13 +62,12 @@ package enum WorkerMemoryRule: AlertRule {
     package static let defaults = AlertRuleSettings(threshold: 80, hold: 300, severity: .warning)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        inputs.workers.filter(\.isAlive).compactMap { worker in
-            guard let memory = MachineLoad(worker, inputs.reports[worker.name]).memory else { return nil }
-            return AlertReading(
-                subject: worker.name,
+        MachineLoad.memories(inputs).map { workers, memory in
+            AlertReading(
+                subject: workers[0],
                 value: memory,
                 level: AlertReading.above(settings.threshold, memory),
-                text: "memory use on \(worker.name)'s machine is \(unit.text(memory))",
+                text: "memory use on \(MachineLoad.name(workers)) is \(unit.text(memory))",
                 advice: "lower the worker's concurrency, restart it, or give it more memory"
             )
         }
