@@ -26,6 +26,12 @@ struct GraphLabel {
     /// What the lines after the first add to a node's height.
     var extraHeight: Double { Double(lines.count - 1) * Self.lineHeight }
 
+    /// A size that fits every label. `width` and `height` are the smallest.
+    static func nodeSize(for labels: [GraphLabel], width: Double, height: Double) -> (width: Double, height: Double) {
+        let padding = 22.0
+        return (max(width, (labels.map(\.width).max() ?? 0) + padding), height + (labels.map(\.extraHeight).max() ?? 0))
+    }
+
     /// - Parameter y: The baseline of the first line.
     func svg(x: Double, y: Double) -> String {
         let left = GraphLayout.text(x)

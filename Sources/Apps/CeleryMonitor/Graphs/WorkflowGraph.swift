@@ -128,9 +128,7 @@ struct WorkflowGraph: Sendable {
 
     /// The size of every node: at least the given one, and large enough for the longest name.
     func nodeSize(width: Double, height: Double) -> (width: Double, height: Double) {
-        let labels = nodes.map(\.label)
-        let padding = 22.0
-        return (max(width, (labels.map(\.width).max() ?? 0) + padding), height + (labels.map(\.extraHeight).max() ?? 0))
+        GraphLabel.nodeSize(for: nodes.map(\.label), width: width, height: height)
     }
 
     /// For graphviz; only keys of ours, never a name. `width` and `height` are the smallest size of a node.

@@ -5,21 +5,23 @@ import ProcessEngine
 
 /// The steps of a process as SVG, with their states and durations.
 struct ProcessDrawing: Sendable {
-    private static let (width, height) = (148.0, GraphDrawing.nodeHeight)
-
     private let details: ProcessDetails
     private let now: Double
+    /// Of every node: large enough for the longest name.
+    private let size: (width: Double, height: Double)
 
     init(_ details: ProcessDetails, now: Double) {
         self.details = details
         self.now = now
+        let labels = details.definition.steps.map { GraphLabel($0.name) }
+        size = GraphLabel.nodeSize(for: labels, width: 148, height: GraphDrawing.nodeHeight)
     }
 
     /// For graphviz. It contains only generated keys, never a name.
     var dot: String {
         let steps = details.definition.steps
         var text = "digraph p{rankdir=LR;nodesep=0.18;ranksep=0.4;node[shape=box,fixedsize=true,label=\"\","
-        text += "width=\(Self.width / 72),height=\(Self.height / 72)];\n"
+        text += "width=\(size.width / 72),height=\(size.height / 72)];\n"
         for place in steps.indices { text += "n\(place);" }
         text += "\n"
         for (place, step) in steps.enumerated() {
@@ -69,7 +71,7 @@ struct ProcessDrawing: Sendable {
 
     private func box(_ step: StepDefinition, _ middle: GraphLayout.Point) -> String {
         let job = details.state.steps[step.name]?.job ?? JobState()
-        let (x, y) = (middle.x - Self.width / 2 + GraphLayout.margin, middle.y - Self.height / 2 + GraphLayout.margin)
+        let (x, y) = (middle.x - size.width / 2 + GraphLayout.margin, middle.y - size.height / 2 + GraphLayout.margin)
         let took = Self.took(job, now)
         let words =
             step.kind == "approval" && job.status == .running
@@ -79,10 +81,10 @@ struct ProcessDrawing: Sendable {
         return """
             <a href="?step=\(Format.query(step.name))#selected" aria-label="\(label)" class="node \(ProcessFormat.style(job.status))">\
             <title>\(label)</title>\
-            <rect class="node-box" x="\(text(x))" y="\(text(y))" width="\(text(Self.width))" height="\(text(Self.height))" rx="7"/>\
-            <rect class="bar" x="\(text(x + 1))" y="\(text(y + 5))" width="5" height="34" rx="1"/>\
-            <text x="\(text(x + 14))" y="\(text(y + 18))">\(Sparkline.escape(Format.short(step.name, 18)))</text>\
-            <text class="sub" x="\(text(x + 14))" y="\(text(y + 34))">\(Sparkline.escape(Format.short(words, 22)))</text></a>
+            <rect class="node-box" x="\(text(x))" y="\(text(y))" width="\(text(size.width))" height="\(text(size.height))" rx="7"/>\
+            <rect class="bar" x="\(text(x + 1))" y="\(text(y + 5))" width="5" height="\(text(size.height - 12))" rx="1"/>\
+            \(GraphLabel(step.name).svg(x: x + 14, y: y + 18))\
+            <text class="sub" x="\(text(x + 14))" y="\(text(y + size.height - 12))">\(Sparkline.escape(Format.short(words, 22)))</text></a>
             """
     }
 

@@ -72,7 +72,7 @@ struct ServiceGroup: Sendable {
             key: "\(consul.node)/\(consul.id)",
             instanceName: consul.meta["name"] ?? consul.id,
             instancePath: instance.worker.flatMap { workers[$0] == nil ? nil : "/workers/\(Format.path($0))" },
-            nodeName: Format.short(consul.node, 30),
+            nodeName: Format.short(consul.node, 255),
             stateText: "\(health)",
             stateKind: kind(health),
             sinceText: decisive.flatMap { instance.since[$0.id] }.map { since($0, now) },

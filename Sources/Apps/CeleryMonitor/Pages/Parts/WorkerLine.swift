@@ -95,7 +95,7 @@ struct WorkerLine: Sendable {
     /// How long its runs take, and how that compares with others'.
     mutating func tell(_ runtime: Percentiles?, _ slow: Slowness?) {
         if let runtime { (p50, p95) = (Format.duration(runtime.p50), Format.duration(runtime.p95)) }
-        slowness = slow.map { "\(Int(min($0.factor, 1e6))) × slower than others at \(Format.short($0.name, 60))" }
+        slowness = slow.map { "\(Int(min($0.factor, 1e6))) × slower than others at \($0.name)" }
     }
 
     private static func twoDigits(_ value: Double) -> String {
