@@ -50,12 +50,12 @@ def alerts(monitor: Overview) -> set[str]:
     return {alert["rule"] for alert in monitor.json("/api/v1/alerts")["alerts"]} & {"schedule", "dependency"}
 
 
-def assert_only_listed(monitor: Overview) -> None:
+def assert_only_listed(monitor: Overview, status: int = 400) -> None:
     page = monitor.text("main", "/schedules")
     assert "are not listed" in page and "overdue" not in page and "chard -A proj beat" not in page
     assert monitor.text("main form[action$=schedule-pause], #new-schedule", "/schedules") == ""
     assert monitor.text("#set", "/schedules/watering") == ""
-    answer = monitor.act("schedule-pause", "/flow", status=400, entry="watering")
+    answer = monitor.act("schedule-pause", "/flow", status=status, entry="watering")
     assert "scheduler's own tools" in json.dumps(answer)
 
 
@@ -68,10 +68,12 @@ def test_a_scheduler_that_only_celerys_command_line_names(redis_proj: PythonApp)
     monitor = Overview(proj)
     beat.wait_for_log("Sending due task from-admin", 60)
 
-    assert_only_listed(monitor)
     assert monitor.text("tr[data-key=watering] .state", "/schedules") == "unknown"
     monitor.wait("not seen", selector=BEAT_ROW)
-    assert "Celery's beat may be sending" in rejection(proj, "pause", "watering")
+    # Chard's beat may be about to start for the first time, so the change is stored.
+    assert_only_listed(monitor, status=200)
+    paused = proj.run("beat", "pause", "watering")
+    assert paused.returncode == 0 and "Celery's beat ignores" in paused.stderr and "Paused" not in paused.stderr
     assert "are not listed" in rejection(proj, "trigger", "from-admin")
     listed = proj.run("beat", "list", "--json")
     assert [(row["name"], row["beat"], row["next_run"]) for row in json.loads(listed.stdout)] == [

@@ -43,13 +43,14 @@ package enum ScheduleOwner: Sendable, Hashable {
             + "beat_schedule, or with the scheduler's own tools, such as Django's admin."
         switch self {
         case .chard, .stopped, .notStarted: return nil
-        case .unknown: return "\(elsewhere) If you use Chard's beat, changes are possible once it has started."
-        case .celery: return elsewhere
+        case .unknown, .celery: return elsewhere
         }
     }
 
     /// For a change that was stored, but that no beat applies yet.
     package var caveat: String? {
-        self == .chard ? nil : "Only Chard's beat applies this change, and it is not running."
+        guard self != .chard else { return nil }
+        return ["Only Chard's beat applies this change, and it is not running.", alternative].compactMap(\.self)
+            .joined(separator: " ")
     }
 }

@@ -43,6 +43,8 @@ package struct ScheduleOwnership: Sendable {
     package func rejection(of request: Request, for name: String) -> String? {
         let owner = owner(of: name)
         guard let explanation = owner.explanation, let alternative = owner.alternative else { return nil }
+        // A deployment may set up its schedule before Chard's beat first starts. The caveat names the other case.
+        if request == .change, owner == .unknown { return nil }
         if request == .change { return "\(name) was not changed. \(explanation) \(alternative)" }
         if isOwn(name) { return nil }
         guard isApps(name) else { return "Chard knows no periodic task \(name). \(owner.blindSpot ?? "")" }

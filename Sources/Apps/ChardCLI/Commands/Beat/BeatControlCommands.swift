@@ -52,10 +52,10 @@ struct BeatPauseCommand: AsyncParsableCommand {
     func run() async throws {
         let until = time.map { Timestamp.fromNow($0.duration) }
         let length = time.map { "for \($0.duration.settingText)" } ?? "until you run `chard beat resume`"
-        try await entry.perform(.change, "pause", details: reason) {
+        let owner = try await entry.perform(.change, "pause", details: reason) {
             try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
-            Confirmation.show("Paused the periodic task \(entry.name) \(length).")
         }
+        if owner.takesChanges { Confirmation.show("Paused the periodic task \(entry.name) \(length).") }
     }
 }
 
