@@ -144,12 +144,12 @@ def test_a_restarted_monitor_knows_the_failures_and_marks_a_rollout_that_it_miss
     old = proj.start("-c", "1", CHARD_APP_VERSION="1.4")
     overview = watch(proj)
     send(proj, "shop.charge", True, count=3)
-    overview.wait("Task shop.charge fails every time")
+    overview.wait("Task shop.charge keeps failing")
     overview.process.stop(30)
     old.stop(30)
     for _ in range(2):
         proj.start("-c", "1", CHARD_APP_VERSION="1.5")
     overview = Overview(proj)
-    overview.wait("Task shop.charge fails every time")
+    overview.wait("Task shop.charge keeps failing")
     overview.wait("Deployed version 1.5 of proj", selector=".changes")
     assert overview.text(".changes").count("Deployed version") == 1

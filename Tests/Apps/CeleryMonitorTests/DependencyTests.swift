@@ -177,6 +177,16 @@ struct DependencyTests {
         return seconds
     }
 
+    @Test func tasksWithoutAWorkerAreCounted() {
+        let queues = [("none", 0), ("served", 1)].map { name, consumers in
+            FindingsTests.queue(name) {
+                $0.ready = 63
+                $0.consumers = consumers
+            }
+        }
+        #expect(StallDetector.Sample(queues, []).unserved == 63)
+    }
+
     @Test func onlyWaitingWithoutAnyEndIsAStandstill() {
         #expect(Self.standstill(queue: { $0.ready = 5 }) == 90)
         #expect(Self.standstill(queue: { $0.unacknowledged = 5 }) == 90)

@@ -231,7 +231,7 @@ class TestIncident:
                 sender.send([task, {**task, "type": "task-started"},
                              {**task, "type": "task-failed", "exception": "KeyError('iban')",
                               "timestamp": time.time()}])
-        browser.wait_text(".verdict h1", "Task shop.charge_card fails every time")
+        browser.wait_text(".verdict h1", "Task shop.charge_card keeps failing")
         browser.wait_text(".changes li", "web@shop restarted with shop 2.5.0 Linux, before shop 2.4.1 Linux")
         browser.wait_text("tr[data-key='shop.charge_card KeyError']", "KeyError('iban')")
 

@@ -309,7 +309,7 @@ OUTAGES = {
                          threshold=STANDSTILL),
     "task always fails": Outage(fault(lambda system: run_ends(system, *["failed"] * 3),
                                       lambda system: run_ends(system, "succeeded")),
-                                "Task shop.charge fails every time", alert=""),
+                                "Task shop.charge keeps failing", alert=""),
 }
 
 

@@ -5,13 +5,17 @@ struct StallDetector: Sendable {
     struct Sample: Sendable {
         /// Tasks that a connected worker should start. Other rules cover paused queues and those without a consumer.
         var waiting: Int
+        /// Tasks in queues that no worker consumes, unless they are paused.
+        var unserved: Int
         var running: Int
         /// Any change means that a task has ended.
         var ended: Int
         var isAcknowledging: Bool
 
         init(_ queues: [QueuePicture], _ workers: [WorkerStatus]) {
-            let served = queues.filter { !QueueNaming.isInternal($0.name) && !$0.isDeadLetters && $0.consumers > 0 }
+            let queues = queues.filter { !QueueNaming.isInternal($0.name) && !$0.isDeadLetters }
+            unserved = queues.filter { $0.hasNoConsumer && !$0.isPaused }.reduce(0) { $0 + $1.ready }
+            let served = queues.filter { $0.consumers > 0 }
             let open = served.filter { !$0.isPaused }
             let alive = workers.filter(\.isAlive)
             running = alive.reduce(0) { $0 + ($1.active ?? 0) }

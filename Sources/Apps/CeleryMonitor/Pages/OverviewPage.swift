@@ -16,6 +16,7 @@ struct OverviewPage: Page {
         var changes: Changes?
         var queues: [QueueLine]
         var queueNote: String?
+        var knowsQueues: Bool
         var slowest: [NameLine]
         var workers: [WorkerLine]
         var failures: [FailureRow]
@@ -106,6 +107,7 @@ struct OverviewPage: Page {
             changes: try await Changes(monitor, range, now: now),
             queues: queues(monitor, depths),
             queueNote: monitor.broker.picture.problem,
+            knowsQueues: !monitor.broker.picture.queues.isEmpty,
             slowest: names(totals, expected: expected),
             workers: troubled.prefix(8).map { worker in
                 var line = WorkerLine(worker, nil, now: now)
@@ -197,12 +199,11 @@ struct OverviewPage: Page {
         for sample in depths {
             lines[sample.queue, default: []].append(Double(sample.ready + (sample.unacknowledged ?? 0)))
         }
+        let peaks = lines.mapValues { $0.compactMap(\.self).max() ?? 0 }
+        func peak(_ queue: QueuePicture) -> Double { queue.isDeadLetters ? 0 : peaks[queue.name] ?? 0 }
         return monitor.broker.picture.queues
-            .filter { queue in
-                guard !QueueNaming.isInternal(queue.name) else { return false }
-                return queue.ready + queue.unacknowledged > 0 || !queue.isDeadLetters
-            }
-            .sorted { (depth($0), $1.name) > (depth($1), $0.name) }
+            .filter { !QueueNaming.isInternal($0.name) && (depth($0) > 0 || peak($0) > 0) }
+            .sorted { (depth($0), peak($0), $1.name) > (depth($1), peak($1), $0.name) }
             .prefix(8)
             .map { queue in
                 let isBad = queue.ready > 0 && queue.hasNoConsumer && !queue.isPaused

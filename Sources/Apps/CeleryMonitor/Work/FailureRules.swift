@@ -98,7 +98,7 @@ struct FailureRules {
 
     private func finding(name: String, _ tally: Tally, period: Double, _ cause: RecentAttempts.Cause?) -> Finding {
         let isStorm = tally.retried > tally.failed
-        let verb = isStorm ? "keeps retrying" : tally.succeeded == 0 ? "fails every time" : "fails often"
+        let verb = isStorm ? "keeps retrying" : tally.succeeded == 0 ? "keeps failing" : "fails often"
         let noun = tally.retried > 0 ? "attempt" : "run"
         let failed = tally.succeeded == 0 ? "" : "\(Format.count(tally.bad)) of "
         var finding = Finding(

@@ -68,7 +68,7 @@ struct NameRules {
     func failing(_ streak: (count: Int, since: Double), cause: FailureGroup?) -> Finding {
         let exception = cause.flatMap { $0.exception.isEmpty ? nil : " with \($0.exception)" } ?? ""
         let advice = "Its last \(Format.count(streak.count)) runs failed. Fix the cause before you retry them."
-        var finding = finding(TaskFailingRule.name, "fails every time\(exception)", advice, seen: streak.since)
+        var finding = finding(TaskFailingRule.name, "keeps failing\(exception)", advice, seen: streak.since)
         finding.example = cause.flatMap { $0.exampleID.isEmpty ? nil : $0.exampleID }
         return finding
     }

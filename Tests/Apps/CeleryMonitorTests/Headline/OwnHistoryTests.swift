@@ -63,7 +63,7 @@ struct OwnHistoryTests {
             titles += try await fleet.play(seconds: 5) { _ in fleet.fail("ledger.close", on: "w", "OSError('secret')") }
             fleet.skip(hours: 1)
         }
-        let title = "Task ledger.close fails every time with OSError"
+        let title = "Task ledger.close keeps failing with OSError"
         #expect(titles == [Self.green, Self.green, title, title])
         #expect(fleet.verdict(try await fleet.findingsAfterRestart()).verdictTitle == title)
         #expect(try await fleet.play(seconds: 5) { _ in fleet.run("ledger.close", on: "w") } == [Self.green])
@@ -85,7 +85,7 @@ struct OwnHistoryTests {
         let later = try await fleet.play(seconds: 30) { _ in
             for _ in 1...5 { fleet.fail("shop.charge", on: "w", "KeyError()") }
         }
-        #expect(later.last == "Task shop.charge fails every time with KeyError")
+        #expect(later.last == "Task shop.charge keeps failing with KeyError")
     }
 
     private static var onlyErrorRate: AlertSettings {

@@ -34,14 +34,14 @@ struct UnfinishedWorkTests {
             fleet.send("failed", on: "w", ["exception": "NotRegistered('shop.gone')"])
             fleet.send("failed", on: "w", ["exception": "NotRegistered('shop.other')", "traceback": "Traceback"])
         }
-        #expect(titles.last == "Task shop.gone fails every time with NotRegistered")
+        #expect(titles.last == "Task shop.gone keeps failing with NotRegistered")
         #expect(try await totals("shop.gone").attempts.failed == 4)
         #expect(try await totals("shop.other").runs == 0, "a running task raised that")
     }
 
     @Test func aFailureThatOnlyTheResultBackendHasCounts() async throws {
         let titles = try await fleet.play(seconds: 30) { _ in fleet.ignore("shop.manual", on: "w", storing: .failure) }
-        #expect(titles.last == "Task shop.manual fails every time with ValueError")
+        #expect(titles.last == "Task shop.manual keeps failing with ValueError")
         #expect(try await totals("shop.manual").attempts.failed == 4, "the last two wait for their events")
     }
 

@@ -33,8 +33,15 @@ private final class ProgressWatch: Sendable {
         // `WorkWatch` reports these in detail.
         let rules = Set(monitor.work.findings.compactMap(\.alert?.rule))
         let partial: DependencyCondition? =
-            rules.contains(TaskStuckRule.name)
-            ? .degraded("stuck tasks") : rules.contains(QueueStalledRule.name) ? .degraded("stalled queue") : nil
+            if rules.contains(TaskStuckRule.name) {
+                .degraded("stuck tasks")
+            } else if rules.contains(QueueStalledRule.name) {
+                .degraded("stalled queue")
+            } else if sample.unserved > 0 {
+                .degraded("\(Format.count(sample.unserved)) without a worker")
+            } else {
+                nil
+            }
         guard duration >= limit, sample.waiting > 0 else {
             return partial ?? .ok(sample.waiting == 0 && sample.running == 0 ? "idle" : "OK")
         }
