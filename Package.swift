@@ -94,7 +94,7 @@ let sources: Layers = [
         """,
         "ChardMonitorModel": """
         CeleryProtocol CeleryWorker ChardAdmin ChardConsul ChardDurableProcesses ChardHTTP ChardIO ChardRabbitMQ
-        ChardRabbitMQManagement ChardRedisBroker ChardWeb ProcessEngine OrderedCollections
+        ChardRabbitMQManagement ChardRedisBroker ChardStores ChardWeb ProcessEngine OrderedCollections
         """,
         "ChardOutbox": "CeleryWorker ChardAdmin ChardCrypto ChardIO ChardPostgres ChardStores ProcessEngine Logging",
         "ChardReencryption": "CeleryWorker ChardCrypto ChardPostgres ChardRedis ProcessEngine",

@@ -58,7 +58,7 @@ package struct MonitorServer: Service {
             settings.alerts.broker = environment
         }
         let signatures = TaskSignatures()
-        let redaction = settings.redaction.naming { signatures.parameters(of: $0, on: $1) }
+        let redaction = settings.redaction(for: celery.configuration).naming { signatures.parameters(of: $0, on: $1) }
         let inspector = Inspector(celery: celery, changes: changes, redaction: redaction)
         let history = try History(
             settings.history,

@@ -3,7 +3,6 @@ import CeleryWorker
 import ChardAutoscaler
 import ChardBuiltinTasks
 import ChardGateway
-import ChardMonitorModel
 import ChardOutbox
 import ProcessEngine
 
@@ -12,9 +11,4 @@ enum Sections {
     static let all: [any SettingsSection.Type] = BuiltinTasks.sections + [
         MonitorSettings.self, AutoscaleSettings.self, RelaySettings.self, ProcessSettings.self, GatewaySettings.self,
     ]
-}
-
-extension WorkerConfiguration {
-    /// Commands redact the same arguments as the monitor (`monitor.redact`).
-    var redaction: Redaction { section(MonitorSettings.self).redaction }
 }

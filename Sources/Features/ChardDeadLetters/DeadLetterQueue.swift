@@ -42,7 +42,7 @@ package struct DeadLetterQueue: Sendable {
                 guard filter.selects(message) else { return nil }
                 var shown = message.redacted(redaction)
                 shown.arguments = message.arguments.map { arguments in
-                    (arguments.args.map(redaction.value), redaction.value(.map(arguments.kwargs)).mapValue ?? [:])
+                    (arguments.args.map(redaction.value), redaction.map(arguments.kwargs))
                 }
                 // Saves memory.
                 (shown.body, shown.openedBody, shown.propertyBytes, shown.properties) = ([], nil, [], nil)

@@ -10,7 +10,7 @@ import OrderedCollections
 ///
 /// Chard writes the reason into headers `x-chard-…`; the broker's own dead-lettering writes `x-death`. Whatever can't be
 /// read is missing; nothing in the message is trusted.
-package struct DeadMessage: Sendable {
+package struct DeadMessage: Sendable, Redactable {
     /// Tells it apart from the others of its queue, as long as it is not changed.
     package var key: String
     /// The queue of dead letters.

@@ -1,3 +1,4 @@
+import CeleryProtocol
 import ChardMonitorModel
 import GRDB
 
@@ -8,7 +9,23 @@ extension History {
     /// A worker stores a task's error for the rest of its chain too, just before it reports the failure.
     package func origin(ofFailure task: TaskRecord) async throws -> TaskRecord? {
         guard task.state == "FAILURE", task.worker == nil, let time = task.failed else { return nil }
-        return try await database.read { db in
+        return try await failures(around: time).first { other in
+            other.id != task.id && other.exception != nil
+                && (other.exception == task.exception || task.traceback != nil && other.traceback == task.traceback)
+        }
+    }
+
+    /// The tasks from which a stored error may be copied: the member that a chord's error names, and those that failed
+    /// with the same type at that time.
+    package func possibleOrigins(of exception: ExceptionRecord, at time: Double) async throws -> [TaskRecord] {
+        let member = exception.pythonString.prefixMatch(of: #/Dependency (.{1,255}?) raised /#).map { String($0.1) }
+        if let member { return try await task(member).map { [$0] } ?? [] }
+        return try await failures(around: time).filter { $0.exception?.hasPrefix("\(exception.className)(") == true }
+    }
+
+    /// The nearest first.
+    private func failures(around time: Double) async throws -> [TaskRecord] {
+        try await database.read { db in
             try String.fetchAll(
                 db,
                 sql: """
@@ -16,10 +33,7 @@ extension History {
                     WHERE state = 'FAILURE' AND timestamp BETWEEN ? AND ? ORDER BY abs(timestamp - ?) LIMIT 50
                     """,
                 arguments: [time - 1, time + 2, time]
-            ).compactMap { try EventBatch.row($0, db)?.record }.first { other in
-                other.id != task.id && other.exception != nil
-                    && (other.exception == task.exception || task.traceback != nil && other.traceback == task.traceback)
-            }
+            ).compactMap { try EventBatch.row($0, db)?.record }
         }
     }
 }

@@ -1,5 +1,5 @@
 # ruff: noqa: F811
-"""Held tasks are counted, no action runs a task twice, and no page shows a secret."""
+"""Held tasks are counted, no action runs a task twice, and no page, route, command or alert shows a secret."""
 import html
 import json
 import re
@@ -9,6 +9,7 @@ from urllib.parse import urljoin, urlsplit
 
 import pytest
 import yaml
+from celery import chord
 from conftest import CHARD, Command, clean_environment
 from support.dead_letters import dead_letter
 from support.looking import House
@@ -27,7 +28,7 @@ import json, os, sys, time
 kwargs = json.load(sys.stdin)["kwargs"]
 print("charging", kwargs, file=sys.stderr)
 while os.path.exists(f"{sys.argv[1]}/slow-{kwargs['order']}"): time.sleep(0.05)
-if os.path.exists(f"{sys.argv[1]}/broken-{kwargs['order']}"): sys.exit(f"declined: {kwargs}")
+if os.path.exists(f"{sys.argv[1]}/broken-{kwargs['order']}"): sys.exit(f"declined: {kwargs} {[*kwargs.values()]}")
 open(f"{sys.argv[1]}/ran-{kwargs['order']}", "a").write("charged\\n")
 print(json.dumps({"result": kwargs}))
 """
@@ -49,11 +50,13 @@ def house(place, database, services, tmp_path_factory):
     house.folder = folder
     charge = {"command": [sys.executable, "-S", "-c", CHARGE, str(folder)]}
     limited = {**charge, "concurrency": {"limit": 1, "key": "api_key"}}
-    house.payer = house.start(QUEUE, "-l", "notice", tasks={"pay.charge": charge, "pay.limited": limited})
+    tasks = {"pay.charge": charge, "pay.limited": limited, "pay.unique": {**charge, "unique": True}}
+    house.payer = house.start(QUEUE, "-l", "notice", tasks=tasks)
     driver = WorkerProcess([CHARD, "worker", "--config", house.monitor.config, "-Q", "chard.process", "-b", place,
                             "--result-backend", services.backend], folder / "driver.log", clean_environment())
     driver.wait_for_log("ready", 30)
     chard = Command(place, services.backend, folder, services.management)
+    house.command = lambda *words: chard(*words, "--config", house.monitor.config, status=None)
     house.chard = lambda *words, **more: chard(*words, "--config", house.monitor.config, **more)[0].strip()
     for process, task in (("pay", "pay.charge"), ("unknown", "pay.unknown")):
         step = {"task": task, "queue": QUEUE, "kwargs": {"order": "{{input.order}}", "password": "{{input.password}}"}}
@@ -189,14 +192,35 @@ def test_only_its_sender_gets_a_result_unredacted(house):
     assert (entry["subject"], entry["details"]) == ("pay.charge", task_id)
 
 
-def test_no_page_shows_a_secret(house):
+def shown_by_commands(house, processes, dead):
+    """The output of every command that lists tasks' values, as text and as JSON."""
+    commands = [("flow", "list"), ("resume",), ("check",), ("once", "list"), ("beat", "list"), ("process", "list"),
+                ("process", "approvals"), ("dead", "list", "-Q", QUEUE), ("dead", "show", dead, "-Q", QUEUE),
+                *(("inspect", what, "-d", house.payer) for what in ("active", "reserved", "scheduled")),
+                *(("process", "show", one, *more) for one in processes for more in ((), ("--events",)))]
+    commands += [(*words, "--json") for words in commands]
+    return {" ".join(words): "".join(house.command(*words)) for words in commands}
+
+
+def test_nothing_shows_a_secret(house):
+    events = WorkerProcess([CHARD, "events", "--json", "-b", house.broker], house.folder / "events.log",
+                           clean_environment())
+    events.wait_for_log("worker-heartbeat")
     for flag in ("broken-leak", "slow-parked"):
         (house.folder / flag).touch()
     ended = [charge(house, order, password=SECRET) for order in ("fine", "leak")]
     house.app.send_task("pay.charge", kwargs={"order": "later", "password": SECRET}, queue=QUEUE, countdown=3600)
     for _ in range(2):
         charge(house, "parked", "pay.limited", api_key=SECRET)
-    letter_key(house, charge(house, "dead", "pay.unknown", password=SECRET))
+    charge(house, "parked", "pay.unique", api_key=f"{SECRET}3")
+    dead = charge(house, "dead", "pay.unknown", password=SECRET)
+    letter_key(house, dead)
+    # The error of the first task is copied to the second, which never runs.
+    failing = house.app.signature("pay.charge", kwargs={"order": "leak", "password": SECRET}, queue=QUEUE)
+    never_runs = house.app.signature("pay.charge", kwargs={"order": "never"}, queue=QUEUE, immutable=True)
+    copies = [(failing.clone() | never_runs.clone()).delay(), chord([failing.clone()], never_runs.clone()).delay()]
+    house.eventually(lambda: all(one.failed() for one in copies), "the copied errors")
+    ended += [one.id for one in copies]
     house.seen(ended[0], "SUCCESS")
     failed(house, ended[1])
     processes = [start(house, "pay", "fine", "completed"), start(house, "pay", "leak", "stuck")]
@@ -207,7 +231,15 @@ def test_no_page_shows_a_secret(house):
     house.monitor.eventually("/api/v1/flow", lambda answer: answer.json["lines"], 30)
     house.monitor.eventually("/audit", lambda answer: "api_key=" in answer.text, 30)
     house.monitor.eventually("/alerts", lambda answer: processes[1][:8] in answer.text, 30)
-    assert SECRET not in json.dumps(said) + house.monitor.log() + house.chard("check", status=None)
+    events.wait_for_log("task-failed")
+    events.kill()
+    assert SECRET not in json.dumps(said) + house.monitor.log() + events.log()
+    outputs = shown_by_commands(house, processes, dead)
+    assert {command: output for command, output in outputs.items() if SECRET in output} == {}
+    assert len(set(re.findall(r"api_key=(\*\*\*\w+)", outputs["flow list"]))) == 3, outputs["flow list"]
+    for command in ("beat list", f"dead show {dead} -Q {QUEUE}", f"inspect active -d {house.payer}",
+                    f"process show {processes[1]} --json"):
+        assert "***" in outputs[command], outputs[command]
 
     viewer = house.monitor.client(basic=("val", "val-password"))
     for field in ("q", "log"):
@@ -216,6 +248,7 @@ def test_no_page_shows_a_secret(house):
     todo = ["/", "/tasks?q=password", "/tasks?cols=args&cols=kwargs&cols=result&cols=exception", "/schedules/nightly",
             *(path for path, methods in described.items() if "get" in methods and not re.search("{|events", path)),
             *(f"/api/task/{kind}/{one}" for kind in ("info", "result") for one in ended),
+            *(f"/tasks/{one}" for one in ended),
             *(f"/api/v1/processes/{one}" for one in processes)]
     seen, leaks = set(todo), []
     while todo:

@@ -26,7 +26,7 @@ struct Audit: Sendable {
             outcome: Self.line(outcome, 1000),
             isError: isError
         )
-        entry = monitor.redaction.entry(entry)
+        entry = entry.redacted(monitor.redaction)
         monitor.logger.log(
             level: isError ? .warning : .notice,
             "monitor: \(entry.who) (\(entry.address)) \(entry.action) \(entry.subject): \(entry.outcome)"

@@ -11,12 +11,14 @@ extension Monitor {
     ///
     /// - Throws: `MonitorError` when it is too large.
     func storedResult(_ id: String) async throws -> ResultMeta? {
-        try await ask(.redis) {
+        let meta: ResultMeta? = try await ask(.redis) {
             if let meta = try await appResult(id) { return meta }
             let size = try await celery.resultSize(id)
             guard size <= Self.mostBytes else { throw tooLarge(size) }
             return try await celery.result(id).meta()
         }
+        guard let meta else { return nil }
+        return await withoutCopiedSecrets(meta)
     }
 
     /// Waits for the end of a task.
@@ -24,7 +26,7 @@ extension Monitor {
     /// - Throws: `MonitorError` when what it stored is too large, `CeleryError.timedOut`.
     func endedResult(_ id: String, timeout: Duration) async throws -> ResultMeta {
         do {
-            return try await celery.ended(id, timeout: timeout, maxBytes: Self.mostBytes)
+            return try await withoutCopiedSecrets(celery.ended(id, timeout: timeout, maxBytes: Self.mostBytes))
         } catch let error as ResultTooLarge {
             throw tooLarge(error.bytes)
         }
@@ -35,14 +37,5 @@ extension Monitor {
             "The stored result is too large for the monitor (\(Format.bytes(size))). "
                 + "Use \(commands.chard) result to view it."
         )
-    }
-}
-
-extension Monitor {
-    /// For a stored result: also removes the values of its task's secret arguments, if they are known.
-    func redaction(for meta: ResultMeta?) -> Redaction {
-        guard let meta else { return redaction }
-        let known = redaction.hiding(secrets[meta.taskID])
-        return meta.extended.map { known.hidingSecrets(args: $0.args, kwargs: $0.kwargs, of: $0.name) } ?? known
     }
 }

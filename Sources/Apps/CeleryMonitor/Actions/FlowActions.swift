@@ -62,7 +62,7 @@ struct PauseTasks: Action {
         try await monitor.flow().pause(pause)
         await monitor.holds.look()
         let warning = monitor.ignoring(pause).map { " \($0.text) To stop them, pause the whole queue." } ?? ""
-        return "Paused: \(monitor.redaction.pause(pause).subject).\(warning)"
+        return "Paused: \(pause.redacted(monitor.redaction).subject).\(warning)"
     }
 }
 
@@ -79,7 +79,7 @@ struct ResumeTasks: Action {
     }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        subject = try await monitor.flow().pauses().first { $0.id == id }.map(monitor.redaction.pause)?.subject ?? id
+        subject = try await RedactedFlow(monitor.flow(), monitor.redaction).pauses().first { $0.id == id }?.subject ?? id
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {

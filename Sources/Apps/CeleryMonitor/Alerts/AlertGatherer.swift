@@ -59,7 +59,7 @@ final class AlertGatherer: Sendable {
             let gatherer = ProcessGatherer(
                 engine: engine,
                 dependencies: monitor.dependencies,
-                redaction: monitor.redaction,
+                shown: monitor.redacted(engine),
                 now: now
             )
             if wants(StuckProcessRule.self) != nil { inputs.stuckProcesses = await gatherer.stuck() }

@@ -13,14 +13,14 @@ struct ProcessGatherer: Sendable {
 
     let engine: ProcessEngine
     let dependencies: DependencyWatch
-    let redaction: Redaction
+    let shown: RedactedProcesses
     /// Seconds since 1970.
     let now: Double
 
     func stuck() async -> [AlertInputs.ProcessAtIssue]? {
         var filter = ProcessFilter()
         filter.statuses = [.stuck]
-        return await ask { [filter] in try await engine.processes(filter, limit: Self.most) }?.map(atIssue)
+        return await ask { [filter] in try await shown.processes(filter, limit: Self.most) }?.map(atIssue)
     }
 
     func decisions() async -> [AlertInputs.Decision]? {
@@ -43,13 +43,14 @@ struct ProcessGatherer: Sendable {
         var found: OrderedDictionary<String, AlertInputs.ProcessAtIssue> = [:]
         for audience in Set(audiences) {
             let processes = await ask {
-                try await engine.ended(
+                let ended = try await engine.ended(
                     as: status,
                     since: since,
                     names: audience.processes.map(\.text),
                     projects: audience.projects,
                     limit: Self.most
                 )
+                return try await shown.summaries(ended)
             }
             guard let processes else { return nil }
             for process in processes { found[process.id] = atIssue(process) }
@@ -67,7 +68,7 @@ struct ProcessGatherer: Sendable {
             title: "\(process.name) \(process.version)",
             // Alerts are stored and sent unencrypted, and a reason may quote the input.
             reason: engine.celery.configuration.encryption.keys == nil
-                ? Format.short(redaction.text(process.reason ?? ""), 300) : "see the process for the reason",
+                ? Format.short(process.reason ?? "", 300) : "see the process for the reason",
             topic: Self.topic(process)
         )
     }

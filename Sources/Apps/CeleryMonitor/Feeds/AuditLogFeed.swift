@@ -36,7 +36,7 @@ struct AuditLogFeed: Sendable {
                     outcome: Audit.line(deed.outcome, 1000),
                     isError: deed.isError
                 )
-                try await monitor.history.add(monitor.redaction.entry(entry), from: place, in: log)
+                try await monitor.history.add(entry.redacted(monitor.redaction), from: place, in: log)
             }
             monitor.changes.announce(.audit)
         }

@@ -87,10 +87,9 @@ struct FlowPage: Page {
             pauses: held.pauses.map { PauseRow($0.pause, count: $0.count, monitor) },
             rules: rules.map { RuleRow(taskName: $0.task, definition: $0.definition) },
             declared: (tasks ?? []).compactMap { DeclaredRow($0) },
-            lines: held.lines.prefix(Self.mostLines).enumerated().map { place, line in
+            lines: held.lines.prefix(Self.mostLines).map { line in
                 LineRow(
-                    lineKey: "\(line.queue) \(line.task) \(line.key.contains(Redaction.mark) ? "\(place)" : line.key)"
-                        + (line.reason == .slot ? "" : " \(line.reason)"),
+                    lineKey: "\(line.queue) \(line.task) \(line.key)" + (line.reason == .slot ? "" : " \(line.reason)"),
                     taskName: line.task,
                     tasksPath: line.task.isEmpty ? nil : TaskNamePage.link(line.task),
                     key: line.key.isEmpty ? "(all)" : line.key == "due" ? "(due)" : line.key,

@@ -30,6 +30,6 @@ struct ApprovalCard: Sendable {
         isMine = monitor.mayDecide(identity, for: waiting.role)
         since = Format.time(waiting.since.secondsSince1970)
         until = waiting.until.map { Format.time($0.secondsSince1970) }
-        self.input = KeyValues(value: monitor.redaction.value(.map(input)))
+        self.input = KeyValues(value: .map(input))
     }
 }

@@ -38,7 +38,7 @@ struct ApprovalsPage: Page {
         let forRoles = hasRoles ? try await engine.approvals(for: identity.approves, limit: Self.maxCards + 1) : all
         let mine = forRoles.filter { monitor.mayDecide(identity, for: $0.role) }
         let others = all.filter { !monitor.mayDecide(identity, for: $0.role) }
-        let inputs = try await engine.inputs(of: (mine + others).map(\.process.id))
+        let inputs = try await monitor.redacted(engine).inputs(of: (mine + others).map(\.process.id))
         func cards(_ approvals: [WaitingApproval]) -> [ApprovalCard] {
             approvals.prefix(Self.maxCards).map {
                 ApprovalCard($0, input: inputs[$0.process.id] ?? [:], for: identity, monitor)

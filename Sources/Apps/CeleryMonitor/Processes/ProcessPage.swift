@@ -54,7 +54,7 @@ struct ProcessPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         let (details, parent, children) = try await monitor.asking { engine in
-            guard let details = try await engine.process(id) else { throw ProcessMissing(id: id) }
+            guard let details = try await monitor.redacted(engine).process(id) else { throw ProcessMissing(id: id) }
             let parent =
                 if let id = details.summary.parent { try await engine.summary(of: id) } else { ProcessSummary?.none }
             var filter = ProcessFilter()
@@ -73,11 +73,11 @@ struct ProcessPage: Page {
         run.related = try await related(details.summary, parent, children, monitor)
         return Model(
             run: run,
-            reason: monitor.redaction.text(details.summary.reason),
+            reason: details.summary.reason,
             approvals: details.approvals.map { ApprovalCard($0, input: state.input, for: identity, monitor) },
-            actions: canOperate ? reports.compactMap { StepActions($0, details, monitor.redaction) } : [],
+            actions: canOperate ? reports.compactMap { StepActions($0, details) } : [],
             signals: isOver ? [] : Array(OrderedSet(signals)),
-            newest: Self.events(details, monitor.redaction),
+            newest: Self.events(details),
             eventsNote: events > Self.maxEvents
                 ? "Showing the last \(Self.maxEvents) of \(Format.count(events)) events. To see all, run \(command)"
                 : nil,
@@ -89,9 +89,9 @@ struct ProcessPage: Page {
     }
 
     private func run(_ details: ProcessDetails, _ reports: [StepReport], _ monitor: Monitor) async throws -> Run {
-        let (now, summary, redaction) = (Format.now, details.summary, monitor.redaction)
+        let (now, summary) = (Format.now, details.summary)
         let outline = try await monitor.history.outline(ofRoot: summary.id)
-        let rows = ProcessSteps(details.definition, tasks: outline, redaction, now: now) {
+        let rows = ProcessSteps(details.definition, tasks: outline, now: now) {
             monitor.state(of: $0, now: now)
         }
         let steps = reports.map(rows.step)
@@ -100,10 +100,10 @@ struct ProcessPage: Page {
         if let step = steps.first(where: { $0.children.isEmpty && $0.target != nil && $0.target?.id == view.step }) {
             view.step = step.key
         }
-        let input = KeyValues(value: redaction.value(.map(details.state.input)))
+        let input = KeyValues(value: .map(details.state.input))
         let panels = [
             RunPanel("Input", input, otherwise: "No input."),
-            RunPanel("Result", value: redaction.value(details.state.output)),
+            RunPanel("Result", value: details.state.output),
         ]
         var run = Run(
             crumbs: [RunLink("Processes", "/processes")],
@@ -137,7 +137,7 @@ struct ProcessPage: Page {
             let found = if let id = row.target?.id { try await monitor.history.task(id) } else { TaskRecord?.none }
             let task = found?.standsForProcess == true ? nil : found
             let error = attempt == nil ? ProcessFormat.error(of: report) : attempt?.error
-            let result = monitor.redaction.value(attempt?.result ?? report.state.result)
+            let result = attempt?.result ?? report.state.result
             return RunSelection(
                 row,
                 task: task,
@@ -147,7 +147,7 @@ struct ProcessPage: Page {
                     RunFact.queue(task?.queue == nil ? report.queue : nil),
                 ],
                 panels: [
-                    RunPanel(error: monitor.redaction.text(error)),
+                    RunPanel(error: error),
                     task.flatMap { RunPanel.input(of: $0, monitor.redaction) },
                     RunPanel("Result", value: result),
                 ],
@@ -196,11 +196,10 @@ struct ProcessPage: Page {
         ].compactMap { $0 }
     }
 
-    private static func events(_ details: ProcessDetails, _ redaction: Redaction) -> [Event] {
+    private static func events(_ details: ProcessDetails) -> [Event] {
         let all = details.changes.suffix(maxEvents).flatMap { change in change.events.indices.map { (change, $0) } }
         return all.suffix(maxEvents).reversed().map { change, place in
-            var event = change.events[place]
-            (event.value, event.text) = (event.value.map { redaction.value($0) }, redaction.text(event.text))
+            let event = change.events[place]
             let time = Int(change.time.microsecondsSince1970 / 1000)
             return Event(
                 eventKey: "\(change.number).\(place)",

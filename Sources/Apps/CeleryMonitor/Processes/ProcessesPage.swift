@@ -73,9 +73,10 @@ struct ProcessesPage: Page {
         do {
             return try await monitor.asking { [filter] engine in
                 let last = if let id = trail.last { try await engine.summary(of: id) } else { ProcessSummary?.none }
+                let found = try await monitor.redacted(engine).processes(filter, after: last, limit: Self.perPage + 1)
                 return model(
                     monitor,
-                    try await engine.withApprovals(engine.processes(filter, after: last, limit: Self.perPage + 1)),
+                    try await engine.withApprovals(found),
                     try await engine.approvals(limit: Self.maxApprovals + 1),
                     try await engine.counts(),
                     try await engine.names()
@@ -96,7 +97,6 @@ struct ProcessesPage: Page {
     ) -> Model {
         let now = Format.now
         let rows = found.prefix(Self.perPage)
-        let redaction = monitor.redaction
         let pending =
             approvals.count > Self.maxApprovals
             ? "More than \(Self.maxApprovals) approvals are"
@@ -104,7 +104,7 @@ struct ProcessesPage: Page {
         return Model(
             chips: chips(counts),
             approvalsText: approvals.isEmpty ? nil : "\(pending) pending.",
-            rows: rows.map { Self.row($0, now, redaction) },
+            rows: rows.map { Self.row($0, now) },
             names: names,
             nameWords: name,
             projectWords: project,
@@ -120,7 +120,7 @@ struct ProcessesPage: Page {
         )
     }
 
-    static func row(_ process: ProcessSummary, _ now: Double, _ redaction: Redaction) -> Row {
+    static func row(_ process: ProcessSummary, _ now: Double) -> Row {
         let started = process.started.secondsSince1970
         return Row(
             id: process.displayID,
@@ -130,7 +130,7 @@ struct ProcessesPage: Page {
             version: process.version,
             statusText: ProcessFormat.state(process).stateText,
             statusClass: ProcessFormat.state(process).stateClass,
-            reason: Format.short(redaction.text(process.reason ?? ""), 200),
+            reason: Format.short(process.reason ?? "", 200),
             project: process.project ?? "",
             started: Format.time(started, now: now),
             took: Format.duration(max(0, (process.ended?.secondsSince1970 ?? now) - started))

@@ -13,7 +13,7 @@ struct StepActions: Sendable {
     var canChoose: Bool
 
     /// nil if there is nothing to do.
-    init?(_ step: StepReport, _ details: ProcessDetails, _ redaction: Redaction) {
+    init?(_ step: StepReport, _ details: ProcessDetails) {
         let (job, isStuck) = (step.state.job, details.summary.status == .stuck)
         let isHandled =
             step.definition.isOptional
@@ -26,7 +26,7 @@ struct StepActions: Sendable {
         guard canChoose || canSkip || canRetryStep else { return nil }
         stepName = step.name
         stepQuery = RunView().query { $0.step = step.name }
-        let error = ProcessFormat.error(of: step).map { Format.short(redaction.text($0), 300) }
+        let error = ProcessFormat.error(of: step).map { Format.short($0, 300) }
         problem = canChoose ? "succeeded twice" : error ?? "is being compensated"
     }
 }

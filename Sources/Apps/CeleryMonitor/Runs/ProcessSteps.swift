@@ -10,7 +10,6 @@ struct ProcessSteps {
     private let definition: ProcessDefinition
     private let outline: WorkflowOutline
     private let tasks: [String: TaskRecord]
-    private let redaction: Redaction
     private let now: Double
     private let state: (TaskRecord) -> RunState
 
@@ -20,11 +19,10 @@ struct ProcessSteps {
     init(
         _ definition: ProcessDefinition,
         tasks outline: WorkflowOutline,
-        _ redaction: Redaction,
         now: Double,
         state: @escaping (TaskRecord) -> RunState
     ) {
-        (self.definition, self.outline, self.redaction) = (definition, outline, redaction)
+        (self.definition, self.outline) = (definition, outline)
         (self.now, self.state) = (now, state)
         tasks = Dictionary(outline.tasks.map { ($0.id, $0) }) { $1 }
     }
@@ -75,7 +73,7 @@ struct ProcessSteps {
             return RunStep(
                 key: run.id,
                 name: [run.job.item.map { "\(report.name)[\($0)]" }, label].compactMap { $0 }.joined(separator: ", "),
-                detail: run.error.map { Format.short(redaction.text($0), 300) } ?? "",
+                detail: run.error.map { Format.short($0, 300) } ?? "",
                 state: state(run, task, report.definition, isRetried: isRetried),
                 spans: spans(run, task, isWork: isTask || isProcess || run.isCompensation, isTask, isRetried),
                 target: isTask ? ("/tasks/", run.id) : isProcess ? ("/processes/", run.id) : nil

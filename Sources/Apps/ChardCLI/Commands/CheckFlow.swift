@@ -1,6 +1,7 @@
 import CeleryMonitor
 import CeleryWorker
 import ChardAdmin
+import ChardMonitorModel
 
 /// Counts the tasks that pauses and concurrency limits hold, for `chard check`.
 enum CheckFlow {
@@ -8,7 +9,7 @@ enum CheckFlow {
     static func held(_ configuration: WorkerConfiguration) async -> HeldCounts {
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
-        guard let flow = try? FlowControl(celery),
+        guard let flow = try? celery.redactedFlow(),
             let (pauses, lines) = try? await withTimeout(
                 .seconds(5),
                 "reading pauses",
@@ -20,6 +21,6 @@ enum CheckFlow {
             try await broker.status(of: $0)?.messages ?? 0
         }
         broker.stop()
-        return (held ?? HeldCounts()).redacted(as: configuration)
+        return held ?? HeldCounts()
     }
 }

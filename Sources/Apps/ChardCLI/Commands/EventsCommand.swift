@@ -1,5 +1,8 @@
 import ArgumentParser
+import CeleryMonitor
 import CeleryWorker
+import ChardHistory
+import ChardMonitorModel
 import Foundation
 
 /// `chard events`: shows what workers and senders tell, a line for each event.
@@ -32,7 +35,10 @@ struct EventsCommand: AsyncParsableCommand {
         defer { celery.close() }
         if !json { print("-> evdump: starting capture...") }
         var lines = EventLine()
-        for await event in celery.events() {
+        let redaction = configuration.redaction
+        let secrets = TaskSecrets()
+        for await received in celery.events() {
+            let event = redaction.map(secrets.removed(from: [received], by: redaction, maxText: 1 << 30)[0])
             if json {
                 CeleryValue.map(event).printAsJSON()
             } else if let line = lines.text(event) {

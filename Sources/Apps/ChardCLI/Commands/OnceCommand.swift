@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
+import ChardMonitorModel
 import ChardStores
 
 /// `chard once`: the steps of `once` that are in doubt.
@@ -34,7 +35,7 @@ struct OnceCommand: AsyncParsableCommand {
             defer { celery.close() }
             var table = TextTable("id", "step", "tenant", "client", "task", "task id", "began", "reason")
             for found in try await OnceCommand.store(celery).stepsInDoubt() {
-                let step = found.redacted(as: celery.configuration)
+                let step = found.redacted(celery.configuration.redaction)
                 let began = step.since.map { Timestamp(microsecondsSince1970: Int64($0) * 1_000_000).iso }
                 table.add(
                     step.id,
@@ -80,7 +81,7 @@ struct OnceCommand: AsyncParsableCommand {
             defer { celery.close() }
             let store = try OnceCommand.store(celery)
             let found = try choose(from: await store.stepsInDoubt())
-            let (title, outcome) = (found.redacted(as: celery.configuration).title, notDone ? "not done" : "done")
+            let (title, outcome) = (found.redacted(celery.configuration.redaction).title, notDone ? "not done" : "done")
             try await celery.audited("once-resolve", title, details: outcome) {
                 guard try await store.resolve(found, answer: answer) else {
                     throw CeleryError.notRunning("the step \(title) is no longer in doubt, and was not changed")

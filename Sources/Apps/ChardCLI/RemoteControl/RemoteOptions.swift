@@ -1,5 +1,7 @@
 import ArgumentParser
+import CeleryMonitor
 import CeleryWorker
+import ChardMonitorModel
 import ChardServices
 import Foundation
 
@@ -38,7 +40,8 @@ struct RemoteOptions: ParsableArguments {
         defer { celery.close() }
         let options = ControlClient.Options(to: nodes, timeout: timeout.duration)
         let isJSON = json
-        let replies: [ControlClient.Reply]
+        let redaction = celery.configuration.redaction
+        var replies: [ControlClient.Reply]
         do {
             if command == "stack" {
                 replies = try await StackInspection.ask(celery.control, arguments, options)
@@ -47,8 +50,10 @@ struct RemoteOptions: ParsableArguments {
                 }
             } else {
                 replies = try await celery.control.broadcast(command, arguments: arguments, options) { reply in
-                    if !isJSON { print(ReplyText.chat(reply.node, reply.value, showsReply: showsReply)) }
+                    let shown = redaction.reply(reply.value, to: command)
+                    if !isJSON { print(ReplyText.chat(reply.node, shown, showsReply: showsReply)) }
                 }
+                for index in replies.indices { replies[index].value = redaction.reply(replies[index].value, to: command) }
             }
         } catch {
             throw Self.unavailable("\(error)")

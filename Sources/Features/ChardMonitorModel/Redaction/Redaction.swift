@@ -27,8 +27,15 @@ package struct Redaction: Sendable {
     /// The names of a task's positional parameters, preferably on that worker. Empty if they are unknown.
     var signatures: Signatures = { _, _ in [] }
 
-    /// - Parameter patterns: Names, `*` for any characters. None: nothing is taken out.
-    package init(_ patterns: [String]) { self.patterns = patterns.map(NamePattern.init) }
+    let fingerprintKey: [UInt8]
+
+    /// - Parameters:
+    ///   - patterns: Names, `*` for any characters. None: nothing is taken out.
+    ///   - fingerprintKey: A secret that the monitor and the commands share, but their readers do not know.
+    package init(_ patterns: [String], fingerprintKey: String = "") {
+        self.patterns = patterns.map(NamePattern.init)
+        self.fingerprintKey = Array("chard \(fingerprintKey)".utf8)
+    }
 
     package func isSecret(_ name: some Sequence<UInt8>) -> Bool {
         let normal = NamePattern.normal(name)

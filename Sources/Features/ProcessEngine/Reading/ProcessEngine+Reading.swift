@@ -94,7 +94,14 @@ extension ProcessEngine {
     }
 
     /// One process with its history, or nil if it does not exist.
-    package func process(_ id: String) async throws -> ProcessDetails? {
+    ///
+    /// - Parameters:
+    ///   - id: Its ID or key.
+    ///   - edit: Changes what was read, before the state is built from it.
+    package func process(
+        _ id: String,
+        editing edit: (inout ProcessSummary, inout [ProcessDetails.Change]) -> Void = { _, _ in }
+    ) async throws -> ProcessDetails? {
         try await prepare(makes: false)
         let id = ProcessID.of(task: id)
         // Both come from the same snapshot.
@@ -110,7 +117,7 @@ extension ProcessEngine {
             ),
             "COMMIT",
         ])
-        guard let summary = try answers[1].first.map(ProcessSummary.init),
+        guard var summary = try answers[1].first.map(ProcessSummary.init),
             let version = SemanticVersion(summary.version),
             let (definition, _) = try await definition(summary.name, version)
         else { return nil }
@@ -123,6 +130,7 @@ extension ProcessEngine {
             )
         }
         try await fillIn(&changes)
+        edit(&summary, &changes)
         var state = ProcessState()
         for change in changes {
             for event in change.events { state.apply(event, at: Int(change.time.microsecondsSince1970 / 1000)) }

@@ -21,16 +21,17 @@ enum FlowAPI: API {
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let flow = try FlowControl(monitor.celery)
+        let shown = RedactedFlow(flow, monitor.redaction)
         let picture = monitor.broker.picture
         return .json([
-            "pauses": .array(try await flow.pauses().map(monitor.redaction.pause).map(value)),
+            "pauses": .array(try await shown.pauses().map(value)),
             "rules": .array(
                 try await flow.rules().map { ["task": .string($0.task), "definition": .string($0.definition)] }
             ),
             "lines": .array(
-                try await flow.lines().filter { $0.task != nil }.map { line in
+                try await shown.lines().filter { $0.task != nil }.map { line in
                     [
-                        "task": CeleryValue(line.task), "key": .string(monitor.redaction.flowKey(line.key)),
+                        "task": CeleryValue(line.task), "key": .string(line.key),
                         "queue": .string(line.queue), "rate_limited": .bool(line.isRateLimited),
                         "waits_for": .string(line.reason.rawValue),
                         "running": .int(line.running), "waiting": .int(picture.queue(line.holdingQueue)?.ready ?? 0),

@@ -49,13 +49,12 @@ enum ProcessesAPI: API {
                 if last == nil { throw APIError.badRequest("the cursor is invalid or has expired; start without it") }
             }
             return (
-                try await engine.processes(filter, after: last, limit: limit + 1),
+                try await monitor.redacted(engine).processes(filter, after: last, limit: limit + 1),
                 try await engine.approvals(limit: maxApprovals + 1)
             )
         }
-        let redaction = monitor.redaction
         return .json([
-            "processes": .array(processes.prefix(limit).map { .map($0.fields(redaction)) }),
+            "processes": .array(processes.prefix(limit).map { .map($0.fields) }),
             "next": CeleryValue(processes.count > limit ? processes[limit - 1].id : nil),
             "approvals": .array(approvals.prefix(maxApprovals).map { value($0, monitor.settings.access.approvers) }),
             "more_approvals": .bool(approvals.count > maxApprovals),
@@ -139,21 +138,18 @@ enum ProcessAPI: API {
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let id = try request.parameter("id")
-        let (details, parent) = try await monitor.asking { engine in
-            guard let details = try await engine.process(id) else { throw ProcessMissing(id: id) }
-            return (details, try await engine.parentID(of: details.summary))
+        let isStarter = await !monitor.redaction(ofResult: ProcessAPIs.senderKey(id), for: request.identity).isEnabled
+        let (details, parent, output) = try await monitor.asking { engine in
+            guard let details = try await monitor.redacted(engine).process(id) else { throw ProcessMissing(id: id) }
+            let own = isStarter && details.summary.status.isOver ? try await engine.process(id) : nil
+            return (details, try await engine.parentID(of: details.summary), (own ?? details).state.output)
         }
-        let redaction = monitor.redaction
-        var fields = details.summary.fields(redaction)
+        var fields = details.summary.fields
         fields["parent"] = CeleryValue(parent)
         fields["error_type"] = CeleryValue(details.state.errorType?.name)
-        fields["input"] = redaction.value(.map(details.state.input))
-        let own = await monitor.redaction(ofResult: ProcessAPIs.senderKey(id), for: request.identity)
-        fields["output"] = own.value(details.state.output)
-        // Step by step, because the name of a step may look like that of a secret.
-        fields["steps"] = .map(
-            CeleryMap(uniqueKeysWithValues: details.steps.map { ($0.name, redaction.value($0.json)) })
-        )
+        fields["input"] = .map(details.state.input)
+        fields["output"] = output
+        fields["steps"] = .map(CeleryMap(uniqueKeysWithValues: details.steps.map { ($0.name, $0.json) }))
         return .json(.map(fields))
     }
 }
@@ -164,11 +160,11 @@ extension ProcessSummary {
         ("reason", "string?"), ("started", "string"), ("ended", "string?"),
     ]
 
-    fileprivate func fields(_ redaction: Redaction) -> CeleryMap {
+    fileprivate var fields: CeleryMap {
         [
             "id": .string(displayID), "name": .string(name), "version": .string(version),
             "project": CeleryValue(project), "status": .string(status.rawValue),
-            "reason": CeleryValue(redaction.text(reason)), "started": .string(started.iso),
+            "reason": CeleryValue(reason), "started": .string(started.iso),
             "ended": CeleryValue(ended?.iso),
         ]
     }

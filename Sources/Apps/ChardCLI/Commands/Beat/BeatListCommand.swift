@@ -1,5 +1,7 @@
 import ArgumentParser
+import CeleryMonitor
 import CeleryWorker
+import ChardMonitorModel
 import ChardServices
 import Foundation
 
@@ -18,7 +20,7 @@ struct BeatListCommand: AsyncParsableCommand {
     func run() async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
-        let listing = try await BeatListing(celery)
+        let listing = try await BeatListing(celery).redacted(celery.configuration.redaction)
         let blindSpot = listing.ownership.ownerOfUnlisted.blindSpot
         defer { if let blindSpot { StandardError.write("note: \(blindSpot)") } }
         if json { return CeleryValue.array(listing.rows.map(value)).printAsJSON() }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CeleryMonitor
 import CeleryWorker
 import ChardDeadLetters
 import ChardIO

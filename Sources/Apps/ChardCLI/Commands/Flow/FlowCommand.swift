@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardMonitorModel
 
 /// `chard flow`: pauses and limits that hold tasks back.
 struct FlowCommand: AsyncParsableCommand {
@@ -36,8 +37,9 @@ struct FlowList: AsyncParsableCommand {
     func run() async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
-        let flow = try FlowControl(celery)
-        let (pauses, rules, lines) = (try await flow.pauses(), try await flow.rules(), try await flow.lines())
+        let flow = try celery.redactedFlow()
+        let (pauses, lines) = (try await flow.pauses(), try await flow.lines())
+        let rules = try await FlowControl(celery).rules()
         let broker = try await celery.configuration.connectToBroker(name: "chard flow")
         var turns = TextTable("task", "key", "running", "waiting", "queue")
         var held = TextTable("pause", "waiting", "queue")

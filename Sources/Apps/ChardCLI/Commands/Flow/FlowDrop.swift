@@ -1,5 +1,6 @@
 import ArgumentParser
 import CeleryWorker
+import ChardMonitorModel
 
 /// `chard flow drop`: deletes the tasks that a pause holds.
 struct FlowDrop: AsyncParsableCommand {
@@ -21,7 +22,7 @@ struct FlowDrop: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try FlowControl(celery)
-        guard let found = try await flow.pauses().first(where: { $0.id == pause }) else {
+        guard let found = try await celery.redactedFlow().pauses().first(where: { $0.id == pause }) else {
             throw CeleryError.notRunning("there is no pause \"\(pause)\"; `chard flow` lists the pauses")
         }
         if let queue = found.queue, found.isOfWholeQueue {

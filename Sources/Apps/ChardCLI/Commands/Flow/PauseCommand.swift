@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
+import ChardMonitorModel
 import ChardServices
 
 /// `chard pause`: stops all workers from starting the tasks of a queue, name or customer.
@@ -69,13 +70,14 @@ struct PauseCommand: AsyncParsableCommand {
                 if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
             }
         } else {
-            try await celery.audited("tasks-pause", pause.subject, details: details) {
+            try await celery.audited("tasks-pause", pause.redacted(celery.configuration.redaction).subject, details: details) {
                 try await flow.pause(pause)
                 print(pause.id)
             }
         }
+        let words = pause.redacted(celery.configuration.redaction).words
         let length = time.map { " for \($0.duration.settingText)" } ?? ""
-        Confirmation.show("Paused \(pause.words(celery))\(length). To resume, run `chard resume \(pause.id)`.")
+        Confirmation.show("Paused \(words)\(length). To resume, run `chard resume \(pause.id)`.")
         if let queue { await NameHints(celery: celery).check(queue: queue) }
         if let task { await NameHints(celery: celery).check(task: task) }
     }
@@ -105,12 +107,12 @@ struct ResumeCommand: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try FlowControl(celery)
-        let pauses = try await flow.pauses()
+        let pauses = try await celery.redactedFlow().pauses()
         guard let paused else { return FlowTables.show(pauses, output) }
         let pause = pauses.first { $0.id == paused } ?? pauses.first { $0.isOf(queue: paused) }
         if let pause, !pause.isOfWholeQueue {
             try await celery.audited("tasks-resume", pause.subject) { _ = try await flow.resume(pause.id) }
-            return output.confirm("Resumed \(pause.words(celery)).")
+            return output.confirm("Resumed \(pause.words).")
         }
         let queue = pause?.queue ?? paused
         try await celery.audited("queue-resume", queue) {
@@ -124,8 +126,6 @@ struct ResumeCommand: AsyncParsableCommand {
 }
 
 extension Pause {
-    /// What is paused, without secret argument values.
-    fileprivate func words(_ celery: Celery) -> String {
-        (task == nil && !arguments.isEmpty ? "tasks " : "") + redacted(as: celery.configuration).subject
-    }
+    /// What is paused.
+    fileprivate var words: String { (task == nil && !arguments.isEmpty ? "tasks " : "") + subject }
 }

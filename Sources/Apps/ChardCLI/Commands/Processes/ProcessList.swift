@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
+import ChardMonitorModel
 import ChardServices
 import ProcessEngine
 
@@ -25,13 +26,13 @@ struct ProcessList: ProcessSubcommand {
     func run() async throws {
         guard (1...10_000).contains(limit) else { throw ValidationError("--limit must be 1 to 10000") }
         let filter = try filters.filter(name: name)
-        try await options.withEngine { engine, _ in
+        try await options.withEngine { engine, celery in
             var last: ProcessSummary?
             if let after {
                 last = try await engine.summary(of: after)
                 if last == nil { throw ProcessMissing(id: after) }
             }
-            let found = try await engine.processes(filter, after: last, limit: limit + 1)
+            let found = try await celery.redacted(engine).processes(filter, after: last, limit: limit + 1)
             output.show(Self.table(found.prefix(limit)), orElse: "No processes.")
             if found.count > limit {
                 let next = found[limit - 1].id

@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
+import ChardMonitorModel
 import ChardServices
 import Foundation
 import ProcessEngine
@@ -53,7 +54,7 @@ extension BulkProcessCommand {
             var seen = Set<String>()
             var ids = selection.ids.filter { seen.insert(ProcessID.of(task: $0)).inserted }
             if filter != nil || selection.dryRun {
-                let found = try await find(filter, ids, change, engine)
+                let found = try await celery.redacted(engine).summaries(find(filter, ids, change, engine))
                 if selection.dryRun { return output.show(ProcessList.table(found), orElse: "No processes match.") }
                 if !found.isEmpty, !selection.yes { try confirm(change.verb, found) }
                 ids = found.map(\.displayID)

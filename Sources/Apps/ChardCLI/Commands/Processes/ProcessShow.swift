@@ -1,6 +1,7 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
+import ChardMonitorModel
 import ProcessEngine
 
 /// `chard process show`.
@@ -19,8 +20,10 @@ struct ProcessShow: ProcessSubcommand {
     var events = false
 
     func run() async throws {
-        let (details, parent) = try await options.withEngine { engine, _ in
-            guard let details = try await engine.process(process.id) else { throw ProcessMissing(id: process.id) }
+        let (details, parent) = try await options.withEngine { engine, celery in
+            guard let details = try await celery.redacted(engine).process(process.id) else {
+                throw ProcessMissing(id: process.id)
+            }
             return (details, try await engine.parentID(of: details.summary))
         }
         if output.json { return Self.value(details, parent: parent).printAsJSON() }
