@@ -50,6 +50,7 @@ enum Routes {
         TaskRevoke.self,
         TaskAbort.self,
         TasksRetry.self,
+        DismissLostTasks.self,
         TasksRevoke.self,
         WorkerShutdown.self,
         WorkerPoolRestart.self,

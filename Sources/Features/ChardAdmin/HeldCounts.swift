@@ -37,6 +37,8 @@ package struct HeldCounts: Sendable {
         package var released = 0
 
         package var waitingForLimit: Int { waitingForSlot &+ waitingForRate }
+        /// All that the monitor does not count as ready messages.
+        package var total: Int { paused &+ waitingForLimit &+ released }
 
         fileprivate mutating func add(_ count: Int, in queue: String, waitingFor reason: FlowControl.Line.Reason) {
             switch reason {

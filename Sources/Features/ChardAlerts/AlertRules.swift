@@ -9,7 +9,7 @@ package enum AlertRules {
         ProcessFailedRule.self, ProcessCompletedRule.self, ParkedTasksRule.self, StuckDelaysRule.self,
         CertificateRule.self,
         TaskFailingRule.self, WorkerFailingRule.self, TaskStuckRule.self, QueueStalledRule.self, TaskMemoryRule.self,
-        TaskSlowRule.self, TaskMissingRule.self,
+        TaskSlowRule.self, TaskMissingRule.self, TaskLostRule.self,
     ]
 
     /// Those that tell what has happened.

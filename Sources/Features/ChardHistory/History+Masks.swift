@@ -4,21 +4,26 @@ import ChardMonitorModel
 import GRDB
 import OrderedCollections
 
-/// Remembers what workers report about the messages of failed tasks, as moments: masked arguments, and options.
+/// Remembers what Chard's workers report beside Celery's events, as moments: masked arguments, options and silent ends.
 extension History {
     struct MaskBatch {
         private let marks: [(task: String, type: String, time: Double, text: String)]
 
         init(_ events: [CeleryMap], now: Double) {
             marks = events.compactMap { event in
-                let type = event["type"]?.stringValue
-                guard let type, type == MaskedArguments.eventType || type == MessageOptions.eventType,
+                guard let type = event["type"]?.stringValue, let text = Self.text(type, event),
                     let id = event["uuid"]?.stringValue
                 else { return nil }
-                let text =
-                    type == MessageOptions.eventType
-                    ? MessageOptions(event).json : "The sender set its own argsrepr or kwargsrepr."
                 return (id, type, TaskEventReading.time(event["timestamp"], now: now), text)
+            }
+        }
+
+        private static func text(_ type: String, _ event: CeleryMap) -> String? {
+            switch type {
+            case MessageOptions.eventType: MessageOptions(event).json
+            case MaskedArguments.eventType: "The sender set its own argsrepr or kwargsrepr."
+            case SilentEnd.eventType: "It raised Ignore, or was replaced."
+            default: nil
             }
         }
 
@@ -27,6 +32,12 @@ extension History {
         /// Call it after the tasks are written.
         func write(to db: Database) throws {
             for (task, type, time, text) in marks {
+                // Each run has its own end, and only the last one matters.
+                if type == SilentEnd.eventType {
+                    try db.cachedStatement(
+                        sql: "DELETE FROM moments WHERE task = (SELECT number FROM tasks WHERE id = ?) AND type = ?"
+                    ).execute(arguments: [task, type])
+                }
                 try db.cachedStatement(
                     sql: """
                         INSERT INTO moments (task, number, type, time, text)

@@ -3,7 +3,9 @@ import GRDB
 
 /// Retries are stored among the moments of the retried task.
 extension History {
-    private static let type = "sent-again"
+    private static let confirmedType = "sent-again"
+    private static let unconfirmedType = "sending-again"
+    private static let types = "('\(confirmedType)', '\(unconfirmedType)')"
 
     /// Records retries by the IDs of the retried tasks. Tasks that are not in the history are ignored.
     package func add(_ repetitions: [(id: String, repetition: Repetition)]) async throws {
@@ -19,34 +21,38 @@ extension History {
     /// - Returns: False if there has been another one since.
     package func claim(_ repetition: Repetition, of id: String, after earlier: [Repetition]) async throws -> Bool {
         try await write("recording the retry of \(id)", byAnybody: true) { db in
-            let last = try String.fetchOne(
+            let last = try Double.fetchOne(
                 db,
-                sql: "SELECT text FROM moments WHERE \(Self.ofTask) ORDER BY number DESC LIMIT 1",
-                arguments: [id, Self.type]
+                sql: "SELECT time FROM moments WHERE \(Self.ofTask) ORDER BY number DESC LIMIT 1",
+                arguments: [id]
             )
-            guard last == earlier.last?.newID else { return false }
+            guard last == earlier.last?.time else { return false }
+            try Self.delete(repetition, of: id, db)
             try Self.insert(repetition, of: id, db)
             return true
         } ?? false
     }
 
-    /// Corrects a claim.
+    /// Confirms or withdraws a claim. A lost task is no longer a problem once its retry is confirmed.
     ///
     /// - Parameter newID: The ID that the retry really has; nil: it was not sent.
     package func amend(_ repetition: Repetition, of id: String, newID: String?) async throws {
         _ = try await write("recording the retry of \(id)", byAnybody: true) { db in
-            try db.execute(
-                sql: "DELETE FROM moments WHERE \(Self.ofTask) AND text = ?",
-                arguments: [id, Self.type, repetition.newID]
-            )
+            try Self.delete(repetition, of: id, db)
             guard let newID else { return }
+            try Self.dismissLost(id, db)
             try Self.insert(Repetition(newID: newID, who: repetition.who, time: repetition.time), of: id, db)
         }
     }
 
-    private static let ofTask = "task = (SELECT number FROM tasks WHERE id = ?) AND type = ?"
+    private static let ofTask = "task = (SELECT number FROM tasks WHERE id = ?) AND type IN \(types)"
+
+    private static func delete(_ repetition: Repetition, of id: String, _ db: Database) throws {
+        try db.execute(sql: "DELETE FROM moments WHERE \(ofTask) AND text = ?", arguments: [id, repetition.newID])
+    }
 
     private static func insert(_ repetition: Repetition, of id: String, _ db: Database) throws {
+        let type = repetition.isConfirmed ? confirmedType : unconfirmedType
         try db.cachedStatement(
             sql: """
                 INSERT INTO moments (task, number, type, time, worker, text)
@@ -66,13 +72,16 @@ extension History {
                 let rows = try Row.fetchAll(
                     db,
                     sql: """
-                        SELECT t.id, m.text, m.worker, m.time FROM tasks t JOIN moments m ON m.task = t.number
-                        WHERE t.id IN (\(databaseQuestionMarks(count: some.count))) AND m.type = ? ORDER BY m.number
+                        SELECT t.id, m.text, m.worker, m.time, m.type FROM tasks t JOIN moments m ON m.task = t.number
+                        WHERE t.id IN (\(databaseQuestionMarks(count: some.count))) AND m.type IN \(Self.types)
+                        ORDER BY m.number
                         """,
-                    arguments: StatementArguments(Array(some) + [Self.type])
+                    arguments: StatementArguments(some)
                 )
                 for row in rows {
-                    found[row[0], default: []].append(Repetition(newID: row[1], who: row[2], time: row[3]))
+                    let isConfirmed = row[4] == Self.confirmedType
+                    let repetition = Repetition(newID: row[1], who: row[2], time: row[3], isConfirmed: isConfirmed)
+                    found[row[0], default: []].append(repetition)
                 }
             }
             return found

@@ -30,6 +30,7 @@ enum HistorySchema {
         migrator.registerMigration("topics of alerts") { try $0.execute(sql: alertTopics) }
         migrator.registerMigration("task names") { try $0.execute(sql: taskNames) }
         migrator.registerMigration("index of arguments") { try $0.execute(sql: ArgumentIndex.schema) }
+        migrator.registerMigration("lost tasks") { try $0.execute(sql: History.lostTasksSchema) }
         return migrator
     }
 

@@ -31,7 +31,8 @@ package struct OpenTasks {
             while let row = try rows.next() {
                 var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
                 (task.queue, task.eta, task.isOrphaned, task.retries) = (row[2], row[3], row[4], row[5])
-                let texts = TaskRow.Texts(args: row[7], kwargs: row[8]).revealed
+                task.lost = row[7]
+                let texts = TaskRow.Texts(args: row[8], kwargs: row[9]).revealed
                 (task.args, task.kwargs) = (texts.args, texts.kwargs)
                 let phase = rules.phase(of: task)
                 guard !phase.states.contains(state) else { continue }
@@ -45,7 +46,7 @@ package struct OpenTasks {
         let reads = waits && rules.readsArguments
         return """
             SELECT t.*, \(reads ? "x.args, x.kwargs" : "NULL, NULL") FROM (
-              SELECT number, name, queue, eta, orphaned, retries, worker FROM tasks INDEXED BY tasks_state_arrived
+              SELECT number, name, queue, eta, orphaned, retries, worker, lost FROM tasks INDEXED BY tasks_state_arrived
               WHERE state = ? ORDER BY arrived DESC LIMIT ?
             ) t \(reads ? "LEFT JOIN texts x ON x.number = t.number" : "")
             WHERE \(!waits ? "orphaned" : rules.holdsAny ? "1" : "orphaned OR eta IS NOT NULL")

@@ -6,6 +6,8 @@ import ChardMonitorModel
 /// A task's state as the pages name it. The history and the API keep Celery's states.
 package enum TaskPhase: String, CaseIterable, Sendable {
     case scheduled, queued, paused, waiting, running, retrying, failed, succeeded, revoked
+    /// It died with its worker, and nothing will run it again.
+    case lost
     /// It has no reported outcome, and neither a worker nor the broker is known to have it.
     case unknown
     /// REJECTED, or a custom state.
@@ -25,7 +27,7 @@ package enum TaskPhase: String, CaseIterable, Sendable {
         case .failed: ["FAILURE"]
         case .succeeded: ["SUCCESS"]
         case .revoked: ["REVOKED"]
-        case .scheduled, .paused, .waiting, .unknown, .other: []
+        case .scheduled, .paused, .waiting, .lost, .unknown, .other: []
         }
     }
 
@@ -56,6 +58,7 @@ package struct PhaseRules: Sendable {
 
     package func phase(of task: TaskRecord) -> TaskPhase {
         let usual = TaskPhase(state: task.state)
+        if usual == .running, task.lost != nil { return .lost }
         guard usual == .queued else { return task.isOrphaned && !task.isEnded ? .unknown : usual }
         if let eta = task.eta.flatMap(Timestamp.init(iso:)), eta.secondsSince1970 > now {
             return task.retries > 0 ? .retrying : .scheduled
@@ -77,6 +80,8 @@ package struct PhaseRules: Sendable {
 extension TaskRecord {
     /// Events do not name positional arguments, so for a name that is not a keyword, any of them may have the value.
     fileprivate func hasArgument(_ name: String, value: String) -> Bool {
+        // Only a pause's value has a fingerprint after the mark.
+        let value = value.hasPrefix(Redaction.mark) ? Redaction.mark : value
         let isWord = ["true", "false", "null"].contains(value)
         guard isWord || kwargs?.contains(value) == true || args?.contains(value) == true else { return false }
         if ["UUID", "Decimal"].contains(where: { args?.contains("\($0)('\(value)')") == true }) { return true }

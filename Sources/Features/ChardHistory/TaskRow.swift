@@ -35,7 +35,8 @@ struct TaskRow {
         t.orphaned, t.retries, t.clock, t.sent, t.received, t.succeeded, t.failed, t.retried, t.revoked, t.rejected,
         t.client, t.exchange, t.routing_key, t.eta, t.expires, x.args, x.kwargs, x.result, x.exception, x.traceback,
         t.trace, t.queue_told, t.group_id, t.chord, t.chord_task, t.workflow,
-        t.queue_time, t.sent_attempt, t.cpu_time, t.memory, t.memory_growth, t.memory_peak, t.child, t.out_of_memory
+        t.queue_time, t.sent_attempt, t.cpu_time, t.memory, t.memory_growth, t.memory_peak, t.child, t.out_of_memory,
+        t.lost
         """
 
     static let read = "SELECT \(columns) FROM tasks t LEFT JOIN texts x ON x.number = t.number"
@@ -61,6 +62,7 @@ struct TaskRow {
         record.rootID = row[10] ?? id
         record.parentID = row[11]
         record.isOrphaned = row[12]
+        record.lost = row[46]
         record.retries = row[13]
         record.clock = row[14]
         record.sent = row[15]
@@ -126,7 +128,7 @@ struct TaskRow {
             value(task.chordTask), value(task.workflow),
             value(task.queueTime), value(task.sentAttempt), value(task.usage?.cpuTime), value(task.usage?.memory),
             value(task.usage?.memoryGrowth), value(task.usage?.memoryPeak), value(task.usage?.child),
-            value(task.usage?.isOutOfMemory),
+            value(task.usage?.isOutOfMemory), value(task.lost),
         ]
     }
 
@@ -136,6 +138,7 @@ struct TaskRow {
         "client", "exchange", "routing_key", "eta", "expires", "trace", "queue_told",
         "group_id", "chord", "chord_task", "workflow",
         "queue_time", "sent_attempt", "cpu_time", "memory", "memory_growth", "memory_peak", "child", "out_of_memory",
+        "lost",
     ]
 
     private static let insertion = """

@@ -26,7 +26,10 @@ import Testing
         fleet.hear([event], now: clock.seconds)
     }
 
-    private func changes() -> [Fleet.Change] { fleet.changes().map(\.change) }
+    /// `KilledWorkerTests` covers deaths.
+    private func changes() -> [Fleet.Change] {
+        fleet.changes().map(\.change).filter { if case .died = $0 { false } else { true } }
+    }
 
     @Test func aWorkerIsAliveForTwoHeartbeats() {
         tell("worker-heartbeat", "celery@one", ["active": 3, "processed": 9, "loadavg": [1, 2.5, 3]])

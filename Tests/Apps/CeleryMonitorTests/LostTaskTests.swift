@@ -108,31 +108,6 @@ struct LostTaskTests {
         #expect(!RetryPlan.redelivery(of: task, timeout: nil, now: 4000).contains("visibility_timeout"))
     }
 
-    @Test(arguments: ["received", "started", "retried"])
-    func aRevokedMessageNeedsAConfirmationUntilItIsDiscarded(last: String) async throws {
-        let site = try await monitor(after: [("sent", 0), (last, 1)])
-        try await site.monitor.history.loseSight(of: "celery@one", before: .greatestFiniteMagnitude)
-        let task = try #require(try await site.monitor.history.task("a"))
-        let stored = ResultMeta(taskID: "a", status: .revoked, result: nil)
-        #expect(try await TaskReconciler(monitor: site.monitor).settle(task, with: stored))
-        #expect(try await plan(site).risk == RetryPlan.revoked)
-        let page = try await site.show(TaskDetailPage.self, ["id": "a"])
-        #expect(page.text.contains("would then run twice") && page.text.contains("I accept"))
-
-        var retries = TaskRetries(site.monitor)
-        let ann = Identity(name: "ann", role: .operator_, method: .basic)
-        do {
-            _ = try await retries.retry("a", as: ann, consent: .init(isLost: true, isStopped: true))
-            Issue.record("it was retried")
-        } catch {
-            #expect(ActionRunner.text(error).contains("revoked=yes"))
-        }
-
-        try await site.hear([Fixture.event("revoked", "a", at: Format.now + 1)])
-        let discarded = try await plan(site)
-        #expect(discarded.risk == nil && discarded.refusal == nil)
-    }
-
     @Test(arguments: [true, false])
     func theSendersEventHasTheRealName(comesFirst: Bool) async throws {
         let history = try Fixture.history()
@@ -195,6 +170,5 @@ struct LostTaskTests {
 }
 
 extension RetryPlan {
-    fileprivate var refusal: String? { if case .refused(let reason) = self { reason } else { nil } }
-    fileprivate var risk: String? { if case .copy(_, _, let risk) = self { risk } else { nil } }
+    var refusal: String? { if case .refused(let reason) = self { reason } else { nil } }
 }

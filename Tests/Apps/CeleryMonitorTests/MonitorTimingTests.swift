@@ -74,6 +74,7 @@ struct MonitorTimingTests {
         "worker-lost": 10, "worker-cpu": 300, "worker-memory": 300, "cache-hits": 900, "broker-node": 10,
         "broker-silent": 60, "service-health": 30, "certificate-expiry": 60, "autoscaler-limit": 60,
         "task-failing": 60, "worker-failing": 60, "task-stuck": 60, "queue-stalled": 60, "task-memory": 60,
+        "task-lost": 60,
         "task-slow": 60, "task-missing": 60,
     ]
 

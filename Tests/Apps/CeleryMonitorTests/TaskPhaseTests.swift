@@ -44,6 +44,7 @@ import Testing
             received("scheduled", "mail.send", ["eta": later]), received("queued"), received("paused", "mail.send"),
             received("waiting", "report"), received("retrying-later", "n", ["eta": later, "retries": 1]),
             received("unknown", by: "gone"), Fixture.event("started", "unknown", by: "gone"),
+            received("lost", by: "gone"), Fixture.event("started", "lost", by: "gone"),
         ]
         let ends = [
             "running": "started", "retrying": "retried", "failed": "failed", "succeeded": "succeeded",
@@ -51,6 +52,7 @@ import Testing
         ]
         for (id, type) in ends { events += [received(id), Fixture.event(type, id, at: now + 1, by: "w")] }
         try await history.add(events, now: now)
+        try await history.markLost(["lost"], with: "gone", now: now)
         try await history.loseSight(of: "gone", before: now + 5, now: now)
         return history
     }
@@ -97,7 +99,7 @@ import Testing
 
     @Test(arguments: [
         ("FAILED", ["failed"]), ("failure", ["failed"]), ("nonsense", []), ("failed,REVOKED", ["failed", "revoked"]),
-        ("STARTED", ["running", "unknown"]), ("lost", ["unknown"]), ("unknown", ["unknown"]),
+        ("STARTED", ["lost", "running", "unknown"]), ("lost", ["lost"]), ("unknown", ["unknown"]),
     ])
     func stateInTheAddress(state: String, ids: [String]) async throws {
         let (search, rules) = (TaskSearch(query: "state=\(state)"), PhaseRules(now: Self.now))
@@ -157,7 +159,7 @@ import Testing
     @Test func keysAndPausesAreRedacted() async {
         let held = await Self.held([Pause(arguments: ["account.token": "a b"])])
             .redacted(Redaction(Redaction.usualSecrets))
-        #expect(held.lines.map(\.key) == ["api_key=***", "customer=1"])
-        #expect(held.pauses[1].pause.subject == "with account.token=***")
+        #expect(held.lines.map { $0.key.replacing(/[0-9a-f]{8}$/, with: "HASH") } == ["api_key=***HASH", "customer=1"])
+        #expect(held.pauses[1].pause.subject.wholeMatch(of: /with account.token=\*\*\*[0-9a-f]{8}/) != nil)
     }
 }

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.chard
 RULES = ["error-rate", "oldest-message", "no-consumer", "dead-letters", "worker-lost", "worker-cpu", "worker-memory",
          "cache-hits", "redis-lag", "schedule", "broker-alarm", "broker-node", "broker-silent",
          "service-health", "autoscaler-limit", "dependency", "no-progress", "task-failing", "worker-failing",
-         "task-stuck", "queue-stalled", "task-memory"]
+         "task-stuck", "queue-stalled", "task-memory", "task-lost"]
 SECRET = "a secret of the test"
 
 

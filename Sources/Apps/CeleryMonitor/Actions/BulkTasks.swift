@@ -3,7 +3,7 @@ import ChardDeadLetters
 import ChardHistory
 import ChardMonitorModel
 
-/// Which tasks a bulk action is about: those marked, or all that a search finds, with a typed word.
+/// Which tasks a bulk action is about: those marked, the lost ones, or all that a search finds, with a typed word.
 struct BulkTasks: Sendable {
     /// Tasks that can be marked, and that one request handles itself. More go to `BulkJobs`.
     static let most = 1000
@@ -15,9 +15,16 @@ struct BulkTasks: Sendable {
     private(set) var skipped = SkippedTasks()
     /// The search; nil when tasks were marked.
     let query: TaskSearch?
+    private(set) var lost: LostSelection?
 
     /// - Parameter word: What must be typed to do it to all that match.
     init(_ form: ActionForm, confirmedBy word: String) throws(PageError) {
+        if form.value("scope") == "lost" {
+            ids = []
+            query = nil
+            lost = try LostSelection(form)
+            return
+        }
         guard form.value("scope") == "all" else {
             ids = Array(Set(form.values("id")))
             query = nil
@@ -35,7 +42,9 @@ struct BulkTasks: Sendable {
     /// Which they are, for the audit log.
     var details: String { ids.prefix(Self.most).joined(separator: " ") }
 
-    var subject: String { query.map { "all with \(Format.query($0.pairs()))" } ?? Format.number(ids.count, "task") }
+    var subject: String {
+        lost?.subject ?? query.map { "all with \(Format.query($0.pairs()))" } ?? Format.number(ids.count, "task")
+    }
 
     func part(from index: Int) -> [String] { Array(ids[index...].prefix(Self.most)) }
 
@@ -43,6 +52,7 @@ struct BulkTasks: Sendable {
     ///
     /// - Parameter objection: Why a task is left out. It gets the task and whether that was retried before.
     mutating func find(in monitor: Monitor, objection: (TaskRecord, Bool) -> String?) async throws {
+        if let lost { ids = try await lost.ids(in: monitor) }
         guard let query else { return }
         var (filter, rules, next) = (try monitor.filter(of: query, now: Format.now), monitor.phaseRules(), String?.none)
         // The page examines only the newest tasks for their phases.
@@ -56,7 +66,8 @@ struct BulkTasks: Sendable {
                     if query.phase == .queued, task.isOrphaned, task.started == nil { skipped.add(Self.unknown) }
                     continue
                 }
-                if let reason = objection(task, repeated[task.id] != nil) { skipped.add(reason) } else { ids.append(task.id) }
+                let isRepeated = repeated[task.id]?.contains(where: \.isConfirmed) == true
+                if let reason = objection(task, isRepeated) { skipped.add(reason) } else { ids.append(task.id) }
             }
             next = page.next
         } while next != nil
@@ -73,11 +84,13 @@ struct TasksRetry: Action {
     private let choice: RetryQueue.Choice?
     /// Of all that match, also those that were sent again before.
     private let includesRepeated: Bool
+    private let consent: TaskRetries.Consent
 
     init(_ form: ActionForm) throws(PageError) {
         tasks = try BulkTasks(form, confirmedBy: "retry")
         includesRepeated = form.value("repeated") == "yes"
         choice = RetryQueue.Choice(form.value("queue"))
+        consent = TaskRetries.Consent(isLost: tasks.lost != nil, isStopped: form.value("stopped") == "yes")
     }
 
     var subject: String { tasks.subject }
@@ -99,15 +112,14 @@ struct TasksRetry: Action {
     private func retry(_ monitor: Monitor, as identity: Identity, _ advance: BulkJobs.Advance) async throws -> String {
         var (retries, skipped, sent, steps) = (TaskRetries(monitor), tasks.skipped, 0, 0)
         // Somebody may retry one of them meanwhile.
-        let isFirst = tasks.query != nil && !includesRepeated
+        let isFirst = tasks.lost != nil || tasks.query != nil && !includesRepeated
         for (index, id) in tasks.ids.enumerated() {
             guard advance(index) else { break }
             // The workers are asked about a part at a time.
             if index % BulkTasks.most == 0 { retries = TaskRetries(monitor, ids: tasks.part(from: index)) }
             do {
-                if case .step = try await retries.retry(id, as: identity, orElse: choice, isFirst: isFirst) {
-                    steps += 1
-                }
+                let outcome = try await retries.retry(id, as: identity, orElse: choice, consent: consent, isFirst: isFirst)
+                if case .step = outcome { steps += 1 }
                 sent += 1
             } catch PageError.badRequest(let text), PageError.notFound(let text) {
                 skipped.add(text)

@@ -9,8 +9,9 @@ import ProcessEngine
 
 /// Whether and how a task can be retried.
 enum RetryPlan: Sendable {
-    /// As a new task. The operator must confirm a `warning` that it may have run, and a `risk` that it may still run.
-    case copy(TaskRepetition, warning: String?, risk: String?)
+    /// As a new task. The operator must confirm a `warning` that it may have run. No worker may hold the tasks in
+    /// `unseen`, whose messages have left their queue without an event.
+    case copy(TaskRepetition, warning: String?, unseen: [String])
     /// Through its durable process.
     case step(process: String, step: String)
     case refused(String)
@@ -24,7 +25,15 @@ enum RetryPlan: Sendable {
     static let revoked = "It was revoked, but its message may still be in the broker. \(forgotten)"
     static let revokedRetry = "An earlier retry was revoked, but its message may still be in the broker. \(forgotten)"
     private static let forgotten =
-        "Revocations expire, and Celery's workers forget them when they restart. The task would then run twice."
+        "Revocations expire, so a retry could run it twice. Retry it when a worker has discarded the message, or its "
+        + "queue is empty."
+    static let unconfirmed =
+        "An earlier retry was not confirmed, and may be in the broker. Try again when its queue has been empty for some "
+        + "seconds."
+    static let vanished =
+        "An earlier retry is not in its queue, and no worker has reported it. It never arrived, was purged, or has run "
+        + "while the monitor received no events."
+    static let died = "It died with its worker, and may have done part of its work."
     static let lost =
         "No worker has reported its outcome. It may have run, or have been replaced by a task that is still queued. "
         + "With acks_late, the broker delivers it again."
@@ -57,17 +66,11 @@ struct TaskRetries: Sendable {
         var isLost = false
         /// Its worker has stopped.
         var isStopped = false
-        /// A revoked message may run as well.
-        var acceptsRevoked = false
+        /// The task was revoked, so it must not have succeeded.
+        var isRevoked = false
 
         /// For the audit log.
-        var details: String {
-            let parts = [
-                isStopped ? "confirmed that its worker has stopped" : nil,
-                acceptsRevoked ? "accepted that a revoked message may run too" : nil,
-            ]
-            return parts.compactMap { $0 }.joined(separator: ", ")
-        }
+        var details: String { isStopped ? "confirmed that its worker has stopped" : "" }
     }
 
     /// Whether a task's message can still run.
@@ -76,9 +79,13 @@ struct TaskRetries: Sendable {
         case requeued
         /// No worker has discarded the message yet, so it runs if the revocation is forgotten.
         case revoked
+        /// It was revoked, and its message is no longer in its queue.
+        case removed
+        /// No worker has started it, and its message is not in its queue.
+        case vanished
         case ended
 
-        var isOver: Bool { self == .revoked || self == .ended }
+        var isOver: Bool { [.removed, .vanished, .ended].contains(self) }
     }
 
     /// What a retry did.
@@ -103,9 +110,11 @@ struct TaskRetries: Sendable {
     private let ids: [String]
     private var check: (replies: RetryCheck, asksAll: Bool, time: ContinuousClock.Instant)?
     private var registered: RegisteredNames?
+    private let picture: @Sendable () -> BrokerPicture
 
-    init(_ monitor: Monitor, ids: [String] = []) {
+    init(_ monitor: Monitor, ids: [String] = [], picture: BrokerPicture? = nil) {
         (self.monitor, self.ids) = (monitor, ids)
+        self.picture = { picture ?? monitor.broker.picture }
         steps = StepRetries(monitor.processes) { id in
             try await monitor.ask(.processes) { try await monitor.processes?.process(id) }
         }
@@ -125,6 +134,7 @@ struct TaskRetries: Sendable {
         let own = await stage(task.id, task, stored)
         let isLost = !own.isOver && task.state == "STARTED" && task.isOrphaned
         if own == .requeued { return .refused(RetryPlan.requeued) }
+        if own == .revoked { return .refused(RetryPlan.revoked) }
         guard own.isOver || isLost else {
             return .refused(task.isOrphaned && task.state == "RECEIVED" ? redelivery(of: task) : RetryPlan.unfinished)
         }
@@ -134,13 +144,18 @@ struct TaskRetries: Sendable {
         case .refused(let reason): return .refused(reason)
         case nil: break
         }
-        let retry = await stage(ofRetry: earlier.last, of: task)
-        guard retry.isOver else { return .refused(RetryPlan.underWay) }
+        let (retry, unseenRetries) = await stage(ofRetry: earlier.last, of: task)
+        if retry == .revoked { return .refused(RetryPlan.revokedRetry) }
+        guard retry.isOver else {
+            let isUnconfirmed = earlier.last.map { !$0.isConfirmed && Format.now - $0.time >= 1 } ?? false
+            return .refused(isUnconfirmed ? RetryPlan.unconfirmed : RetryPlan.underWay)
+        }
         // The event has only a text for display, which may differ from the stored arguments.
         if let failure, monitor.celery.configuration.resultBackend.extended {
             return .refused("Its arguments are in its stored result, which cannot be read: \(failure)")
         }
-        let risk = own == .revoked ? RetryPlan.revoked : retry == .revoked ? RetryPlan.revokedRetry : nil
+        let unseen = (own == .removed ? [task.id] : []) + unseenRetries
+        let vanished = retry == .vanished ? RetryPlan.vanished : nil
         do {
             let repetition = try TaskRepetition(task, stored: stored, moments: moments)
             if !isKnown(repetition), task.started != nil,
@@ -150,14 +165,14 @@ struct TaskRetries: Sendable {
             }
             guard isLost else {
                 let warning = "It was revoked after it had started, which does not stop it. It may have finished."
-                return .copy(repetition, warning: task.mayOutliveRevocation(moments) ? warning : nil, risk: risk)
+                return .copy(repetition, warning: task.mayOutliveRevocation(moments) ? warning : vanished, unseen: unseen)
             }
             if stored?.status == .retry || task.sent ?? 0 > (task.started ?? 0) + 1 {
                 return .refused(RetryPlan.sentAgain)
             }
-            let options = monitor.catalog.description(of: repetition.name, on: task.worker)?.options
-            if options?["acks_late"] == true { return .refused(redelivery(of: task)) }
-            return .copy(repetition, warning: RetryPlan.lost, risk: risk)
+            if monitor.catalog.acksLate(repetition.name) == true { return .refused(redelivery(of: task)) }
+            let warning = [task.lost == nil ? RetryPlan.lost : RetryPlan.died, vanished].compactMap(\.self)
+            return .copy(repetition, warning: warning.joined(separator: " "), unseen: unseen)
         } catch {
             return .refused(ActionRunner.text(error))
         }
@@ -178,24 +193,27 @@ struct TaskRetries: Sendable {
     ) async throws -> Outcome {
         let (task, stored, failure) = try await read(id)
         let earlier = try await monitor.history.repetitions(of: [id])[id] ?? []
-        if isFirst, !earlier.isEmpty { throw PageError.badRequest(RetryPlan.repeated) }
+        if isFirst, earlier.contains(where: \.isConfirmed) { throw PageError.badRequest(RetryPlan.repeated) }
+        if let last = earlier.last, !last.isConfirmed, await hasArrived(last.newID) {
+            try await monitor.history.amend(last, of: id, newID: last.newID)
+            return .copied(name: task.name ?? id, id: last.newID)
+        }
         switch await plan(for: task, stored: stored, earlier: earlier, failure: failure) {
         case .refused(let reason): throw PageError.badRequest(reason)
         case .step(let process, let step):
             try await steps.retry(process, by: identity.name)
             return .step(step, process: process)
-        case .copy(_, _, let risk?) where !consent.acceptsRevoked:
-            throw PageError.badRequest("\(risk) To retry it anyway, confirm on its page (revoked=yes in the API).")
         case .copy(_, let warning?, _) where !consent.isLost:
             throw PageError.badRequest("\(warning) To retry it anyway, confirm on its page (lost=yes in the API).")
-        case .copy(var repetition, let warning, let risk):
-            if task.state == "SUCCESS" || stored?.status == .success {
+        case .copy(var repetition, let warning, let unseen):
+            if task.state == "SUCCESS" || stored?.status == .success, warning != RetryPlan.vanished {
                 if consent.isLost { throw PageError.badRequest("It is no longer lost: it has succeeded.") }
-                if consent.acceptsRevoked, risk == nil {
+                if consent.isRevoked, unseen.isEmpty {
                     throw PageError.badRequest("It is no longer revoked: it has succeeded.")
                 }
             }
-            try await expectIdle(task, repetition, isInDoubt: warning != nil, consent)
+            try await expectNotHeld(unseen)
+            try await expectIdle(task, repetition, isInDoubt: warning != nil && warning != RetryPlan.vanished, consent)
             try await expectName(repetition, of: task)
             let name =
                 if let queue { queue } else { try await monitor.retryQueue(of: task, stored, waits: true).name(choice) }
@@ -219,7 +237,29 @@ struct TaskRetries: Sendable {
         }
     }
 
+    /// Whether a worker has reported the task, or has stored its state.
+    private func hasArrived(_ id: String) async -> Bool {
+        if (try? await monitor.history.task(id))?.worker != nil { return true }
+        return (try? await monitor.storedResult(id)).map { $0.status != .revoked } ?? false
+    }
+
     // MARK: Asking the workers
+
+    private mutating func askWorkers(all: Bool) async -> RetryCheck {
+        if let check, .now - check.time <= .seconds(10), check.asksAll || !all { return check.replies }
+        let replies = await monitor.checkRetries(of: ids, asksAll: all)
+        check = (replies, all, .now)
+        return replies
+    }
+
+    /// - Throws: `PageError.badRequest` if a worker holds one of the tasks, or may do so.
+    private mutating func expectNotHeld(_ unseen: [String]) async throws {
+        for id in unseen {
+            let replies = ids.contains(id) ? await askWorkers(all: true) : await monitor.checkRetries(of: [id], asksAll: true)
+            let doubt = RetryCheck.Doubt(worker: "", connected: monitor.connectedWorkers, isStopConfirmed: true)
+            if let reason = replies.objection(to: id, doubt: doubt) { throw PageError.badRequest(reason) }
+        }
+    }
 
     /// - Throws: `PageError.badRequest` if the task runs, may run, or will run again without a retry.
     private mutating func expectIdle(
@@ -228,15 +268,13 @@ struct TaskRetries: Sendable {
         isInDoubt: Bool,
         _ consent: Consent
     ) async throws {
-        if check.map({ .now - $0.time > .seconds(10) || isInDoubt && !$0.asksAll }) ?? true {
-            check = (await monitor.checkRetries(of: ids, asksAll: isInDoubt), isInDoubt, .now)
-        }
+        let replies = await askWorkers(all: isInDoubt)
         let doubt = RetryCheck.Doubt(
             worker: task.worker ?? "its worker",
             connected: isInDoubt ? monitor.connectedWorkers : [],
             isStopConfirmed: consent.isStopped
         )
-        if let reason = check?.replies.objection(to: task.id, doubt: isInDoubt ? doubt : nil) {
+        if let reason = replies.objection(to: task.id, doubt: isInDoubt ? doubt : nil) {
             throw PageError.badRequest(reason)
         }
         guard isInDoubt else { return }
@@ -283,6 +321,11 @@ struct TaskRetries: Sendable {
 
     /// - Parameter task: nil if no event has mentioned it yet.
     private func stage(_ id: String, _ task: TaskRecord?, _ stored: ResultMeta?) async -> Stage {
+        let stage = await reportedStage(id, task, stored)
+        return stage == .revoked && task.map { !monitor.mayBeQueued($0, in: picture()) } == true ? .removed : stage
+    }
+
+    private func reportedStage(_ id: String, _ task: TaskRecord?, _ stored: ResultMeta?) async -> Stage {
         guard let moments = try? await monitor.history.moments(id) else { return .unfinished }
         let isRequeued = task?.isRequeued(moments) == true
         if let task, task.isEnded, !task.isRunningAgain, !isRequeued {
@@ -303,28 +346,40 @@ struct TaskRetries: Sendable {
     }
 
     /// The least advanced stage of the task's last retry and of the retries of that. Without a retry, `ended`.
-    private func stage(ofRetry repetition: Repetition?, of task: TaskRecord) async -> Stage {
+    ///
+    /// - Returns: Also the IDs of those that have left their queue without an event.
+    private func stage(ofRetry repetition: Repetition?, of task: TaskRecord) async -> (Stage, unseen: [String]) {
         var (next, parent, least) = (repetition, task, Stage.ended)
+        var unseen: [String] = []
         for _ in 0..<Self.maxGenerations {
             guard let repetition = next else { break }
             // The second click may reach another monitor.
-            if Format.now - repetition.time < 1 { return .unfinished }
+            if Format.now - repetition.time < 1 { return (.unfinished, []) }
             let id = repetition.newID
             if id == parent.id {
                 // Its dead letter was requeued.
-                return parent.ended ?? 0 < repetition.time ? await stage(id, nil, nil) : least
+                return (parent.ended ?? 0 < repetition.time ? await stage(id, nil, nil) : least, unseen)
             }
             let record = try? await monitor.history.task(id)
             let stored = record?.isEnded == true ? nil : try? await monitor.storedResult(id)
             next = try? await monitor.history.repetitions(of: [id])[id]?.last
-            let current = await stage(id, record, stored)
+            var message = record ?? TaskRecord(id: id, timestamp: repetition.time)
+            if !message.knowsQueue, parent.knowsQueue {
+                message.queue = parent.queue
+                message.isQueueTold = true
+            }
+            var current = await stage(id, message, stored)
+            if current == .unfinished, message.started == nil, stored == nil, !monitor.mayBeQueued(message, in: picture()) {
+                current = .vanished
+                least = .vanished
+            }
             // A lost retry may still run. It counts as ended once it has been retried itself.
-            guard current.isOver || record?.isOrphaned == true && next != nil else { return current }
-            if current == .revoked { least = .revoked }
+            guard current.isOver || message.isOrphaned && next != nil else { return (current, []) }
+            if current == .removed || current == .vanished { unseen.append(id) }
             guard let record else { break }
             parent = record
         }
-        return least
+        return (least, unseen)
     }
 }
 

@@ -90,13 +90,44 @@ struct TaskRepetition: Sendable {
     ///
     /// - Parameter earlier: The retries that were known when this one was decided.
     func send(_ monitor: Monitor, as identity: Identity, after earlier: [Repetition]) async throws -> String {
-        let claim = Repetition(newID: TaskID.make(), who: identity.name, time: Format.now)
+        // An unconfirmed retry is sent again under its ID, so that Chard drops one copy if the first still arrives.
+        let unconfirmed = earlier.last.flatMap { $0.isConfirmed ? nil : $0.newID }
+        let newID = unconfirmed ?? TaskID.make()
+        let options = try await sendOptions(monitor, id: newID, isRepeat: unconfirmed != nil)
+        let claim = Repetition(newID: newID, who: identity.name, time: Format.now, isConfirmed: false)
         guard try await monitor.history.claim(claim, of: id, after: earlier) else {
             throw PageError.badRequest(RetryPlan.underWay)
         }
         defer { monitor.changes.announce(.tasks) }
+        let sent: String
+        do {
+            // A unique task gets the ID of its duplicate.
+            sent = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
+        } catch {
+            let redaction = monitor.redaction.hidingSecrets(args: .array(args), kwargs: .map(kwargs), of: name)
+            guard Self.provesUnsent(error) else {
+                throw PageError.unavailable(
+                    redaction.text("The retry was not confirmed: \(error). ")
+                        + "Retry again later. That sends it only if the broker has not received it."
+                )
+            }
+            if unconfirmed == nil { try? await monitor.history.amend(claim, of: id, newID: nil) }
+            let text = redaction.text("Cannot retry the task: \(error)")
+            throw error is AppRefusal ? PageError.badRequest(text) : PageError.unavailable(text)
+        }
+        try? await monitor.history.amend(claim, of: id, newID: sent == id ? nil : sent)
+        guard sent != id else {
+            throw PageError.badRequest(
+                "Cannot retry the task: it is unique, and still holds its claim. Run \(monitor.commands.chard) flow "
+                    + "release with its ID."
+            )
+        }
+        return sent
+    }
+
+    private func sendOptions(_ monitor: Monitor, id newID: String, isRepeat: Bool) async throws -> SendOptions {
         var options = SendOptions(queue: queue)
-        (options.id, options.shadow, options.appRole) = (claim.newID, shadow, .decides)
+        (options.id, options.shadow, options.appRole) = (newID, shadow, .decides)
         if let original = self.options {
             options.priority = original.priority
             if let serializer = original.serializer { options.serializer = serializer }
@@ -106,23 +137,20 @@ struct TaskRepetition: Sendable {
         do {
             // Without its tenant and client, the task would not find the steps that it has done.
             options.headers = try await monitor.celery.onceStore?.owner(ofTask: id).headers ?? [:]
-            let writer = self.options?.writer ?? id
-            if !hasSucceeded, TaskID.isUnique(writer) { options.headers[TaskContext.originalHeader] = .string(writer) }
-            let new = try await monitor.celery.send(name, args: args, kwargs: kwargs, options).id
-            // A unique task gets the ID of its duplicate.
-            if new != claim.newID { try? await monitor.history.amend(claim, of: id, newID: new) }
-            return new
         } catch {
-            try? await monitor.history.amend(claim, of: id, newID: nil)
-            if error is AppRefusal {
-                let redaction = monitor.redaction.hidingSecrets(args: .array(args), kwargs: .map(kwargs), of: name)
-                throw PageError.badRequest(redaction.text("Cannot retry the task: \(error)"))
-            }
-            throw PageError.unavailable(
-                "The retry was not confirmed: \(error). If the broker has received it anyway, it runs as "
-                    + "\(claim.newID). Search for that ID before you retry again."
-            )
+            throw PageError.unavailable("Cannot retry the task: \(error)")
         }
+        let writer = self.options?.writer ?? id
+        if !hasSucceeded, TaskID.isUnique(writer) { options.headers[TaskContext.originalHeader] = .string(writer) }
+        let token = MessageToken(name: MessageToken.name(from: "retry", newID), isRepeat: isRepeat)
+        options.headers[TaskMessage.tokenHeader] = token.request
+        return options
+    }
+
+    /// After a timeout or a lost connection, the broker may have the message.
+    private static func provesUnsent(_ error: any Error) -> Bool {
+        guard let error = error as? BrokerError else { return error is AppRefusal }
+        return ![.unavailable, .timedOut, .blocked].contains(error.kind)
     }
 }
 

@@ -17,7 +17,7 @@ struct TaskRetry: Action {
         consent = TaskRetries.Consent(
             isLost: form.value("lost") == "yes",
             isStopped: form.value("stopped") == "yes",
-            acceptsRevoked: form.value("revoked") == "yes"
+            isRevoked: form.value("revoked") == "yes"
         )
     }
 

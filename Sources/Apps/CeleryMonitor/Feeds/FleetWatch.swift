@@ -39,8 +39,10 @@ struct FleetWatch: Sendable {
         var idle: [String: Double] = [:]
         for (worker, change) in all {
             switch change {
+            case .died(let death): try await monitor.markLostTasks(of: worker, after: death)
             case .gone: try await history.loseSight(of: worker, before: .greatestFiniteMagnitude, now: now)
             case .restarted(let time): try await history.loseSight(of: worker, before: time, now: now)
+            case .survived(let since): try await history.unmarkLost(with: worker, since: since)
             case .back: break
             case .idle(let time): idle[worker] = time
             }
@@ -48,6 +50,7 @@ struct FleetWatch: Sendable {
         // It may have told of a start just after it had counted.
         let running = idle.isEmpty ? [:] : try await history.runningWork(now: now)
         for (worker, time) in idle where running[worker] != nil {
+            try await monitor.markLostTasks(of: worker)
             try await history.loseSight(of: worker, before: time - 10, startedOnly: true)
         }
         return all.contains { if case .idle = $0.change { false } else { true } }

@@ -132,6 +132,7 @@ struct TaskCensus: Sendable {
     func record(_ replies: [Reply]) async throws {
         guard monitor.fleet.isListening else { return }
         for reply in replies {
+            try await monitor.markLostTasks(of: reply.worker)
             let worker = monitor.fleet.worker(reply.worker)
             guard let tasks = reply.tasks, worker?.isOffline != true else {
                 guard worker?.isAlive != true else { continue }
@@ -142,6 +143,8 @@ struct TaskCensus: Sendable {
             try await monitor.history.confirm(tasks.filter { $0.started ?? 0 < reply.time - 1 })
             // Of processes that share a name, only one has replied.
             if worker?.isShared == true { continue }
+            // The reply may be from a new process, whose start would show that the missing tasks are lost.
+            if monitor.fleet.isBehind(reply.worker, at: reply.time) { continue }
             let (ids, limit) = (tasks.map(\.id), reply.time - 1)
             // Without events, nothing would report the end of the waiting tasks that it once listed.
             let hasEvents = worker?.areEventsOn != false
@@ -163,7 +166,7 @@ struct TaskCensus: Sendable {
             var queues = History.Queues()
             queues.exempt = Set(monitor.catalog.known.filter { $0.flow["debounce"] != nil }.map(\.name))
             for queue in picture.queues {
-                let parked = held[queue.name].paused + held[queue.name].waitingForLimit + held[queue.name].released
+                let parked = held[queue.name].total
                 queues.sizes[queue.name] = queue.knowsReady ? queue.ready + queue.unacknowledged + parked : .max
                 if queues.sizes[queue.name] == 0, queue.knowsUnacknowledged { queues.empty.insert(queue.name) }
             }

@@ -17,6 +17,10 @@ final class Fleet: Sendable {
         case restarted(Double)
         /// It is heard of again, and is the same process.
         case back
+        /// Its process has ended. This precedes `gone` and `restarted`.
+        case died(WorkerDeath)
+        /// It was not dead, though it had seemed so since then.
+        case survived(Double)
         /// It runs nothing at that time.
         case idle(Double)
     }
@@ -70,6 +74,21 @@ final class Fleet: Sendable {
         return state.withLock { state in state.members[name]?.status(at: state.heard(now)) }
     }
 
+    /// The last death of a process with that name.
+    func death(of name: String) -> WorkerDeath? {
+        let now = clock()
+        return state.withLock { state in state.members[name]?.death(at: state.heard(now)) }
+    }
+
+    /// Whether a heartbeat of an online worker from before that time, by its clock, has yet to be read.
+    func isBehind(_ name: String, at time: Double) -> Bool {
+        let now = clock()
+        return state.withLock { state in
+            guard let member = state.members[name], member.isAlive(at: state.heard(now)) else { return false }
+            return member.lastEvent < time - member.frequency
+        }
+    }
+
     /// False without workers. The navigation asks on every request, so this builds no list.
     var isAllCelery: Bool {
         state.withLock { !$0.members.isEmpty && $0.members.values.allSatisfy { $0.status(at: 0).isCelery } }
@@ -104,6 +123,9 @@ final class Fleet: Sendable {
 
     /// Takes in what the events tell of workers.
     func hear(_ events: [CeleryMap], now: Double) {
+        // The order of two processes' events decides which of them has ended.
+        let hasStart = events.contains { $0["type"] == "worker-online" }
+        let events = hasStart ? events.sorted { $0["timestamp"]?.doubleValue ?? 0 < $1["timestamp"]?.doubleValue ?? 0 } : events
         state.withLock { state in
             for event in events {
                 guard let type = event["type"]?.stringValue, let name = event["hostname"]?.stringValue,
@@ -135,6 +157,11 @@ final class Fleet: Sendable {
                 }
                 state.members[name] = member
                 state.touched.insert(name)
+                if let death = member.death, death.starts != known?.death?.starts {
+                    state.changes.append((name, .died(death)))
+                } else if let death = known?.death, member.death == nil {
+                    state.changes.append((name, .survived(death.lastHeard)))
+                }
                 if let change { state.changes.append((name, change)) }
             }
             shrink(&state)
@@ -220,6 +247,7 @@ final class Fleet: Sendable {
         return state.withLock { state in
             let heard = state.heard(now)
             for name in state.members.keys where state.members[name]?.dies(at: heard) == true {
+                if let death = state.members[name]?.death { state.changes.append((name, .died(death))) }
                 state.changes.append((name, .gone))
                 // That is when it happened, whatever was found out later.
                 let heard = state.members[name]?.lastHeard ?? now

@@ -41,6 +41,11 @@ struct FleetMember: Sendable {
     private var lastUnreported = 0.0
     /// What was told before does not count: events that were on their way when somebody switched them.
     private var eventsSwitched = 0.0
+    /// The last one under this name, unless it was disproved.
+    private(set) var death: WorkerDeath?
+    /// By its own clock: the time of its newest event, and the last time at which it ran no task.
+    private(set) var lastEvent = 0.0
+    private var lastIdle = 0.0
     /// Workers may tell any number; sums of such must not overflow.
     private static let mostTasks = 1 << 48
     /// Seconds after which unreported tasks no longer count: events may have been enabled since.
@@ -92,7 +97,11 @@ struct FleetMember: Sendable {
         let time = TaskEventReading.time(event["timestamp"], now: now)
         // The former process can finish its shutdown after the new one has started.
         if type == "worker-offline", let formerPid, event["pid"]?.intValue == formerPid { return nil }
-        let isRestarted = takePid(type, event, now: now, isWorkerEvent: isWorkerEvent)
+        let former = self
+        let isReset = isWorkerEvent && isReset(type, event)
+        let isRestarted = takePid(type, event, now: now, isWorkerEvent: isWorkerEvent) || isReset
+        lastEvent = max(lastEvent, time)
+        if isWorkerEvent { judgeDeath(type, event, after: former, isRestarted: isRestarted, time: time) }
         if firstHeard == 0 || isRestarted || type == "worker-online" {
             (firstHeard, areEventsOn, unreportedTasks) = (now, nil, 0)
         }
@@ -145,8 +154,53 @@ struct FleetMember: Sendable {
     /// Whether it is dead now and was not before.
     mutating func dies(at now: Double) -> Bool {
         guard wasAlive, !isAlive(at: now) else { return false }
+        death = death(at: now)
         (wasAlive, active) = (false, nil)
         return true
+    }
+
+    /// Includes a silence that `dies` has not noticed yet.
+    func death(at now: Double) -> WorkerDeath? {
+        guard wasAlive, !isAlive(at: now), hasHeartbeats else { return death }
+        var death = end(pid: pid)
+        death?.isSilence = true
+        return death
+    }
+
+    /// The death of its current process. Nil if the ends of its tasks would not have been seen.
+    private func end(pid: Int?) -> WorkerDeath? {
+        guard areEventsOn != false else { return nil }
+        // A heartbeat's count can miss a task that is just starting.
+        return WorkerDeath(starts: min(lastIdle - 1, lastEvent)...lastEvent, lastHeard: lastHeard, pid: pid)
+    }
+
+    /// Records or disproves a death after a worker's own event.
+    ///
+    /// - Parameter former: As it was before the event.
+    private mutating func judgeDeath(
+        _ type: String,
+        _ event: CeleryMap,
+        after former: FleetMember,
+        isRestarted: Bool,
+        time: Double
+    ) {
+        let isShared = former.lastHeard < sharedUntil
+        if isRestarted, type == "worker-online", former.wasAlive, !isShared {
+            death = former.end(pid: former.pid == pid ? nil : former.pid)
+        } else if isRestarted, former.pid == pid {
+            death?.pid = nil
+        } else if pid != nil, death?.pid == pid {
+            death = nil
+        }
+        // Celery's workers say goodbye before their tasks have finished, and Chard's after.
+        if type == "worker-offline", !isShared, software?.hasPrefix("chard ") == true { death = end(pid: nil) }
+        if !isShared, isRestarted || type == "worker-heartbeat" && event["active"] == 0 { lastIdle = time }
+    }
+
+    /// Whether its count of tasks begins again. In a container, a new process has the same pid.
+    private func isReset(_ type: String, _ event: CeleryMap) -> Bool {
+        guard let processed, let new = event["processed"]?.intValue, event["pid"]?.intValue == pid else { return false }
+        return type == "worker-online" ? new == 0 || new < processed : !wasAlive && new < processed
     }
 
     /// Whether another process has this name now.

@@ -127,7 +127,7 @@ final class Inspector: Sendable {
     func registered(on workers: [String]) async throws -> CeleryMap {
         guard refusal == nil else { return [:] }
         do {
-            let arguments: CeleryMap = ["describe": true, "taskinfoitems": ["throws"]]
+            let arguments: CeleryMap = ["describe": true, "taskinfoitems": ["throws", "acks_late"]]
             return try await celery.inspect(workers, timeout: Self.patience)("registered", arguments: arguments)
         } catch {
             note(error)

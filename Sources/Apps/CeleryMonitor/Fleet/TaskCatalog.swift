@@ -26,6 +26,8 @@ final class TaskCatalog: Sendable {
         var newest: [String: TaskDescription] = [:]
         /// The exception types in each task's `throws`.
         var expected: [String: Set<String>] = [:]
+        /// Each task's `acks_late`, which Celery's workers report too.
+        var acksLate: [String: Bool] = [:]
     }
 
     private static let maxNames = 10_000
@@ -61,6 +63,9 @@ final class TaskCatalog: Sendable {
     func isExpected(_ exception: String?, of name: String) -> Bool {
         state.withLock { $0.expected[name]?.contains(exception ?? "") ?? false }
     }
+
+    /// Whether the broker delivers it again if its worker dies. Nil if no worker has reported that.
+    func acksLate(_ name: String) -> Bool? { state.withLock { $0.acksLate[name] } }
 
     var namesWithExpectedErrors: [String] { state.withLock { Array($0.expected.keys) } }
 
@@ -126,8 +131,12 @@ final class TaskCatalog: Sendable {
     /// Records a reply to `registered`.
     func take(_ reply: CeleryValue, from worker: String) {
         var expected: [String: [String]] = [:]
-        guard let tasks = Self.tasks(in: reply, &expected) else { return }
+        var acksLate: [String: Bool] = [:]
+        guard let tasks = Self.tasks(in: reply, &expected, &acksLate) else { return }
         state.withLock { state in
+            for (name, isLate) in acksLate where state.acksLate.count < Self.maxNames || state.acksLate[name] != nil {
+                state.acksLate[name] = isLate
+            }
             for (name, types) in expected where state.expected.count < Self.maxNames {
                 state.expected[name] = types.isEmpty ? nil : Set(types.prefix(5000))
             }
@@ -140,12 +149,17 @@ final class TaskCatalog: Sendable {
         }
     }
 
-    private static func tasks(in reply: CeleryValue, _ expected: inout [String: [String]]) -> Tasks? {
+    private static func tasks(
+        in reply: CeleryValue,
+        _ expected: inout [String: [String]],
+        _ acksLate: inout [String: Bool]
+    ) -> Tasks? {
         var tasks: Tasks = [:]
         if let described = reply["tasks"]?.mapValue {
             for (name, task) in described.prefix(maxNames) where name.utf8.count <= 255 {
                 tasks.updateValue(task.mapValue.map { TaskDescription(name: name, reply: $0) }, forKey: name)
                 expected[name] = task["throws"]?.arrayValue?.compactMap(\.stringValue)
+                acksLate[name] = task["options"]?["acks_late"]?.boolValue
             }
         } else {
             guard let lines = reply.arrayValue else { return nil }
@@ -153,6 +167,7 @@ final class TaskCatalog: Sendable {
             where line.name.utf8.count <= 255 {
                 tasks.updateValue(nil, forKey: line.name)
                 expected[line.name] = line.classes
+                acksLate[line.name] = line.options["acks_late"].map { $0 == "True" }
             }
         }
         return tasks

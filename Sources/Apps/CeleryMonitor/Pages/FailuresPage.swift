@@ -1,9 +1,10 @@
 import ChardHistory
 import ChardMonitorModel
 
-/// Failed tasks and retried attempts, grouped by name and exception.
+/// Lost tasks, and failed tasks and retried attempts, grouped by name and exception.
 struct FailuresPage: Page {
     struct Model: Sendable {
+        var lost: LostTasks?
         var spans: [TasksPage.Chip]
         var rows: [FailureRow]
         var summary: String
@@ -29,6 +30,7 @@ struct FailuresPage: Page {
         let now = Format.now
         let groups = try await monitor.history.failures(of: span, now: now)
         return Model(
+            lost: try await LostTasks(monitor, now: now),
             spans: TimeRange.allCases.map {
                 TasksPage.Chip(
                     chipText: $0.words,

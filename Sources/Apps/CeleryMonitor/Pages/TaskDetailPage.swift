@@ -47,6 +47,7 @@ struct TaskDetailPage: Page {
         var repetitionPath: String
         var who: String
         var time: FormattedTime
+        var isUnconfirmed: Bool
         /// nil: no event has reported the new task.
         var newState: RunState?
     }
@@ -218,6 +219,7 @@ struct TaskDetailPage: Page {
                     repetitionPath: "/tasks/\(Format.path(repetition.newID))",
                     who: repetition.who,
                     time: Format.time(repetition.time, now: now),
+                    isUnconfirmed: !repetition.isConfirmed,
                     newState: try await monitor.history.task(repetition.newID).map { monitor.state(of: $0, now: now) }
                 )
             )
@@ -257,6 +259,10 @@ struct TaskDetailPage: Page {
     private static func notes(_ task: TaskRecord) -> [Note] {
         if task.state == "FAILURE", task.usage?.isOutOfMemory == true {
             return [Note(noteKind: "warning", noteText: "The task's process was killed for lack of memory.")]
+        }
+        if task.lost != nil {
+            let text = "It was running when \(task.worker ?? "its worker") died. Nothing will run it again."
+            return [Note(noteKind: "warning", noteText: text)]
         }
         let text = "Its outcome is unknown. It may have finished while the monitor was not listening, have raised "
             + "Ignore, have ended with \(task.worker ?? "its worker"), or still run there unobserved."

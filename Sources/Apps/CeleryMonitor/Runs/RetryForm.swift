@@ -16,8 +16,6 @@ struct RetryForm: Sendable {
         var isFromEvent: Bool
         /// The task may still be running.
         var lostWarning: String?
-        /// A revoked message may still run.
-        var revokedRisk: String?
         /// Its worker, if that is offline and so cannot say whether it still runs the task.
         var silentWorker: String?
         /// The options that are copied, such as `priority 5`.
@@ -32,11 +30,11 @@ struct RetryForm: Sendable {
 
     /// nil if the task cannot be retried.
     init?(_ plan: RetryPlan, _ task: TaskRecord, _ stored: ResultMeta?, _ monitor: Monitor) async {
-        isPrimary = task.state == "FAILURE"
+        isPrimary = task.state == "FAILURE" || task.lost != nil
         switch plan {
         case .refused: return nil
         case .step(_, let step): retriedStep = step
-        case .copy(let repetition, let warning, let risk):
+        case .copy(let repetition, let warning, _):
             let queue = await monitor.retryQueue(of: task, stored, waits: false)
             var copy = Copy(
                 previewName: repetition.name,
@@ -49,10 +47,9 @@ struct RetryForm: Sendable {
                 ),
                 previewOrigin: repetition.origin,
                 isFromEvent: repetition.isFromEvent,
-                lostWarning: warning,
-                revokedRisk: risk
+                lostWarning: warning
             )
-            if warning != nil, task.worker.flatMap(monitor.fleet.worker)?.isAlive != true {
+            if warning != nil, warning != RetryPlan.vanished, task.worker.flatMap(monitor.fleet.worker)?.isAlive != true {
                 copy.silentWorker = task.worker ?? "its worker"
             }
             copy.copiedOptions = repetition.options?.fields.map { "\($0) \(PythonRepr.str($1))" }.joined(

@@ -155,8 +155,9 @@ final class WorkWatch: Sendable {
         let causes = stuck.findings + failures + endless.findings + MemoryRules.findings(memory)
         // A finding about a worker, a version or memory explains the failures of the task name that it links to.
         let explained = Set(causes.filter { $0.example != nil }.map(\.link))
+        let lost = Finding(lost: try await monitor.lostTasks()).map { [$0] } ?? []
         var keys: Set<AlertKey> = []
-        let findings = (causes + names.findings.filter { !explained.contains($0.link) } + stalled).filter {
+        let findings = (causes + lost + names.findings.filter { !explained.contains($0.link) } + stalled).filter {
             $0.alert.map { keys.insert($0).inserted } ?? true
         }
         let isChanged = state.withLock { state in

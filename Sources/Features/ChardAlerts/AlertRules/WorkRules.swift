@@ -27,7 +27,12 @@ extension WorkRule {
 
 package enum TaskFailingRule: WorkRule {
     package static let name = "task-failing"
-    package static let summary = "A task fails every time or often, or it keeps retrying, being requeued or expiring"
+    package static let summary = "A task fails often, or it keeps failing, retrying, being requeued or expiring"
+}
+
+package enum TaskLostRule: WorkRule {
+    package static let name = "task-lost"
+    package static let summary = "Tasks died with their worker, and nobody has retried or dismissed them"
 }
 
 package enum WorkerFailingRule: WorkRule {

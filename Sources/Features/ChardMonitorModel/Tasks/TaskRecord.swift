@@ -61,7 +61,11 @@ package struct TaskRecord: Sendable, Hashable {
     /// Of its newest event.
     package var timestamp: Double
     /// It is no longer known to be where its last event left it, so its outcome is unknown.
-    package var isOrphaned = false
+    package var isOrphaned = false {
+        didSet { if !isOrphaned { lost = nil } }
+    }
+    /// When the monitor found that it had died with its worker, and that nothing will run it again. It is orphaned too.
+    package var lost: Double?
     /// Its FAILURE is that of an earlier task of its workflow. Never set for tasks in the history.
     package var neverRan = false
 

@@ -110,7 +110,7 @@ extension EventSink {
         )
     }
 
-    /// What a run's end means to monitors. An ignored task's end is not told, as by Celery.
+    /// What a run's end means to monitors.
     func ended(_ run: TaskRun, _ outcome: Outcome) {
         guard isEnabled, run.known.rules.sendsEvents else { return }
         switch outcome {
@@ -129,7 +129,8 @@ extension EventSink {
             let signal: CeleryValue = if case .terminated(let number) = stop { .int(Int(number)) } else { .null }
             end(run, .revoked(terminated: true, signum: signal, expired: false))
         case .cancelled: cancelled(run)
-        case .ignored, .replaced, .interrupted, .notStarted: break
+        case .ignored, .replaced: endedSilently(run)
+        case .interrupted, .notStarted: break
         }
     }
 

@@ -19,6 +19,7 @@ struct TrueFleet {
     var random: SeededNumbers
     private(set) var tasks: [Task] = []
     private(set) var workers = ["w0", "w1", "w2"]
+    private var pids: [String: Int] = [:]
     private var events: [CeleryMap] = []
     private var (replacements, now) = (2, 0.0)
 
@@ -65,12 +66,12 @@ struct TrueFleet {
             )
             change(tasks.count - 1, to: "PENDING", "sent", ["queue": "celery"])
         }
-        if !isCalm, random.chance(0.01) { replaceWorker() }
+        if !isCalm, random.chance(0.02) { replaceWorker() }
         for worker in workers { work(worker) }
         return events
     }
 
-    /// It is killed. Its running tasks were acknowledged early.
+    /// It is killed, and every other one comes back under its name. Its running tasks were acknowledged early.
     private mutating func replaceWorker() {
         let worker = workers.removeFirst()
         for index in indices("STARTED", on: worker) { (tasks[index].state, tasks[index].changed) = ("LOST", now) }
@@ -78,7 +79,10 @@ struct TrueFleet {
             (tasks[index].state, tasks[index].worker, tasks[index].changed) = ("PENDING", nil, now)
         }
         replacements += 1
-        workers.append("w\(replacements)")
+        let name = replacements % 2 == 0 ? worker : "w\(replacements)"
+        workers.append(name)
+        pids[name] = replacements
+        send("worker-online", from: name, ["freq": 2, "active": 0, "pid": .int(replacements)])
     }
 
     private mutating func work(_ worker: String) {
@@ -104,7 +108,8 @@ struct TrueFleet {
             change(index, to: "STARTED", "started")
         }
         guard Int(now) % 2 == 0 else { return }
-        send("worker-heartbeat", from: worker, ["freq": 2, "active": .int(indices("STARTED", on: worker).count)])
+        let active = indices("STARTED", on: worker).count
+        send("worker-heartbeat", from: worker, ["freq": 2, "active": .int(active), "pid": .int(pids[worker] ?? 0)])
     }
 
     /// As Celery's workers reply to `inspect`.

@@ -9,12 +9,13 @@ import Synchronization
 import Testing
 
 @testable import CeleryMonitor
+@testable import ChardAlerts
 @testable import ChardClient
 @testable import ChardHistory
 @testable import ChardMonitorModel
 
 /// A real monitor hears a fleet through lost, late and reordered events, and is restarted. Whatever it says about a
-/// task or a worker is true or unknown, and it shows no secret.
+/// task or a worker is true or unknown, and it shows no secret. A task that it saw die keeps the headline from being green.
 struct TruthTests {
     /// One process of the monitor. The test does the work of its loops.
     private final class Process {
@@ -23,6 +24,8 @@ struct TruthTests {
         var census: TaskCensus
         /// Replies that wait for the events before them.
         var replies: (list: [TaskCensus.Reply], due: Double)?
+        /// The tasks that it showed as running, with their names, when their worker was killed.
+        var witnessed: Set<String> = []
 
         init(_ path: String, _ clock: VirtualClock, ask: @escaping TaskCensus.Ask) async throws {
             var settings = MonitorSettings()
@@ -33,6 +36,7 @@ struct TruthTests {
             monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }
                 .monitor
             (feed, census) = (EventFeed(monitor), TaskCensus(monitor, ask: ask))
+            monitor.catalog.take(["gate.enrol [acks_late=False]"], from: "w0")
             monitor.fleet.restore(try await monitor.history.knownWorkers())
             _ = await feed.take(EventInbox.Batch(notes: [.connected(monitor.now)]))
         }
@@ -85,6 +89,11 @@ struct TruthTests {
                     }
                 }
                 guard let process else { continue }
+                for task in truth.tasks where task.state == "LOST" && task.changed == clock.seconds {
+                    let known = try await process.monitor.history.task(task.id)
+                    guard let known, known.state == "STARTED", !known.isOrphaned, known.name != nil else { continue }
+                    process.witnessed.insert(task.id)
+                }
                 waiting += events.filter { !losesEvents || $0["uuid"] == nil || !random.chance(0.05) }
                 // A slow monitor reads a few events at a time. Otherwise some arrive a second late.
                 let count =
@@ -99,6 +108,7 @@ struct TruthTests {
                 checkWorkers(process.monitor, truth, second)
                 guard second % 10 == 9 else { continue }
                 try await checkTasks(process.monitor, truth, isSettled: !losesEvents && second - calmSince > 25, second)
+                if second - calmSince > 25 { try await checkLosses(process, truth, isComplete: !losesEvents, second) }
             }
             let (monitor, truth) = (try #require(process).monitor, shared.truth.withLock { $0 })
             for task in truth.tasks where task.state == "STARTED" && monitor.now - task.changed > 70 {
@@ -124,6 +134,20 @@ struct TruthTests {
         #expect(blamed.isEmpty, "at \(second) s")
     }
 
+    /// - Parameter isComplete: Whether all events arrive, so that a missing end cannot look like a loss.
+    private func checkLosses(_ process: Process, _ truth: TrueFleet, isComplete: Bool, _ second: Int) async throws {
+        let monitor = process.monitor
+        let reported = Set(try await monitor.history.lostTasks(named: nil, until: monitor.now))
+        let lost = truth.tasks.filter { $0.state == "LOST" }
+        if isComplete { #expect(reported.isSubset(of: lost.map(\.id)), "at \(second) s") }
+        let due = process.witnessed.intersection(lost.filter { monitor.now - $0.changed > 25 }.map(\.id))
+        #expect(due.isSubset(of: reported), "at \(second) s")
+        guard !due.isEmpty else { return }
+        try await monitor.work.look(monitor, broker: BrokerPicture(), reports: [:])
+        let incidents = Incidents(findings: monitor.work.findings, alerts: [], silences: [], now: monitor.now)
+        #expect(incidents.open.contains { $0.severity > .note && $0.text.contains("lost with") }, "at \(second) s")
+    }
+
     /// - Parameter isSettled: Whether the monitor has had time to learn of what happened 25 seconds ago.
     private func checkTasks(_ monitor: Monitor, _ truth: TrueFleet, isSettled: Bool, _ second: Int) async throws {
         let records = try await monitor.history.tasks(TaskFilter(), after: nil, limit: 1000).tasks
@@ -132,6 +156,8 @@ struct TruthTests {
             let texts = [record.kwargs, record.result, record.exception, record.traceback].compactMap(\.self)
             #expect(!texts.joined().contains("SECRET"), "at \(second) s: \(record)")
             let phase = monitor.phase(of: record, now: monitor.now)
+            // `checkLosses` judges these.
+            if phase == .lost { continue }
             guard phase.isFinal || phase != .unknown && isSettled && monitor.now - task.changed > 25 else { continue }
             #expect(phase == TaskPhase(state: task.state), "at \(second) s: \(task)")
         }

@@ -19,12 +19,12 @@ enum TaskRetryAPI: API {
                 type: "boolean",
                 text: "Confirms that its worker, which does not reply, has stopped"
             ),
-            .init(name: "revoked", type: "boolean", text: "Confirms that a revoked message in the broker may run too"),
+            .init(name: "revoked", type: "boolean", text: "Skips the task if it has succeeded despite a revocation"),
         ],
         schema: .schema([("id", "string"), ("message", "string")]),
         refusals: [
             400: "the task is skipped, or needs a confirmation", 404: "the task is not in the history",
-            503: "the broker did not confirm the new task",
+            503: "the broker did not confirm the new task; it is safe to call again",
         ]
     )
 
@@ -46,7 +46,7 @@ enum TaskRetryAPI: API {
         TaskRetries.Consent(
             isLost: try request.flag("lost"),
             isStopped: try request.flag("stopped"),
-            acceptsRevoked: try request.flag("revoked")
+            isRevoked: try request.flag("revoked")
         )
     }
 }

@@ -157,7 +157,7 @@ struct Incidents: Sendable {
         case NoConsumerRule.name, OldestMessageRule.name: Section.queues.path
         case DeadLettersRule.name: Section.deadLetters.path
         case WorkerLostRule.name: Section.workers.path
-        case ErrorRateRule.name, TaskFailingRule.name, WorkerFailingRule.name: FailuresPage.path
+        case ErrorRateRule.name, TaskFailingRule.name, WorkerFailingRule.name, TaskLostRule.name: FailuresPage.path
         case QueueStalledRule.name: Section.queues.path
         case TaskMemoryRule.name: "/task-names?sort=growth"
         case ScheduleRule.name: Section.schedules.path

@@ -8,7 +8,7 @@ extension TaskPhase {
     var label: String { title.prefix(1).uppercased() + title.dropFirst() }
 
     /// The class of its badge.
-    var style: String { self == .unknown ? "warning" : rawValue }
+    var style: String { self == .unknown ? "warning" : self == .lost ? "critical" : rawValue }
 }
 
 extension Format {

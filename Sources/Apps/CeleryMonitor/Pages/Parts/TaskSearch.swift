@@ -15,7 +15,7 @@ struct TaskSearch: Sendable {
             case .failed: [.name, .id, .exception, .args, .ended, .worker, .queue]
             case .retrying: [.name, .id, .state, .exception, .args, .retries, .queue]
             case .succeeded: [.name, .id, .args, .result, .ended, .runtime, .worker]
-            case .running: [.name, .id, .args, .started, .worker, .queue]
+            case .running, .lost: [.name, .id, .args, .started, .worker, .queue]
             case .scheduled, .queued, .paused, .waiting: [.name, .id, .state, .args, .received, .queue]
             default: [.name, .id, .state, .args, .received, .runtime, .worker, .queue]
             }
@@ -111,8 +111,7 @@ struct TaskSearch: Sendable {
     }
 
     private static func phase(named word: String) -> TaskPhase? {
-        // Saved links have `lost`.
-        TaskPhase(rawValue: word.lowercased().replacing("lost", with: "unknown")).flatMap { $0 == .other ? nil : $0 }
+        TaskPhase(rawValue: word.lowercased()).flatMap { $0 == .other ? nil : $0 }
     }
 
     /// The phase that is asked for, if it is the only state.

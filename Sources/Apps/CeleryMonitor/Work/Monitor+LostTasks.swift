@@ -1,0 +1,54 @@
+import ChardAlerts
+import ChardHistory
+import ChardMonitorModel
+
+/// Tasks that the monitor saw start on a worker that then died, and that nothing will run again.
+extension Monitor {
+    /// Call it before anything declares the worker's tasks unknown. It is safe to repeat.
+    func markLostTasks(of worker: String) async throws {
+        if let death = fleet.death(of: worker) { try await markLostTasks(of: worker, after: death) }
+    }
+
+    func markLostTasks(of worker: String, after death: WorkerDeath) async throws {
+        // Celery's solo pool is silent during every task.
+        if death.isSilence, fleet.worker(worker)?.isChard != true, WorkerStats(inspector.known[worker]).pool == "solo" {
+            return
+        }
+        var lost: [String] = []
+        for task in try await history.unfinishedRuns(on: worker, startedIn: death.starts) {
+            // A process retries its own steps, and a later message is a replacement.
+            let started = task.started ?? 0
+            guard !task.isProcessStep, task.received ?? 0 <= started, task.sent ?? 0 <= started + 1 else { continue }
+            let name = task.realName(try await history.moments(task.id), stored: nil) ?? task.name
+            if name.flatMap(catalog.acksLate) == false { lost.append(task.id) }
+        }
+        try await history.markLost(lost, with: worker, now: now)
+        if !lost.isEmpty { changes.announce(.tasks) }
+    }
+
+    /// Those that nobody has retried or dismissed. A read-only monitor can do neither, so it reports them for a day.
+    func lostTasks() async throws -> [LostGroup] {
+        try await history.lostGroups(since: settings.isReadOnly ? now - TimeRange.day.length : 0)
+    }
+}
+
+extension Finding {
+    /// Nil without lost tasks.
+    init?(lost groups: [LostGroup]) {
+        guard let first = groups.map(\.first).min() else { return nil }
+        let count = groups.reduce(0) { $0 + $1.count }
+        let workers = Set(groups.flatMap(\.workers)).sorted()
+        let owner = count == 1 ? "its worker" : workers.count == 1 ? "their worker" : "their workers"
+        self.init(
+            severity: .warning,
+            text: "\(Format.number(count, "task was", "tasks were")) lost with \(owner).",
+            advice: "Nothing will run \(FindingRules.list(groups.map(\.name))) again after the end of "
+                + "\(FindingRules.list(workers)). Retry or dismiss \(count == 1 ? "it" : "them") under Failures. "
+                + "With acks_late, the broker would deliver such tasks again.",
+            link: FailuresPage.path,
+            alert: AlertKey(rule: TaskLostRule.name, subject: ""),
+            messages: count,
+            since: first
+        )
+    }
+}
