@@ -79,7 +79,8 @@ struct ResumeTasks: Action {
     }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        subject = try await RedactedFlow(monitor.flow(), monitor.redaction).pauses().first { $0.id == id }?.subject ?? id
+        subject =
+            try await RedactedFlow(monitor.flow(), monitor.redaction).pauses().first { $0.id == id }?.subject ?? id
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {

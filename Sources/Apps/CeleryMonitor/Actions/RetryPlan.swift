@@ -165,7 +165,11 @@ struct TaskRetries: Sendable {
             }
             guard isLost else {
                 let warning = "It was revoked after it had started, which does not stop it. It may have finished."
-                return .copy(repetition, warning: task.mayOutliveRevocation(moments) ? warning : vanished, unseen: unseen)
+                return .copy(
+                    repetition,
+                    warning: task.mayOutliveRevocation(moments) ? warning : vanished,
+                    unseen: unseen
+                )
             }
             if stored?.status == .retry || task.sent ?? 0 > (task.started ?? 0) + 1 {
                 return .refused(RetryPlan.sentAgain)
@@ -255,7 +259,8 @@ struct TaskRetries: Sendable {
     /// - Throws: `PageError.badRequest` if a worker holds one of the tasks, or may do so.
     private mutating func expectNotHeld(_ unseen: [String]) async throws {
         for id in unseen {
-            let replies = ids.contains(id) ? await askWorkers(all: true) : await monitor.checkRetries(of: [id], asksAll: true)
+            let replies =
+                ids.contains(id) ? await askWorkers(all: true) : await monitor.checkRetries(of: [id], asksAll: true)
             let doubt = RetryCheck.Doubt(worker: "", connected: monitor.connectedWorkers, isStopConfirmed: true)
             if let reason = replies.objection(to: id, doubt: doubt) { throw PageError.badRequest(reason) }
         }
@@ -369,7 +374,9 @@ struct TaskRetries: Sendable {
                 message.isQueueTold = true
             }
             var current = await stage(id, message, stored)
-            if current == .unfinished, message.started == nil, stored == nil, !monitor.mayBeQueued(message, in: picture()) {
+            if current == .unfinished, message.started == nil, stored == nil,
+                !monitor.mayBeQueued(message, in: picture())
+            {
                 current = .vanished
                 least = .vanished
             }

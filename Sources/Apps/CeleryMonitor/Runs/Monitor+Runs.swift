@@ -12,7 +12,11 @@ extension Monitor {
         }
         let title = phase == .other ? Format.short(task.state.lowercased(), 40) : phase.title
         let isFinished = task.isEnded || phase == .unknown
-        return RunState(title, phase.style, [.failed, .lost].contains(phase) ? .failed : isFinished ? .finished : .unfinished)
+        return RunState(
+            title,
+            phase.style,
+            [.failed, .lost].contains(phase) ? .failed : isFinished ? .finished : .unfinished
+        )
     }
 
     /// The durable processes with these IDs, by the ID that was asked for. Empty while the database is unavailable.

@@ -49,7 +49,8 @@ struct RetryForm: Sendable {
                 isFromEvent: repetition.isFromEvent,
                 lostWarning: warning
             )
-            if warning != nil, warning != RetryPlan.vanished, task.worker.flatMap(monitor.fleet.worker)?.isAlive != true {
+            if warning != nil, warning != RetryPlan.vanished, task.worker.flatMap(monitor.fleet.worker)?.isAlive != true
+            {
                 copy.silentWorker = task.worker ?? "its worker"
             }
             copy.copiedOptions = repetition.options?.fields.map { "\($0) \(PythonRepr.str($1))" }.joined(

@@ -70,7 +70,11 @@ struct PauseCommand: AsyncParsableCommand {
                 if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
             }
         } else {
-            try await celery.audited("tasks-pause", pause.redacted(celery.configuration.redaction).subject, details: details) {
+            try await celery.audited(
+                "tasks-pause",
+                pause.redacted(celery.configuration.redaction).subject,
+                details: details
+            ) {
                 try await flow.pause(pause)
                 print(pause.id)
             }
