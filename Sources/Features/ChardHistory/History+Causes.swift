@@ -18,8 +18,9 @@ extension History {
     /// The tasks from which a stored error may be copied: the member that a chord's error names, and those that failed
     /// with the same type at that time.
     package func possibleOrigins(of exception: ExceptionRecord, at time: Double) async throws -> [TaskRecord] {
-        let member = exception.pythonString.prefixMatch(of: #/Dependency (.{1,255}?) raised /#).map { String($0.1) }
-        if let member { return try await task(member).map { [$0] } ?? [] }
+        if let member = ChordErrorText.member(in: exception.pythonString) {
+            return try await task(member.id).map { [$0] } ?? []
+        }
         return try await failures(around: time).filter { $0.exception?.hasPrefix("\(exception.className)(") == true }
     }
 

@@ -9,6 +9,7 @@ package final class TaskSecrets: Sendable {
     /// Custom events can nest their progress in the last two.
     private static let outputKeys =
         ["result", "exception", "traceback"] + TaskProgress.labelKeys + ["progress", "meta"]
+    private static let envelopeKeys: Set = ["type", "uuid", "hostname", "timestamp", "utcoffset", "pid", "clock"]
     /// Bytes of an event's output that are kept in memory until its task's arguments are known.
     private static let maxWithheld = 16_384
 
@@ -93,13 +94,19 @@ package final class TaskSecrets: Sendable {
             }
             if let found, let id = events[index]["uuid"]?.stringValue { remember(found, of: id) }
         }
+        for index in events.indices {
+            for key in ["exception", "traceback", "message"] {
+                guard case .string(let text) = events[index][key] else { continue }
+                if let shown = withoutSecrets(ofMemberIn: text, redaction) { events[index][key] = .string(shown) }
+            }
+        }
         guard known.withLock({ !$0.young.isEmpty }) else { return events }
         for index in events.indices {
             guard let id = events[index]["uuid"]?.stringValue, let secrets = self[id], !secrets.isEmpty else {
                 continue
             }
-            for key in Self.argumentKeys + Self.outputKeys {
-                if case .map = events[index][key] {
+            for key in Self.userKeys(of: events[index]) {
+                if events[index][key]?.stringValue == nil {
                     events[index][key] = events[index][key].map(redaction.hiding(secrets).value)
                 }
                 guard case .string(let text) = events[index][key] else { continue }
@@ -108,6 +115,19 @@ package final class TaskSecrets: Sendable {
             }
         }
         return events
+    }
+
+    /// Any field of an app's own event can have its data.
+    private static func userKeys(of event: CeleryMap) -> [String] {
+        let type = event["type"]?.stringValue ?? ""
+        let isCustom = type.hasPrefix("task-") && !TaskEventReading.isLifecycle(String(type.dropFirst("task-".count)))
+        return isCustom ? event.keys.filter { !envelopeKeys.contains($0) } : argumentKeys + outputKeys
+    }
+
+    /// A chord's error quotes that of a member, and is logged by whichever member ends last. Nil for other texts.
+    private func withoutSecrets(ofMemberIn text: String, _ redaction: Redaction) -> String? {
+        guard redaction.isEnabled, let (member, end) = ChordErrorText.member(in: text) else { return nil }
+        return self[member].map { redaction.hiding($0).text(text) } ?? text[..<end] + Redaction.mark
     }
 
     /// The part of an event's field that is redacted. It is more than the history keeps, so that the history does not

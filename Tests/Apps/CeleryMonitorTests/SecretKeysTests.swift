@@ -32,6 +32,18 @@ struct SecretKeysTests {
         #expect(redaction.reply(stats, to: "stats") == stats)
     }
 
+    @Test(arguments: ["a", "forgotten"]) func otherEventsRepeatNoSecret(member: String) {
+        let line = "Chord g raised: ChordError(\"Dependency \(member) raised ValueError('bad Quince41')\")"
+        let events: [CeleryMap] = [
+            ["type": "task-received", "uuid": "a", "args": "()", "kwargs": "{'password': 'Quince41'}"],
+            ["type": "task-progress", "uuid": "a", "using": ["Quince41"], "done": 1],
+            ["type": "log-line", "uuid": "last member", "message": .string(line)],
+        ]
+        let shown = TaskSecrets().removed(from: events, by: redaction, maxText: 1000)
+        #expect(!"\(shown)".contains("Quince") && shown[1]["done"] == 1)
+        #expect(shown[2]["message"]?.stringValue?.contains("Dependency \(member) raised") == true)
+    }
+
     @Test(arguments: [true, false], [true, false])
     func aCopiedErrorHasNoSecret(isChord: Bool, isRemembered: Bool) async throws {
         let site = try await OfflineMonitor()

@@ -92,6 +92,13 @@ struct SingleRetryTests {
         #expect(warning == RetryPlan.vanished && unseen == ["b"])
     }
 
+    @Test func turningOnAcksLateDoesNotBringBackALostTask() async throws {
+        let site = try await site(after: ["received", "started"])
+        try await site.monitor.history.markLost(["a"], with: "celery@one", now: start + 10)
+        site.monitor.catalog.take(["n [acks_late=True]"], from: "celery@two")
+        #expect(try await plan(site, ready: 0).refusal == nil)
+    }
+
     @Test func anUnconfirmedRetryThatHasRunIsNotSentAgain() async throws {
         let site = try await site(after: ["received", "started", "failed"])
         let claim = Repetition(newID: "b", who: "ann", time: start + 50, isConfirmed: false)

@@ -90,7 +90,8 @@ struct TasksRetry: Action {
         tasks = try BulkTasks(form, confirmedBy: "retry")
         includesRepeated = form.value("repeated") == "yes"
         choice = RetryQueue.Choice(form.value("queue"))
-        consent = TaskRetries.Consent(isLost: tasks.lost != nil, isStopped: form.value("stopped") == "yes")
+        let wasLost = tasks.lost != nil || tasks.query?.phase == .lost
+        consent = TaskRetries.Consent(wasLost: wasLost, isStopped: form.value("stopped") == "yes")
     }
 
     var subject: String { tasks.subject }
@@ -98,7 +99,7 @@ struct TasksRetry: Action {
 
     mutating func prepare(_ monitor: Monitor) async throws {
         try await tasks.find(in: monitor) { [includesRepeated] task, isRepeated in
-            guard task.isEnded else { return RetryPlan.unfinished }
+            guard task.isEnded || task.lost != nil else { return RetryPlan.unfinished }
             return isRepeated && !includesRepeated ? RetryPlan.repeated : nil
         }
     }
@@ -118,15 +119,24 @@ struct TasksRetry: Action {
             // The workers are asked about a part at a time.
             if index % BulkTasks.most == 0 { retries = TaskRetries(monitor, ids: tasks.part(from: index)) }
             do {
-                let outcome = try await retries.retry(id, as: identity, orElse: choice, consent: consent, isFirst: isFirst)
+                let outcome = try await retries.retry(
+                    id,
+                    as: identity,
+                    orElse: choice,
+                    consent: consent,
+                    isFirst: isFirst
+                )
                 if case .step = outcome { steps += 1 }
                 sent += 1
             } catch PageError.badRequest(let text), PageError.notFound(let text) {
                 skipped.add(text)
             }
         }
-        guard sent > 0 || skipped.count == 0 else { throw PageError.badRequest("No tasks were retried.\(skipped.text)") }
-        let through = steps > 0 ? ", \(Format.count(steps)) through \(steps == 1 ? "its process" : "their processes")" : ""
+        guard sent > 0 || skipped.count == 0 else {
+            throw PageError.badRequest("No tasks were retried.\(skipped.text)")
+        }
+        let through =
+            steps > 0 ? ", \(Format.count(steps)) through \(steps == 1 ? "its process" : "their processes")" : ""
         return "\(Format.number(sent, "task was", "tasks were")) retried\(through).\(skipped.text)"
     }
 }

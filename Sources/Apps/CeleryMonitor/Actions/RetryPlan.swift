@@ -25,15 +25,17 @@ enum RetryPlan: Sendable {
     static let revoked = "It was revoked, but its message may still be in the broker. \(forgotten)"
     static let revokedRetry = "An earlier retry was revoked, but its message may still be in the broker. \(forgotten)"
     private static let forgotten =
-        "Revocations expire, so a retry could run it twice. Retry it when a worker has discarded the message, or its "
-        + "queue is empty."
+        "Revocations expire, so a retry could run it twice. Retry it when a worker has discarded the message, or when "
+        + "it is due and its queue is empty. \(blindSpot)"
+    private static let blindSpot = "On RabbitMQ, the monitor needs management.url to see every queue."
     static let unconfirmed =
         "An earlier retry was not confirmed, and may be in the broker. Try again when its queue has been empty for some "
-        + "seconds."
+        + "seconds. \(blindSpot)"
     static let vanished =
         "An earlier retry is not in its queue, and no worker has reported it. It never arrived, was purged, or has run "
         + "while the monitor received no events."
-    static let died = "It died with its worker, and may have done part of its work."
+    static let died =
+        "It may have done part of its work. If its worker was cut off from the broker before it ended, it may have finished."
     static let lost =
         "No worker has reported its outcome. It may have run, or have been replaced by a task that is still queued. "
         + "With acks_late, the broker delivers it again."
@@ -64,6 +66,8 @@ struct TaskRetries: Sendable {
     struct Consent: Sendable {
         /// The task may have run.
         var isLost = false
+        /// It was selected from the lost tasks.
+        var wasLost = false
         /// Its worker has stopped.
         var isStopped = false
         /// The task was revoked, so it must not have succeeded.
@@ -174,7 +178,10 @@ struct TaskRetries: Sendable {
             if stored?.status == .retry || task.sent ?? 0 > (task.started ?? 0) + 1 {
                 return .refused(RetryPlan.sentAgain)
             }
-            if monitor.catalog.acksLate(repetition.name) == true { return .refused(redelivery(of: task)) }
+            // The app may have turned acks_late on since the task was lost.
+            if task.lost == nil, monitor.catalog.acksLate(repetition.name) == true {
+                return .refused(redelivery(of: task))
+            }
             let warning = [task.lost == nil ? RetryPlan.lost : RetryPlan.died, vanished].compactMap(\.self)
             return .copy(repetition, warning: warning.joined(separator: " "), unseen: unseen)
         } catch {
@@ -207,11 +214,13 @@ struct TaskRetries: Sendable {
         case .step(let process, let step):
             try await steps.retry(process, by: identity.name)
             return .step(step, process: process)
-        case .copy(_, let warning?, _) where !consent.isLost:
+        case .copy(_, let warning?, _) where !consent.isLost && !(consent.wasLost && warning == RetryPlan.died):
             throw PageError.badRequest("\(warning) To retry it anyway, confirm on its page (lost=yes in the API).")
         case .copy(var repetition, let warning, let unseen):
             if task.state == "SUCCESS" || stored?.status == .success, warning != RetryPlan.vanished {
-                if consent.isLost { throw PageError.badRequest("It is no longer lost: it has succeeded.") }
+                if consent.isLost || consent.wasLost {
+                    throw PageError.badRequest("It is no longer lost: it has succeeded.")
+                }
                 if consent.isRevoked, unseen.isEmpty {
                     throw PageError.badRequest("It is no longer revoked: it has succeeded.")
                 }
@@ -283,7 +292,7 @@ struct TaskRetries: Sendable {
             throw PageError.badRequest(reason)
         }
         guard isInDoubt else { return }
-        if task.state == "STARTED", await registeredNames().acksLate.contains(repetition.name) {
+        if task.state == "STARTED", task.lost == nil, await registeredNames().acksLate.contains(repetition.name) {
             throw PageError.badRequest(redelivery(of: task))
         }
         // It may have ended or started again while the workers were asked.

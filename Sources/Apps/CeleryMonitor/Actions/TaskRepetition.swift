@@ -74,7 +74,8 @@ struct TaskRepetition: Sendable {
     private static func refusal(_ reason: String) -> PageError {
         .badRequest(
             "Cannot retry the task: \(reason). Send it again from your application. To retry such tasks here in "
-                + "future, turn on result_extended (result_backend.extended) on the workers."
+                + "future, turn on result_extended (result_backend.extended) on the workers, and for lost tasks also "
+                + "task_track_started."
         )
     }
 

@@ -124,7 +124,7 @@ struct TaskDetailPage: Page {
             stored: stored,
             whereabouts: isStarted ? nil : await whereabouts(traces, monitor),
             stack: await StackSection.of(task, monitor),
-            canStop: canOperate && !task.isEnded,
+            canStop: canOperate && !task.isEnded && task.lost == nil,
             retry: retry,
             retryRefusal: task.isEnded || task.isOrphaned ? Self.refusal(plan) : nil,
             repetitions: try await repetitions(monitor, now),
@@ -261,7 +261,7 @@ struct TaskDetailPage: Page {
             return [Note(noteKind: "warning", noteText: "The task's process was killed for lack of memory.")]
         }
         if task.lost != nil {
-            let text = "It was running when \(task.worker ?? "its worker") died. Nothing will run it again."
+            let text = "It was running when \(task.worker ?? "its worker") was last heard. Nothing will run it again."
             return [Note(noteKind: "warning", noteText: text)]
         }
         let text = "Its outcome is unknown. It may have finished while the monitor was not listening, have raised "

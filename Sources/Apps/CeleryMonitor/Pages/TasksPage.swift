@@ -145,8 +145,8 @@ struct TasksPage: Page {
             partialNote: found.isPartial
                 ? "Only the newest \(Format.count(OpenTasks.most)) unfinished tasks are checked for ETAs, pauses and "
                     + "limits. Older ones count as queued or retrying. The Queues page has the broker's counts." : nil,
-            canRetry: query.phase.map { $0.isFinal } ?? true,
-            canRevoke: query.phase.map { !$0.isFinal } ?? true,
+            canRetry: query.phase.map { $0.isFinal || $0 == .lost } ?? true,
+            canRevoke: query.phase.map { !$0.isFinal && $0 != .lost } ?? true,
             searchNote: note,
             queueChoices: monitor.inspector.servedQueues,
             asksQueue: canOperate && page.tasks.contains { !$0.knowsQueue },

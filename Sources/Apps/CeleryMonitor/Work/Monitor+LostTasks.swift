@@ -37,14 +37,13 @@ extension Finding {
     init?(lost groups: [LostGroup]) {
         guard let first = groups.map(\.first).min() else { return nil }
         let count = groups.reduce(0) { $0 + $1.count }
-        let workers = Set(groups.flatMap(\.workers)).sorted()
+        let workers = Set(groups.flatMap(\.workers))
         let owner = count == 1 ? "its worker" : workers.count == 1 ? "their worker" : "their workers"
+        let names = groups[0].name + (groups.count > 1 ? " and the others" : "")
         self.init(
             severity: .warning,
             text: "\(Format.number(count, "task was", "tasks were")) lost with \(owner).",
-            advice: "Nothing will run \(FindingRules.list(groups.map(\.name))) again after the end of "
-                + "\(FindingRules.list(workers)). Retry or dismiss \(count == 1 ? "it" : "them") under Failures. "
-                + "With acks_late, the broker would deliver such tasks again.",
+            advice: "Retry or dismiss \(names) under Failures. Only tasks with acks_late run again by themselves.",
             link: FailuresPage.path,
             alert: AlertKey(rule: TaskLostRule.name, subject: ""),
             messages: count,

@@ -38,7 +38,11 @@ struct EventsCommand: AsyncParsableCommand {
         let redaction = configuration.redaction
         let secrets = TaskSecrets()
         for await received in celery.events() {
-            let event = redaction.map(secrets.removed(from: [received], by: redaction, maxText: 1 << 30)[0])
+            var event = received
+            if redaction.isEnabled {
+                event = secrets.removed(from: [event], by: redaction, maxText: 1 << 30)[0]
+                event = redaction.map(secrets.withholding(event))
+            }
             if json {
                 CeleryValue.map(event).printAsJSON()
             } else if let line = lines.text(event) {
