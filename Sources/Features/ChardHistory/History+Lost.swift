@@ -41,12 +41,17 @@ extension History {
         }
     }
 
-    /// Skips those that have ended or moved to another worker since they were read.
+    /// Skips those that have ended or moved to another worker since they were read. One that was retried is no problem.
     package func markLost(_ ids: [String], with worker: String, now: Double) async throws {
         guard !ids.isEmpty else { return }
         _ = try await write("marking lost tasks") { db in
             let statement = try db.cachedStatement(
-                sql: "UPDATE tasks SET orphaned = 1, lost = :now, dismissed = 0 WHERE id = :id AND \(Self.runsOnWorker)"
+                sql: """
+                    UPDATE tasks SET orphaned = 1, lost = :now, dismissed = EXISTS (
+                      SELECT 1 FROM moments
+                      WHERE task = tasks.number AND type = '\(Self.confirmedType)' AND text <> tasks.id
+                    ) WHERE id = :id AND \(Self.runsOnWorker)
+                    """
             )
             for id in ids { try statement.execute(arguments: ["id": id, "worker": worker, "now": now]) }
         }

@@ -1,9 +1,10 @@
 import ChardMonitorModel
+import Foundation
 import GRDB
 
 /// Retries are stored among the moments of the retried task.
 extension History {
-    private static let confirmedType = "sent-again"
+    static let confirmedType = "sent-again"
     private static let unconfirmedType = "sending-again"
     private static let types = "('\(confirmedType)', '\(unconfirmedType)')"
 
@@ -27,7 +28,7 @@ extension History {
                 arguments: [id]
             )
             guard last == earlier.last?.time else { return false }
-            try Self.delete(repetition, of: id, db)
+            if let repeated = earlier.last, repeated.newID == repetition.newID { try Self.delete(repeated, of: id, db) }
             try Self.insert(repetition, of: id, db)
             return true
         } ?? false
@@ -41,14 +42,17 @@ extension History {
             try Self.delete(repetition, of: id, db)
             guard let newID else { return }
             try Self.dismissLost(id, db)
-            try Self.insert(Repetition(newID: newID, who: repetition.who, time: repetition.time), of: id, db)
+            var confirmed = repetition
+            confirmed.newID = newID
+            confirmed.isConfirmed = true
+            try Self.insert(confirmed, of: id, db)
         }
     }
 
     private static let ofTask = "task = (SELECT number FROM tasks WHERE id = ?) AND type IN \(types)"
 
     private static func delete(_ repetition: Repetition, of id: String, _ db: Database) throws {
-        try db.execute(sql: "DELETE FROM moments WHERE \(ofTask) AND text = ?", arguments: [id, repetition.newID])
+        try db.execute(sql: "DELETE FROM moments WHERE \(ofTask) AND time = ?", arguments: [id, repetition.time])
     }
 
     private static func insert(_ repetition: Repetition, of id: String, _ db: Database) throws {
@@ -59,7 +63,7 @@ extension History {
                 SELECT number, (SELECT coalesce(max(number), 0) + 1 FROM moments WHERE task = tasks.number), ?, ?, ?, ?
                 FROM tasks WHERE id = ?
                 """
-        ).execute(arguments: [type, repetition.time, repetition.who, repetition.newID, id])
+        ).execute(arguments: [type, repetition.time, repetition.who, repetition.storedText, id])
     }
 
     /// By the ID of the retried task, the newest last.
@@ -80,11 +84,29 @@ extension History {
                 )
                 for row in rows {
                     let isConfirmed = row[4] == Self.confirmedType
-                    let repetition = Repetition(newID: row[1], who: row[2], time: row[3], isConfirmed: isConfirmed)
+                    let repetition = Repetition(stored: row[1], who: row[2], time: row[3], isConfirmed: isConfirmed)
                     found[row[0], default: []].append(repetition)
                 }
             }
             return found
         }
+    }
+}
+
+/// A moment's text is `ID` or `ID to QUEUE`. Only a UUID gets a queue, because another ID could contain the separator.
+extension Repetition {
+    private static let separator = " to "
+
+    fileprivate var storedText: String {
+        guard let queue, UUID(uuidString: newID) != nil else { return newID }
+        return newID + Self.separator + queue
+    }
+
+    fileprivate init(stored text: String, who: String, time: Double, isConfirmed: Bool) {
+        self.init(newID: text, who: who, time: time, isConfirmed: isConfirmed)
+        let parts = text.split(separator: Self.separator, maxSplits: 1).map(String.init)
+        guard parts.count == 2, UUID(uuidString: parts[0]) != nil else { return }
+        newID = parts[0]
+        queue = parts[1]
     }
 }

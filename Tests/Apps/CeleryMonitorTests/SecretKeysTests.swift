@@ -27,6 +27,12 @@ struct SecretKeysTests {
         #expect(Redaction([]).key("api_key=x") == "api_key=x")
     }
 
+    @Test func aStepsNameIsNoSecret() {
+        let reason = "step reset_password: step refresh_token: OSError: the server is down"
+        #expect(redaction.reason(reason) == reason)
+        #expect(redaction.reason("step login: denied for password=Quince41") == "step login: denied for password=***")
+    }
+
     @Test func aTaskNameIsNoSecret() {
         let stats: CeleryValue = ["total": ["accounts.reset_password": 5]]
         #expect(redaction.reply(stats, to: "stats") == stats)

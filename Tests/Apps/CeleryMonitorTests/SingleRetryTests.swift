@@ -78,18 +78,27 @@ struct SingleRetryTests {
         }
     }
 
-    /// A killed monitor leaves an unconfirmed claim. Earlier releases left one that looks confirmed.
+    /// A killed monitor leaves an unconfirmed claim, and a purge a confirmed one.
     @Test(arguments: [true, false])
     func aRetryThatNeverArrivedCanBeRepeated(isConfirmed: Bool) async throws {
         let site = try await site(after: ["received", "started", "failed"])
-        let claim = Repetition(newID: "b", who: "ann", time: start + 50, isConfirmed: isConfirmed)
+        let claim = Repetition(newID: TaskID.make(), who: "ann", time: start + 50, isConfirmed: isConfirmed, queue: "q")
         #expect(try await site.monitor.history.claim(claim, of: "a", after: []))
         #expect(try await plan(site, ready: 1).refusal == (isConfirmed ? RetryPlan.underWay : RetryPlan.unconfirmed))
         guard case .copy(_, let warning, let unseen) = try await plan(site, ready: 0) else {
             Issue.record("it cannot be retried")
             return
         }
-        #expect(warning == RetryPlan.vanished && unseen == ["b"])
+        #expect(warning == RetryPlan.vanished && unseen == [claim.newID])
+    }
+
+    /// Without a recorded queue, it may be in any.
+    @Test(arguments: ["other", nil]) func aRetryIsSoughtWhereItWasSent(queue: String?) async throws {
+        let site = try await site(after: ["received", "started", "failed"])
+        let retry = Repetition(newID: TaskID.make(), who: "ann", time: start + 50, queue: queue)
+        try await site.monitor.history.add([("a", retry)])
+        #expect(try await site.monitor.history.repetitions(of: ["a"]) == ["a": [retry]])
+        #expect(try await plan(site, ready: 0).refusal == RetryPlan.underWay)
     }
 
     @Test func turningOnAcksLateDoesNotBringBackALostTask() async throws {

@@ -64,6 +64,14 @@ def house(place, database, services, tmp_path_factory):
             "process": process, "version": "1.0.0", "on_failure": "wait", "steps": {"charge": step},
             "input": {"order": "string", "password": "string"}}))
         house.chard("process", "publish", folder / "process.yaml")
+    # The first step returns the secret that the second one fails with.
+    login = {"task": "pay.charge", "queue": QUEUE, "kwargs": {"order": "login", "token": "{{input.word}}"}}
+    pay = {**login, "kwargs": {"order": "{{input.order}}", "api_key": "{{login.result.token}}"}}
+    (folder / "process.yaml").write_text(yaml.safe_dump({
+        "process": "login", "version": "1.0.0", "on_failure": "wait",
+        "steps": {"login": login, "pay": {**pay, "after": ["login"]}},
+        "input": {"order": "string", "word": "string"}}))
+    house.chard("process", "publish", folder / "process.yaml")
     yield house
     driver.stop()
     house.close()
@@ -224,6 +232,9 @@ def test_nothing_shows_a_secret(house):
     house.seen(ended[0], "SUCCESS")
     failed(house, ended[1])
     processes = [start(house, "pay", "fine", "completed"), start(house, "pay", "leak", "stuck")]
+    body = {"name": "login", "input": {"order": "leak", "word": f"{SECRET}4"}}
+    processes.append(house.monitor.post("/api/v1/processes", data=body).json["id"])
+    reach(house, processes[-1], "stuck")
     said = house.monitor.act("tasks-pause", where=f"card_token={SECRET}", reason=f"password={SECRET} has leaked")
     house.chard("pause", "--where", f"api_key={SECRET}2")
     house.monitor.act("schedule-set", entry="nightly", definition=json.dumps(

@@ -378,8 +378,8 @@ struct TaskRetries: Sendable {
             let stored = record?.isEnded == true ? nil : try? await monitor.storedResult(id)
             next = try? await monitor.history.repetitions(of: [id])[id]?.last
             var message = record ?? TaskRecord(id: id, timestamp: repetition.time)
-            if !message.knowsQueue, parent.knowsQueue {
-                message.queue = parent.queue
+            if !message.knowsQueue, let queue = repetition.queue {
+                message.queue = queue
                 message.isQueueTold = true
             }
             var current = await stage(id, message, stored)

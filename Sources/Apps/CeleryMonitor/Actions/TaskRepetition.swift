@@ -91,11 +91,15 @@ struct TaskRepetition: Sendable {
     ///
     /// - Parameter earlier: The retries that were known when this one was decided.
     func send(_ monitor: Monitor, as identity: Identity, after earlier: [Repetition]) async throws -> String {
+        // During an outage, a failed send could not be told from an unconfirmed one.
+        if case let picture = monitor.broker.picture, !picture.isCurrent, let problem = picture.problem {
+            throw PageError.unavailable("Cannot retry the task. \(problem)")
+        }
         // An unconfirmed retry is sent again under its ID, so that Chard drops one copy if the first still arrives.
         let unconfirmed = earlier.last.flatMap { $0.isConfirmed ? nil : $0.newID }
         let newID = unconfirmed ?? TaskID.make()
         let options = try await sendOptions(monitor, id: newID, isRepeat: unconfirmed != nil)
-        let claim = Repetition(newID: newID, who: identity.name, time: Format.now, isConfirmed: false)
+        let claim = Repetition(newID: newID, who: identity.name, time: Format.now, isConfirmed: false, queue: queue)
         guard try await monitor.history.claim(claim, of: id, after: earlier) else {
             throw PageError.badRequest(RetryPlan.underWay)
         }

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ProcessEngine
 
-/// Reads durable processes for display. The secrets of a process's input are also removed from its results and errors.
+/// Reads durable processes for display. A secret in its input, a result or a signal is also removed from its other values.
 package struct RedactedProcesses: Sendable {
     private let engine: ProcessEngine
     private let redaction: Redaction
@@ -15,20 +15,20 @@ package struct RedactedProcesses: Sendable {
     /// Its state is built from the redacted events, so no part of it can be missed.
     package func process(_ id: String) async throws -> ProcessDetails? {
         try await engine.process(id) { summary, changes in
-            let given = changes.flatMap(\.events).filter { [.started, .corrected, .signalled].contains($0.kind) }
-            let redaction = redaction.hidingSecrets(args: .array(given.compactMap(\.value)), kwargs: .null)
-            summary.reason = redaction.text(summary.reason)
+            let values = changes.flatMap(\.events).compactMap(\.value)
+            let redaction = redaction.hidingSecrets(args: .array(values), kwargs: .null)
+            summary.reason = summary.reason.map(redaction.reason)
             for index in changes.indices { changes[index].events = changes[index].events.redacted(redaction) }
         }
     }
 
     package func summaries(_ summaries: [ProcessSummary]) async throws -> [ProcessSummary] {
         guard redaction.isEnabled else { return summaries }
-        let inputs = try await engine.inputs(of: summaries.filter { $0.reason != nil }.map(\.id))
+        let values = try await engine.earlyValues(of: summaries.filter { $0.reason != nil }.map(\.id))
         return summaries.map { summary in
             var shown = summary
-            let redaction = redaction.hidingSecrets(args: .null, kwargs: .map(inputs[summary.id] ?? [:]))
-            shown.reason = redaction.text(summary.reason)
+            let redaction = redaction.hidingSecrets(args: .array(values[summary.id] ?? []), kwargs: .null)
+            shown.reason = summary.reason.map(redaction.reason)
             return shown
         }
     }
@@ -50,7 +50,22 @@ extension ProcessEvent: Redactable {
     package func redacted(_ redaction: Redaction) -> ProcessEvent {
         var shown = self
         shown.value = value.map(redaction.value)
-        shown.text = redaction.text(text)
+        // The text of these is a name, or a marker from which the state is built.
+        let isName = [.started, .skipped, .retired, .released, .signalled, .received, .migrated].contains(kind)
+        if !isName { shown.text = text.map(redaction.reason) }
         return shown
+    }
+}
+
+extension Redaction {
+    /// An error of a process. In `step refresh_token: timed out`, the step's name is not that of a secret.
+    func reason(_ reason: String) -> String {
+        var shown = ""
+        var start = reason.startIndex
+        for step in reason.ranges(of: #/(?:^|\s)step [\w.-]+: /#) {
+            shown += text(String(reason[start..<step.lowerBound])) + reason[step]
+            start = step.upperBound
+        }
+        return shown + text(String(reason[start...]))
     }
 }

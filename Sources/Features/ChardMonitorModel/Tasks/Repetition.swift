@@ -6,11 +6,14 @@ package struct Repetition: Sendable, Hashable {
     package var time: Double
     /// False until the broker has confirmed its message, or a worker has reported it.
     package var isConfirmed: Bool
+    /// Where it was sent. Nil for a requeued dead letter, and in records of earlier releases.
+    package var queue: String?
 
-    package init(newID: String, who: String, time: Double, isConfirmed: Bool = true) {
+    package init(newID: String, who: String, time: Double, isConfirmed: Bool = true, queue: String? = nil) {
         self.newID = newID
         self.who = who
         self.time = time
         self.isConfirmed = isConfirmed
+        self.queue = queue
     }
 }
