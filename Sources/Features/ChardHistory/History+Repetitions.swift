@@ -52,7 +52,7 @@ extension History {
     private static let ofTask = "task = (SELECT number FROM tasks WHERE id = ?) AND type IN \(types)"
 
     private static func delete(_ repetition: Repetition, of id: String, _ db: Database) throws {
-        try db.execute(sql: "DELETE FROM moments WHERE \(ofTask) AND time = ?", arguments: [id, repetition.time])
+        try db.execute(sql: "DELETE FROM moments WHERE \(ofTask) AND text = ?", arguments: [id, repetition.storedText])
     }
 
     private static func insert(_ repetition: Repetition, of id: String, _ db: Database) throws {

@@ -131,7 +131,9 @@ def test_ignored_task_ends_in_silence(worker, queue, make_app, monitor):
     watch, app = monitor(), make_app(queue)
     ignored = app.send_task("examples.ignore")
     told(watch, app.send_task("examples.add", (1, 2)), "task-received", "task-started", "task-succeeded")
-    assert eventually(lambda: watch.types(ignored.id)[1:], WAIT) == ["task-started"]
+    types = eventually(lambda: watch.types(ignored.id)[1:], WAIT)
+    # Celery's tools read only the group `task`. Chard's monitor also gets `run-ended`.
+    assert [one for one in types if one.startswith("task-")] == ["task-started"]
 
 
 @pytest.mark.chard

@@ -62,7 +62,7 @@ extension Redaction {
     func reason(_ reason: String) -> String {
         var shown = ""
         var start = reason.startIndex
-        for step in reason.ranges(of: #/(?:^|\s)step [\w.-]+: /#) {
+        for step in reason.ranges(of: #/\bstep [\w.-]+: /#) {
             shown += text(String(reason[start..<step.lowerBound])) + reason[step]
             start = step.upperBound
         }

@@ -12,11 +12,13 @@ struct BeatEntryArgument: ParsableArguments {
     /// Fails if the request cannot take effect.
     ///
     /// - Parameter action: The name for the audit log; nil if nothing changes.
+    /// - Parameter confirmation: Left out if Celery's beat may be sending the task.
     @discardableResult
     func perform(
         _ request: ScheduleOwnership.Request,
         _ action: String? = nil,
         details: String = "",
+        confirmation: String? = nil,
         _ work: (BeatControl) async throws -> Void
     ) async throws -> ScheduleOwner {
         let celery = Celery(configuration: try settings.load().quiet)
@@ -29,6 +31,7 @@ struct BeatEntryArgument: ParsableArguments {
         } else {
             try await work(control)
         }
+        if let confirmation, owner.takesChanges { Confirmation.show(confirmation) }
         if request == .change, let caveat = owner.caveat { StandardError.write("note: \(caveat)") }
         return owner
     }
@@ -52,10 +55,10 @@ struct BeatPauseCommand: AsyncParsableCommand {
     func run() async throws {
         let until = time.map { Timestamp.fromNow($0.duration) }
         let length = time.map { "for \($0.duration.settingText)" } ?? "until you run `chard beat resume`"
-        let owner = try await entry.perform(.change, "pause", details: reason) {
+        let confirmation = "Paused the periodic task \(entry.name) \(length)."
+        try await entry.perform(.change, "pause", details: reason, confirmation: confirmation) {
             try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
         }
-        if owner.takesChanges { Confirmation.show("Paused the periodic task \(entry.name) \(length).") }
     }
 }
 
