@@ -63,7 +63,8 @@ def test_killed_tasks_are_a_problem_until_they_are_retried(proj, kind):
 
     form = parse(overview.get("/failures").text).select("#retry-lost form")[0]
     fields = {"scope": "lost", "queue": "celery", "until": form.select("[name=until]")[0]["value"]}
-    assert "did not reply" in overview.act("tasks-retry", "/failures", 400, **fields)["error"]
+    for selection in (fields, {"id": sorted(lost)}):
+        assert "did not reply" in overview.act("tasks-retry", "/failures", 400, **selection)["error"]
     assert overview.act("tasks-retry", "/failures", stopped="yes", **fields)["message"] == "2 tasks were retried."
     assert sorted(proj.noted("ended", 3)) == [[0], [1], [2]]
     eventually(lambda: "were lost" not in overview.text(".verdict"), what="the end of the problem")

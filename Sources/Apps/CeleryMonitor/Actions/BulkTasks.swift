@@ -91,7 +91,11 @@ struct TasksRetry: Action {
         includesRepeated = form.value("repeated") == "yes"
         choice = RetryQueue.Choice(form.value("queue"))
         let wasLost = tasks.lost != nil || tasks.query?.phase == .lost
-        consent = TaskRetries.Consent(wasLost: wasLost, isStopped: form.value("stopped") == "yes")
+        consent = TaskRetries.Consent(
+            isChosen: wasLost || tasks.query == nil,
+            wasLost: wasLost,
+            isStopped: form.value("stopped") == "yes"
+        )
     }
 
     var subject: String { tasks.subject }

@@ -66,7 +66,9 @@ struct TaskRetries: Sendable {
     struct Consent: Sendable {
         /// The task may have run.
         var isLost = false
-        /// It was selected from the lost tasks.
+        /// The operator has marked it, or has asked for the lost tasks. It may then be one of those.
+        var isChosen = false
+        /// It was selected from the lost tasks, so it must not have succeeded.
         var wasLost = false
         /// Its worker has stopped.
         var isStopped = false
@@ -214,7 +216,7 @@ struct TaskRetries: Sendable {
         case .step(let process, let step):
             try await steps.retry(process, by: identity.name)
             return .step(step, process: process)
-        case .copy(_, let warning?, _) where !consent.isLost && !(consent.wasLost && warning == RetryPlan.died):
+        case .copy(_, let warning?, _) where !consent.isLost && !(consent.isChosen && warning == RetryPlan.died):
             throw PageError.badRequest("\(warning) To retry it anyway, confirm on its page (lost=yes in the API).")
         case .copy(var repetition, let warning, let unseen):
             if task.state == "SUCCESS" || stored?.status == .success, warning != RetryPlan.vanished {
