@@ -42,8 +42,7 @@ package enum Machine {
             size["memory_available"] = .int(memory.available)
         }
         // Containers on one machine have different host names, but share its kernel.
-        let boot = try? String(contentsOfFile: "/proc/sys/kernel/random/boot_id", encoding: .utf8)
-        size["id"] = boot.map { .string($0.trimmingCharacters(in: .whitespacesAndNewlines)) }
+        size["id"] = KernelFile.text("/proc/sys/kernel/random/boot_id").map { .string(String($0.prefix(36))) }
         size["memory_limited"] = .bool(ControlGroup.own.memoryLimit != nil)
         if let cpuSeconds = ControlGroup.own.cpuSeconds { size["cpu_seconds"] = .double(cpuSeconds) }
         return size
