@@ -53,7 +53,8 @@ struct SecretKeysTests {
     @Test(arguments: [true, false], [true, false])
     func aCopiedErrorHasNoSecret(isChord: Bool, isRemembered: Bool) async throws {
         let site = try await OfflineMonitor()
-        let (monitor, time) = (site.monitor, Format.now - 60)
+        let monitor = site.monitor
+        let time = Format.now - 60
         let events = [
             Fixture.event(
                 "received",

@@ -8,7 +8,8 @@ struct ScheduleOwnershipTests {
     @Test func anAppsTasksAreChardsOnlyOnceItsBeatHasLed() {
         var app = app
         #expect([app.owner(), app.owner(of: "ofApp"), app.owner(of: "ofFile")] == [.unknown, .unknown, .notStarted])
-        (app.hasLed, app.isLeading) = (true, true)
+        app.hasLed = true
+        app.isLeading = true
         #expect(app.owner(of: "ofApp") == .chard)
         app.isLeading = nil
         #expect(app.owner(of: "ofApp") == .chard)
@@ -23,7 +24,8 @@ struct ScheduleOwnershipTests {
 
     @Test func aSuccessorCountsUnlessChardsBeatLeads() {
         var app = app
-        (app.hasLed, app.successorReason) = (true, "-S")
+        app.hasLed = true
+        app.successorReason = "-S"
         #expect(app.owner(of: "ofApp") == .celery(reason: "-S"))
         app.isLeading = true
         #expect(app.owner(of: "ofApp") == .chard)
@@ -31,7 +33,9 @@ struct ScheduleOwnershipTests {
 
     @Test func aBeatWithoutTheAppOwnsOnlyItsOwnEntries() {
         var app = app
-        (app.hasLed, app.isLeading, app.appReason) = (true, true, "RedBeat")
+        app.hasLed = true
+        app.isLeading = true
+        app.appReason = "RedBeat"
         #expect([app.owner(of: "ofApp"), app.owner(of: "ofFile")] == [.celery(reason: "RedBeat"), .chard])
         #expect(app.ownerOfUnlisted.blindSpot != nil)
     }

@@ -56,7 +56,7 @@ struct RegisteredNames: Sendable {
         let lines = replies.values.flatMap { Inspector.list($0) ?? [] }.compactMap(\.stringValue)
         for line in lines.compactMap(RegisteredLine.init) {
             names.insert(line.name)
-            if line.options["acks_late"] == "True" { acksLate.insert(line.name) }
+            if line.acksLate == true { acksLate.insert(line.name) }
         }
     }
 }

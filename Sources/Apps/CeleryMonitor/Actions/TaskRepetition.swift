@@ -92,7 +92,8 @@ struct TaskRepetition: Sendable {
     /// - Parameter earlier: The retries that were known when this one was decided.
     func send(_ monitor: Monitor, as identity: Identity, after earlier: [Repetition]) async throws -> String {
         // During an outage, a failed send could not be told from an unconfirmed one.
-        if case let picture = monitor.broker.picture, !picture.isCurrent, let problem = picture.problem {
+        let picture = monitor.broker.picture
+        if !picture.isCurrent, let problem = picture.problem {
             throw PageError.unavailable("Cannot retry the task. \(problem)")
         }
         // An unconfirmed retry is sent again under its ID, so that Chard drops one copy if the first still arrives.

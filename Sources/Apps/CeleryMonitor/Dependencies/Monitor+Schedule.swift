@@ -10,7 +10,7 @@ extension Monitor {
 
     func withEvidence(_ listing: BeatListing) async throws -> (listing: BeatListing, evidence: BeatEvidence) {
         // Paused entries count too, because only another beat would send them.
-        let entries = listing.rows.map(\.entry).filter(\.isEnabled).prefix(500).map(\.self)
+        let entries = listing.rows.filter(\.entry.isEnabled).prefix(500).map(\.entry)
         let arrivals = try await history.arrivals(of: Set(entries.map(\.task)))
         let evidence = BeatEvidence(entries, arrivals: arrivals, now: now)
         guard !evidence.foreign.isEmpty else { return (listing, evidence) }

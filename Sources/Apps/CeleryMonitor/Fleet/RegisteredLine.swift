@@ -5,6 +5,9 @@ struct RegisteredLine {
     /// `Declined` of `throws=(<class 'shop.Declined'>,)`.
     let classes: [String]
 
+    /// Nil if the worker has not reported it.
+    var acksLate: Bool? { options["acks_late"].map { $0 == "True" } }
+
     init?(_ text: String) {
         let parts = text.split(separator: " [", maxSplits: 1)
         guard let name = parts.first else { return nil }

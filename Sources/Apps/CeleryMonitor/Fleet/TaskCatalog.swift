@@ -167,7 +167,7 @@ final class TaskCatalog: Sendable {
             where line.name.utf8.count <= 255 {
                 tasks.updateValue(nil, forKey: line.name)
                 expected[line.name] = line.classes
-                acksLate[line.name] = line.options["acks_late"].map { $0 == "True" }
+                acksLate[line.name] = line.acksLate
             }
         }
         return tasks

@@ -88,7 +88,8 @@ struct SchedulePage: Page {
     }
 
     private static func facts(_ row: BeatListing.Row, _ monitor: Monitor) -> FactGroup {
-        let (entry, isChards) = (row.entry, row.owner.takesChanges)
+        let entry = row.entry
+        let isChards = row.owner.takesChanges
         return FactGroup(
             "Details",
             [

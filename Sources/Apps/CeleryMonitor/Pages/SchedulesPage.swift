@@ -85,7 +85,8 @@ struct SchedulesPage: Page {
             }
             rows.append(shown)
         }
-        let (owner, unlisted) = (listing.ownership.owner(), listing.ownership.ownerOfUnlisted)
+        let owner = listing.ownership.owner()
+        let unlisted = listing.ownership.ownerOfUnlisted
         let (leaderText, leaderKind) = Self.beat(owner, leader: listing.leader)
         return Model(
             rows: rows,
@@ -161,7 +162,11 @@ extension SchedulesPage.Row {
         if row.owner.takesChanges, !row.entry.isEnabled { return }
         if let time = evidence.seen[entryName] { last = Format.time(time) }
         noRunText = "not seen"
-        if isOverdue || !row.owner.takesChanges { (next, nextText, isOverdue) = (nil, "unknown", false) }
+        if isOverdue || !row.owner.takesChanges {
+            next = nil
+            nextText = "unknown"
+            isOverdue = false
+        }
         if !row.owner.takesChanges { catchUp = "unknown" }
         guard !isPaused else { return }
         (stateText, stateKind) = evidence.foreign[entryName] == nil ? ("unknown", "off") : ("on time", "good")

@@ -25,7 +25,8 @@ struct BeatEntryArgument: ParsableArguments {
         defer { celery.close() }
         let ownership = try await celery.scheduleOwnership()
         try ownership.check(request, for: name)
-        let (control, owner) = (try BeatControl(celery), ownership.owner(of: name))
+        let control = try BeatControl(celery)
+        let owner = ownership.owner(of: name)
         if let action {
             try await celery.audited("schedule-\(action)", name, details: details) { try await work(control) }
         } else {

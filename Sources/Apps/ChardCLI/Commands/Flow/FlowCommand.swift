@@ -38,7 +38,8 @@ struct FlowList: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try celery.redactedFlow()
-        let (pauses, lines) = (try await flow.pauses(), try await flow.lines())
+        let pauses = try await flow.pauses()
+        let lines = try await flow.lines()
         let rules = try await FlowControl(celery).rules()
         let broker = try await celery.configuration.connectToBroker(name: "chard flow")
         var turns = TextTable("task", "key", "running", "waiting", "queue")

@@ -63,6 +63,7 @@ struct PauseCommand: AsyncParsableCommand {
             who: Celery.user
         )
         let (flow, details) = (try FlowControl(celery), until.map { "until \($0.iso); \(reason)" } ?? reason)
+        let shown = pause.redacted(celery.configuration.redaction)
         if pause.isOfWholeQueue {
             try await celery.audited("queue-pause", queue ?? "", details: details) {
                 let (_, silent) = try await QueuePauser(celery).pause(pause)
@@ -70,18 +71,13 @@ struct PauseCommand: AsyncParsableCommand {
                 if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
             }
         } else {
-            try await celery.audited(
-                "tasks-pause",
-                pause.redacted(celery.configuration.redaction).subject,
-                details: details
-            ) {
+            try await celery.audited("tasks-pause", shown.subject, details: details) {
                 try await flow.pause(pause)
                 print(pause.id)
             }
         }
-        let words = pause.redacted(celery.configuration.redaction).words
         let length = time.map { " for \($0.duration.settingText)" } ?? ""
-        Confirmation.show("Paused \(words)\(length). To resume, run `chard resume \(pause.id)`.")
+        Confirmation.show("Paused \(shown.words)\(length). To resume, run `chard resume \(pause.id)`.")
         if let queue { await NameHints(celery: celery).check(queue: queue) }
         if let task { await NameHints(celery: celery).check(task: task) }
     }
