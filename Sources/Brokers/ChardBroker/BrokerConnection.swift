@@ -59,6 +59,9 @@ package protocol ConsumerConnection: AnyObject {
     /// Within `body`, changes of consumers that have run before may not wait for the broker. A slow broker then does not
     /// cost the connection, and a refusal closes the channel later.
     func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError)
+    /// Calls `done` when other connections no longer count the consumers that were cancelled outside `withoutWaiting`, or
+    /// when the connection is lost. An interruption postpones it.
+    func afterCancellations(_ done: @escaping @Sendable () -> Void)
 
     /// Takes effect with the next flush.
     ///
@@ -76,6 +79,7 @@ package protocol ConsumerConnection: AnyObject {
 extension ConsumerConnection {
     package func setSharedPrefetch(isClosed: Bool) {}
     package func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError) { try body() }
+    package func afterCancellations(_ done: @escaping @Sendable () -> Void) { done() }
 }
 
 /// The connection of a broker with `leases`, where a lost acknowledgement would repeat tasks long after they have run.

@@ -113,6 +113,7 @@ final class WorkerShutdown: Sendable {
     /// Returns them now, because the worker may be killed before its tasks end. Then once more, for the messages that the
     /// closed connection has requeued.
     private func returnWaitingTasks() async {
+        await core.broker.waitForCancellations()
         await core.flow.waitingTasks.run()
         guard await changes.wait(until: { isDisconnected.load(ordering: .acquiring) }) else { return }
         await core.flow.waitingTasks.run()

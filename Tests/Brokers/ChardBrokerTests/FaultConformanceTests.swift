@@ -2,6 +2,7 @@ import ChardBroker
 import ChardClient
 import ChardTestWaiting
 import OrderedCollections
+import Synchronization
 import Testing
 
 /// What every broker must do when a session is interrupted, or a reply is late or lost.
@@ -52,6 +53,32 @@ struct FaultConformanceTests {
             session.stop()
             try await broker.waitUntilReady(resumes ? 1 : 2)
             #expect(try await broker.contents() == (resumes ? ["b"] : ["a", "b"]))
+        }
+    }
+
+    /// RabbitMQ's cancellation itself waits for the broker.
+    @Test(.enabled(if: BrokerUnderTest.redisURL != nil), arguments: [false, true])
+    func aSlowCancellationIsReportedWhenOthersSeeIt(isCut: Bool) async throws {
+        try await BrokerUnderTest.redis.useLink { broker, faulty, link in
+            try await broker.fill()
+            let session = TestSession(faulty.broker)
+            try await session.consume(broker.queue)
+            let (reports, report) = AsyncStream<Void>.makeStream()
+            let isReported = Atomic(false)
+            try await session.run { (connection) throws(BrokerError) in
+                link.hold(.requests)
+                try connection.cancelConsumer("test", channel: Self.channel)
+                connection.afterCancellations {
+                    isReported.store(true, ordering: .relaxed)
+                    report.finish()
+                }
+            }
+            #expect(try await broker.client.status(of: broker.queue.name)?.consumers == 1)
+            let isEarly = isReported.load(ordering: .relaxed)
+            #expect(!isEarly)
+            if isCut { link.cut() } else { link.hold(nil) }
+            for await _ in reports {}
+            #expect(try await broker.client.status(of: broker.queue.name)?.consumers == 0)
         }
     }
 

@@ -1,5 +1,7 @@
 """Which task starts next, and what operations do to waiting tasks. The simulation has the timing rules."""
 
+import os
+import signal
 import sys
 import time
 
@@ -111,6 +113,30 @@ def test_celery_finishes_what_the_last_worker_had_parked(proj, backend, end):
     eventually(lambda: proj.bare.ready("celery") == 19, what="the parked tasks in their queue")
     proj.start("-P", "solo", command=[sys.executable, "-m", "celery", "-A", "proj", "worker"])
     assert sorted(labels(proj, 21)[2:]) == list(range(1, 20))
+
+
+@pytest.mark.parametrize("end", ["cancel_consumer", "shutdown"])
+def test_a_worker_on_a_slow_link_does_not_take_itself_for_another_worker(proj, proxy, end):
+    link = proxy(proj.broker)
+    direct, proj.broker = proj.broker, link.url
+    proj.write(TASKS)
+    proj.client.conf.broker_url = direct
+    worker = proj.start("-c", "2", "-Q", "celery,busy", RATE="1/h", PARKS="1")
+    proj.send("held")
+    proj.noted("held")
+    send_all(proj, "limited", 20)
+    eventually(lambda: " 19 " in proj.run("flow").stdout, what="19 parked tasks")
+    # The cancellation then waits for the reply to a fetch.
+    link.change(latency=0.1)
+    send_all(proj, "quick", 100, queue="busy")
+    proj.noted("ran", 5)
+    if end == "shutdown":
+        os.kill(worker.pid, signal.SIGTERM)
+    else:
+        proj.client.control.cancel_consumer("celery")
+    eventually(lambda: proj.bare.ready("celery") == 19, what="the parked tasks in their queue")
+    link.change(latency=0)
+    proj.open()
 
 
 def test_tasks_with_the_booked_times_of_an_earlier_release_run_once(proj):

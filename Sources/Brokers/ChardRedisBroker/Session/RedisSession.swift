@@ -1,5 +1,6 @@
 import ChardIO
 import ChardRedis
+import DequeModule
 import Logging
 
 /// Keeps a ``RedisSessionConnection`` alive.
@@ -64,6 +65,8 @@ final class RedisSession: BrokerSession {
     private func abandon(_ connection: RedisSessionConnection) {
         if connection.hasLease { connector.abandoned.append(connection.releaseCall) }
         connection.keeper = nil
+        for case .waiter(let done) in connection.round { done() }
+        for done in connection.waiters { done() }
         current = nil
     }
 

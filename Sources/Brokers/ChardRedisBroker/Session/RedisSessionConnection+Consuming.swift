@@ -83,6 +83,12 @@ extension RedisSessionConnection {
         }
     }
 
+    /// A cancellation is sent with the next round, behind the messages that are requeued meanwhile.
+    func afterCancellations(_ done: @escaping @Sendable () -> Void) {
+        waiters.append(done)
+        wake()
+    }
+
     func makeConsumer(_ queue: String, _ tag: String, _ channel: RedisChannel) -> RedisConsumer {
         RedisConsumer(queue, tag: tag, channel: channel, keys: broker.keys)
     }

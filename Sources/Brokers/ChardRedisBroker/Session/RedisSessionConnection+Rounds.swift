@@ -32,6 +32,7 @@ extension RedisSessionConnection {
     enum Step {
         case settle(Answers, [Fetch])
         case operation(ScriptCall)
+        case waiter(@Sendable () -> Void)
         /// The number of their lists that exist.
         case look([RedisConsumer])
         case renewal
@@ -60,6 +61,7 @@ extension RedisSessionConnection {
             appendSettlement(fetching: fetching && !isStocked && operations.isEmpty, to: link)
             for call in operations { append(call, .operation(call), to: link) }
             if !operations.isEmpty { operations = [] }
+            while let done = waiters.popLast() { append(RedisCommand("PING"), .waiter(done), to: link) }
         }
         if fetching {
             appendTracking(to: link)
@@ -229,6 +231,7 @@ extension RedisSessionConnection {
                 // Repeating it would fail again. A consumer that was not registered is cancelled by its first fetch.
                 logger.warning("\(error)")
             }
+        case .waiter(let done): done()
         case .look(let idle):
             if reply.integer != 0 { for consumer in idle { consumer.wantsFetch = true } }
         case .renewal: renewed(try link.checked(reply, "renewing the lease at \(url)"))

@@ -61,6 +61,8 @@ final class RedisSessionConnection: BrokerConnection {
     var answers = Answers()
     /// Calls that may be repeated. They are sent after the answers and before the next fetch.
     var operations: [ScriptCall] = []
+    /// They are called when Redis has the answers and operations that came before them.
+    var waiters: [@Sendable () -> Void] = []
     /// The replies that are due, and since when.
     var round: Deque<Step> = []
     var roundStart = MonotonicTime(nanoseconds: 0)
@@ -215,6 +217,7 @@ final class RedisSessionConnection: BrokerConnection {
         for step in exchange(&round, with: []) {
             if case .settle(let sent, _) = step { answers.merge(sent) }
             if case .operation(let call) = step { unanswered.append(call) }
+            if case .waiter(let done) = step { waiters.append(done) }
         }
         operations = unanswered + operations
         wake()

@@ -61,6 +61,8 @@ package final class ConsumerDriver {
             }
             try connection.fetch(from: queue, id: id, channel: lane.channel)
         case .answer(let body): body()
+        case .afterCancellations(let done):
+            if let connection { connection.afterCancellations(done) } else { done() }
         // `ConsumerLoop` submits and handles these itself.
         case .release, .store, .start: break
         }

@@ -26,7 +26,8 @@ package struct WaitingTaskReturn: EngineComponent {
     package func run(afterCancelling lane: Lane) async {
         let isWanted = { !lane.isConsumed.load(ordering: .relaxed) && !lane.isPaused.load(ordering: .relaxed) }
         let isQuiet = { pool.runners.running(lane: lane.index) == 0 && !broker.hasWorkWithoutSlot }
-        await broker.waitForRequests()
+        // Until then, this worker's own consumer would look like another worker's.
+        await broker.waitForCancellations()
         if !isQuiet() {
             await run(in: lane, repeatingWhile: isWanted)
             guard await broker.changes.wait(until: { isQuiet() || !isWanted() }) else { return }

@@ -21,6 +21,8 @@ package final class ConsumerHandle: Sendable {
         case start(RepublishedBatch)
         /// Call the closure, to show that the thread is responsive.
         case answer(@Sendable () -> Void)
+        /// Call the closure when the broker no longer counts the consumers that were cancelled before.
+        case afterCancellations(@Sendable () -> Void)
     }
 
     private struct State {
@@ -111,6 +113,18 @@ package final class ConsumerHandle: Sendable {
     /// Returns when the thread has handled the requests that were submitted before.
     package func waitForRequests() async {
         await withCheckedContinuation { done in submit(.answer { done.resume() }) }
+    }
+
+    /// Returns when the broker no longer counts the consumers that were cancelled before, or the thread has ended.
+    package func waitForCancellations() async {
+        let isDone = Atomic(false)
+        submit(
+            .afterCancellations { [changes] in
+                isDone.store(true, ordering: .releasing)
+                changes.notify()
+            }
+        )
+        await changes.wait { isDone.load(ordering: .acquiring) || hasEnded.load(ordering: .acquiring) }
     }
 
     /// How long the thread has been unresponsive; nil if it responds.
