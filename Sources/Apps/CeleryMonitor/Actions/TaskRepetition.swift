@@ -133,7 +133,9 @@ struct TaskRepetition: Sendable {
 
     private func sendOptions(_ monitor: Monitor, id newID: String, isRepeat: Bool) async throws -> SendOptions {
         var options = SendOptions(queue: queue)
-        (options.id, options.shadow, options.appRole) = (newID, shadow, .decides)
+        options.id = newID
+        options.shadow = shadow
+        options.appRole = .decides
         if let original = self.options {
             options.priority = original.priority
             if let serializer = original.serializer { options.serializer = serializer }

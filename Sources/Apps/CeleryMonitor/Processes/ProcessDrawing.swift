@@ -71,7 +71,8 @@ struct ProcessDrawing: Sendable {
 
     private func box(_ step: StepDefinition, _ middle: GraphLayout.Point) -> String {
         let job = details.state.steps[step.name]?.job ?? JobState()
-        let (x, y) = (middle.x - size.width / 2 + GraphLayout.margin, middle.y - size.height / 2 + GraphLayout.margin)
+        let x = middle.x - size.width / 2 + GraphLayout.margin
+        let y = middle.y - size.height / 2 + GraphLayout.margin
         let took = Self.took(job, now)
         let words =
             step.kind == "approval" && job.status == .running

@@ -89,7 +89,8 @@ struct ProcessPage: Page {
     }
 
     private func run(_ details: ProcessDetails, _ reports: [StepReport], _ monitor: Monitor) async throws -> Run {
-        let (now, summary) = (Format.now, details.summary)
+        let now = Format.now
+        let summary = details.summary
         let outline = try await monitor.history.outline(ofRoot: summary.id)
         let rows = ProcessSteps(details.definition, tasks: outline, now: now) {
             monitor.state(of: $0, now: now)

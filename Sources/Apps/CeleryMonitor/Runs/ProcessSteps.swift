@@ -22,8 +22,10 @@ struct ProcessSteps {
         now: Double,
         state: @escaping (TaskRecord) -> RunState
     ) {
-        (self.definition, self.outline) = (definition, outline)
-        (self.now, self.state) = (now, state)
+        self.definition = definition
+        self.outline = outline
+        self.now = now
+        self.state = state
         tasks = Dictionary(outline.tasks.map { ($0.id, $0) }) { $1 }
     }
 

@@ -81,7 +81,8 @@ struct OnceCommand: AsyncParsableCommand {
             defer { celery.close() }
             let store = try OnceCommand.store(celery)
             let found = try choose(from: await store.stepsInDoubt())
-            let (title, outcome) = (found.redacted(celery.configuration.redaction).title, notDone ? "not done" : "done")
+            let title = found.redacted(celery.configuration.redaction).title
+            let outcome = notDone ? "not done" : "done"
             try await celery.audited("once-resolve", title, details: outcome) {
                 guard try await store.resolve(found, answer: answer) else {
                     throw CeleryError.notRunning("the step \(title) is no longer in doubt, and was not changed")
