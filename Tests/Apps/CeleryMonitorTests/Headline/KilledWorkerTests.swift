@@ -1,8 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardMemory
 import ChardTestClock
-import Logging
 import OrderedCollections
 import Testing
 
@@ -19,12 +17,7 @@ final class KilledWorkerTests {
     private var software = "chard"
 
     init() throws {
-        var settings = MonitorSettings()
-        settings.history.path = ":memory:"
-        let logger = Logger(label: "") { _ in SwiftLogNoOpLogHandler() }
-        let stores = MemoryLink(to: MemoryServers(clock: clock)).stores()
-        let celery = Celery(configuration: WorkerConfiguration(), logger: logger, stores: stores)
-        monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }.monitor
+        monitor = try Monitor.inMemory(clock: clock)
         monitor.catalog.take(["early [acks_late=False]", "late [acks_late=True]"], from: "w")
     }
 

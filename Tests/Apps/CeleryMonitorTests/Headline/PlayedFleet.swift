@@ -1,8 +1,6 @@
 import CeleryProtocol
 import CeleryWorker
-import ChardMemory
 import ChardTestClock
-import Logging
 import OrderedCollections
 
 @testable import CeleryMonitor
@@ -29,12 +27,7 @@ final class PlayedFleet {
     private var results: [String: ResultMeta] = [:]
 
     init(_ workers: [String: Worker]) throws {
-        var settings = MonitorSettings()
-        settings.history.path = ":memory:"
-        let logger = Logger(label: "") { _ in SwiftLogNoOpLogHandler() }
-        let stores = MemoryLink(to: MemoryServers(clock: clock)).stores()
-        let celery = Celery(configuration: WorkerConfiguration(), logger: logger, stores: stores)
-        monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }.monitor
+        monitor = try Monitor.inMemory(clock: clock)
         self.workers = workers
     }
 

@@ -3,7 +3,6 @@ import CeleryWorker
 import ChardMemory
 import ChardTestClock
 import ChardTestHistory
-import Logging
 import OrderedCollections
 import Synchronization
 import Testing
@@ -28,13 +27,7 @@ struct TruthTests {
         var witnessed: Set<String> = []
 
         init(_ path: String, _ clock: VirtualClock, ask: @escaping TaskCensus.Ask) async throws {
-            var settings = MonitorSettings()
-            settings.history.path = path
-            let logger = Logger(label: "") { _ in SwiftLogNoOpLogHandler() }
-            let stores = MemoryLink(to: MemoryServers(clock: clock)).stores()
-            let celery = Celery(configuration: WorkerConfiguration(), logger: logger, stores: stores)
-            monitor = try MonitorServer(celery: celery, settings: settings, shards: nil, logger: logger) { _ in }
-                .monitor
+            monitor = try Monitor.inMemory(clock: clock, historyPath: path)
             (feed, census) = (EventFeed(monitor), TaskCensus(monitor, ask: ask))
             monitor.catalog.take(["gate.enrol [acks_late=False]"], from: "w0")
             monitor.fleet.restore(try await monitor.history.knownWorkers())
