@@ -184,6 +184,8 @@ let sources: Layers = [
     ],
 ]
 
+let importsOfSources = Dictionary(uniqueKeysWithValues: sources.flatMap { $0.value.map { ($0.key, words($0.value)) } })
+
 let tests: Layers = [
     "Apps": [
         "CeleryMonitorTests": """
@@ -423,10 +425,22 @@ let package = Package(
 }
 
 @MainActor func imports(_ modules: String) -> [Target.Dependency] {
-    words(modules).map { name in
+    withIndirectImports(words(modules)).map { name in
         let library = libraries.first { words($0.modules).contains(name) }
         return library.map { .product(name: name, package: lastPart($0.repository)) } ?? .target(name: name)
     }
+}
+
+/// SwiftPM compiles a module again only when a direct dependency has changed. A type that the module gets through a
+/// third one would keep its old layout there, and the program would crash.
+@MainActor func withIndirectImports(_ modules: [String]) -> [String] {
+    var found = modules
+    var next = 0
+    while next < found.count {
+        found += (importsOfSources[found[next]] ?? []).filter { importsOfSources[$0] != nil && !found.contains($0) }
+        next += 1
+    }
+    return found
 }
 
 func system(_ path: String, pkgConfig: String? = nil, apt: String? = nil) -> Target {
