@@ -8,14 +8,20 @@ package struct ArrayText {
 
     package mutating func append(_ text: String?) {
         guard let text else { return appendPlain("NULL") }
-        append(text.utf8)
+        appendQuoted(text.utf8.span)
     }
 
     package mutating func append(_ text: some Collection<UInt8>) {
+        let text = Array(text)
+        appendQuoted(text.span)
+    }
+
+    private mutating func appendQuoted(_ text: Span<UInt8>) {
         separate()
         bytes.append(UInt8(ascii: "\""))
         // PostgreSQL strings cannot contain U+0000. JSON escapes it.
-        for byte in text where byte != 0 {
+        for index in text.indices where text[index] != 0 {
+            let byte = text[index]
             if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { bytes.append(UInt8(ascii: "\\")) }
             bytes.append(byte)
         }
@@ -39,13 +45,13 @@ package struct ArrayText {
 
     package static func of(_ texts: some Sequence<String>) -> PostgresValue {
         var array = ArrayText()
-        for text in texts { array.append(text) }
+        for text in Array(texts) { array.append(text) }
         return array.value
     }
 
     package static func of(_ numbers: some Sequence<Int>) -> PostgresValue { .text(text(numbers)) }
 
     package static func text(_ numbers: some Sequence<Int>) -> String {
-        "{\(numbers.map(String.init).joined(separator: ","))}"
+        "{\(Array(numbers).map { String($0) }.joined(separator: ","))}"
     }
 }

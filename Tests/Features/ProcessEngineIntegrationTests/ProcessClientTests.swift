@@ -133,6 +133,31 @@ struct ProcessClientTests {
         }
     }
 
+    @Test(arguments: [ProcessLoader.lockingSelect, ProcessLoader.selectEvents, ProcessChanges.update])
+    func aBatchHasOnePlanThatLooksUpKeys(sql: String) async throws {
+        try await Database.withURL { celery, url in
+            let engine = ProcessEngine(celery, try PostgresURL(url))
+            let text = "process: p\nversion: 1.0.0\nsteps: {a: {wait: {signal: go}}}"
+            _ = try await engine.publish(text, file: "p", by: "ann")
+            try await engine.start(ProcessStart("p"), id: "one")
+            let (replanned, plan) = try await engine.pool.withConnection { connection in
+                // Scanning a table with one row is cheaper than any lookup.
+                _ = try await connection.query("ANALYZE")
+                _ = try await connection.query("PREPARE batch AS \(sql)")
+                let prepared = "FROM pg_prepared_statements WHERE name = 'batch'"
+                let types = try await connection.query("SELECT unnest(parameter_types)::text \(prepared)")
+                let arguments = try types.map { try $0.text(0).hasSuffix("[]") ? "'{NULL}'" : "0" }
+                let call = "EXECUTE batch (\(arguments.joined(separator: ", ")))"
+                for _ in 0..<20 { _ = try await connection.query(call) }
+                let replanned = try await connection.query("SELECT custom_plans \(prepared)")[0].int(0)
+                return (replanned, try await connection.query("EXPLAIN \(call)").map { try $0.text(0) })
+            }
+            await engine.close()
+            #expect(replanned == 5, "PostgreSQL plans the first five calls anyway")
+            #expect(plan.contains { $0.contains("Index Cond") && $0.contains("= ANY") }, "\(plan)")
+        }
+    }
+
     @Test func noStatementIsCompiledFirst() async throws {
         let celery = try Celery()
         let engine = ProcessEngine(celery, try PostgresURL(try #require(Database.server)))

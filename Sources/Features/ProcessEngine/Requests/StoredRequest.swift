@@ -56,8 +56,8 @@ struct StoredRequest: Sendable {
     static func select(_ keys: [String]) -> PostgresStatement {
         PostgresStatement(
             """
-            SELECT process::text, task, request::text FROM chard.process_requests WHERE process = ANY ($1::uuid[])
-            ORDER BY number
+            SELECT process::text, task, request::text FROM chard.process_requests
+            WHERE process = ANY (\(BatchPlan.keys())) ORDER BY number
             """,
             [ArrayText.of(keys)]
         )

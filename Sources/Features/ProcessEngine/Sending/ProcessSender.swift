@@ -149,7 +149,7 @@ final class ProcessSender: Sendable {
             guard !ids.isEmpty else { return }
             do {
                 _ = try await pool.query(
-                    "DELETE FROM chard.process_messages WHERE id = ANY ($1::bigint[])",
+                    "DELETE FROM chard.process_messages WHERE id = ANY (\(BatchPlan.keys("bigint")))",
                     [ArrayText.of(ids)]
                 )
             } catch {

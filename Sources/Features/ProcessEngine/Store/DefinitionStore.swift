@@ -48,7 +48,10 @@ final class DefinitionStore: Sendable {
     /// The versions that may be started, by the names of their processes.
     static func startable(_ names: Set<String>) -> PostgresStatement {
         PostgresStatement(
-            "SELECT name, version FROM chard.process_definitions WHERE name = ANY ($1::text[]) AND retired IS NULL",
+            """
+            SELECT name, version FROM chard.process_definitions
+            WHERE name = ANY (\(BatchPlan.keys("text"))) AND retired IS NULL
+            """,
             [ArrayText.of(names)]
         )
     }

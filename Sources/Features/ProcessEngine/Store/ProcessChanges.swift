@@ -157,15 +157,15 @@ struct ProcessChanges {
         """
 
     /// `poll_at` usually keeps its value, so that the row is updated in place.
-    private static let update = """
+    static let update = """
         UPDATE chard.processes p SET status = r.status, ended = \(time("r.ended")), wake_at = \(time("r.wake")),
           reason = r.reason, events = r.events, snapshot = r.snapshot, state = coalesce(r.state, p.state),
           changed = \(time("$10::bigint")), poll_at = CASE r.polling
             WHEN \(Polling.begins.rawValue) THEN least(p.poll_at, \(firstPoll))
             WHEN \(Polling.unchanged.rawValue) THEN p.poll_at END
-        FROM unnest($1::uuid[], $2::text[], $3::bigint[], $4::bigint[], $5::text[], $6::int[], $7::int[], $8::json[],
-          $9::int[]) AS r (id, status, ended, wake, reason, events, snapshot, state, polling)
-        WHERE p.id = r.id
+        FROM unnest(\(BatchPlan.keys()), $2::text[], $3::bigint[], $4::bigint[], $5::text[], $6::int[], $7::int[],
+          $8::json[], $9::int[]) AS r (id, status, ended, wake, reason, events, snapshot, state, polling)
+        WHERE \(BatchPlan.lookup("p.id", "r.id"))
         """
 
     private static let insertEvents = """

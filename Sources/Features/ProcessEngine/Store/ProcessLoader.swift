@@ -24,9 +24,18 @@ struct ProcessLoader {
     private static let select = """
         SELECT p.id::text, label, name, version, project, replies, callers::text, events,
           (extract(epoch FROM changed) * 1000)::bigint, snapshot, CASE WHEN NOT r.cached THEN state::text END
-        FROM unnest($1::uuid[], $2::boolean[]) AS r (id, cached) JOIN chard.processes p ON p.id = r.id
+        FROM unnest(\(BatchPlan.keys()), $2::boolean[]) AS r (id, cached)
+        JOIN chard.processes p ON \(BatchPlan.lookup("p.id", "r.id"))
         """
-    private static let lockingSelect = select + " ORDER BY p.id FOR UPDATE OF p"
+    static let lockingSelect = select + " ORDER BY r.id FOR UPDATE OF p"
+
+    static let selectEvents = """
+        SELECT e.process::text, e.number, (extract(epoch FROM e.time) * 1000)::bigint, e.events::text
+        FROM unnest(\(BatchPlan.keys()), $2::int[], $3::int[]) AS r (process, first, last)
+        JOIN chard.process_events e ON \(BatchPlan.lookup("e.process", "r.process"))
+          AND e.number BETWEEN r.first AND r.last
+        ORDER BY r.process, e.number
+        """
 
     /// - Parameter rows: The answer to `select`.
     func load(_ rows: PostgresRows, _ connection: PostgresConnection) async throws -> [String: StoredProcess] {
@@ -55,12 +64,7 @@ struct ProcessLoader {
         }
         guard !behind.isEmpty else { return processes }
         let later = try await connection.query(
-            """
-            SELECT e.process::text, e.number, (extract(epoch FROM e.time) * 1000)::bigint, e.events::text
-            FROM unnest($1::uuid[], $2::int[], $3::int[]) AS r (process, first, last)
-            JOIN chard.process_events e ON e.process = r.process AND e.number BETWEEN r.first AND r.last
-            ORDER BY e.process, e.number
-            """,
+            Self.selectEvents,
             [ArrayText.of(behind.map(\.key)), ArrayText.of(behind.map(\.first)), ArrayText.of(behind.map(\.last))]
         )
         for row in later {
