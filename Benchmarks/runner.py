@@ -127,7 +127,7 @@ class Bench:
         with running(chard, servers, queue, "classic") as process:
             try:
                 self.wait_for(first, process)
-                time.sleep(7)                                # after five seconds it lets go of what only the start needed
+                time.sleep(7)                                # each periodic job has run by then
                 found["idle_mb"] = memory_mb(process.pid, "VmRSS")
                 while done < tasks:
                     part = min(SOAK_PART, tasks - done, early - done if done < early else tasks)

@@ -13,7 +13,7 @@ final class OutOfMemoryWatch: Sendable {
         self.group = group
         kills = Mutex(OutOfMemoryKills(count: group.outOfMemoryKills))
         Task.detached { [self] in
-            while (try? await Task.sleep(for: OutOfMemoryKills.interval)) != nil {
+            while (try? await Tick.sleep(atMost: OutOfMemoryKills.interval)) != nil {
                 kills.withLock { $0.update(count: group.outOfMemoryKills, at: .now) }
             }
         }

@@ -140,9 +140,7 @@ public final class Worker: Service {
         core.background.add { await core.guardMemory() }
         core.background.add { await core.growPoolWithinLimits() }
         core.background.add {
-            guard (try? await Task.sleep(for: .seconds(5))) != nil else { return }
-            ProcessUsage.letGoOfCode()
-            repeat { core.troubles.review() } while (try? await Task.sleep(for: .seconds(5))) != nil
+            while (try? await Tick.sleep(atMost: .seconds(5))) != nil { core.troubles.review() }
         }
     }
 

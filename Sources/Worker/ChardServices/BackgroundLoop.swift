@@ -47,9 +47,9 @@ package struct BackgroundLoop: Sendable {
             0, Backoff(from: min(interval / 4, .milliseconds(250)), to: min(interval, Self.longestBackoff))
         )
         while !Task.isCancelled {
-            var pause: Duration
+            var pause: Duration?
             do {
-                pause = try await job(round) ?? interval
+                pause = try await job(round)
                 backoff.reset()
             } catch {
                 if Task.isCancelled { return }
@@ -59,7 +59,11 @@ package struct BackgroundLoop: Sendable {
             }
             troubles.review()
             round += 1
-            try? await clock.sleep(for: pause)
+            if let pause {
+                try? await clock.sleep(for: pause)
+            } else {
+                try? await clock.waitForNextRound(atMost: interval)
+            }
         }
     }
 }

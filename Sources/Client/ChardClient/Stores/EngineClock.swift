@@ -10,11 +10,18 @@ package protocol EngineClock: Sendable {
 
     /// - Throws: `CancellationError`.
     func sleep(for duration: Duration) async throws
+
+    /// Waits between two rounds of periodic work. It may end up to a second early, to share a wake-up with other work.
+    ///
+    /// - Throws: `CancellationError`.
+    func waitForNextRound(atMost interval: Duration) async throws
 }
 
 extension EngineClock {
     /// Seconds since 1970.
     package var seconds: Double { Double(wallTime) / 1e6 }
+
+    package func waitForNextRound(atMost interval: Duration) async throws { try await sleep(for: interval) }
 
     @discardableResult
     package func spawn(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
@@ -44,4 +51,6 @@ package struct SystemClock: EngineClock {
         while ContinuousClock.now + step < end { try await Task.sleep(for: step) }
         try await Task.sleep(until: end)
     }
+
+    package func waitForNextRound(atMost interval: Duration) async throws { try await Tick.sleep(atMost: interval) }
 }

@@ -16,7 +16,7 @@ extension WorkerCore {
         }
         var policy = MemoryPolicy(limit: .max)
         var (nextLimit, nextReport) = (MonotonicTime.now, MonotonicTime.now)
-        while (try? await Task.sleep(for: policy.interval)) != nil {
+        while (try? await Tick.sleep(atMost: policy.interval)) != nil {
             if MonotonicTime.now >= nextLimit {
                 // A running container can be resized.
                 policy.limit = group.memoryLimit ?? .max

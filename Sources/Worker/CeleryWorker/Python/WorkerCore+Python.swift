@@ -71,7 +71,9 @@ extension WorkerCore {
         }
         defer { pings.cancel() }
         var known = broker.connectionNumber ?? -1
-        while (try? await Task.sleep(for: .milliseconds(250))) != nil, !shutdown.hasBegun {
+        while await broker.connectionChanges.wait(until: { broker.connectionNumber ?? 0 != known }),
+            !shutdown.hasBegun
+        {
             let number = broker.connectionNumber ?? 0
             guard number != known else { continue }
             if known != 0 { python.pool.disconnected() }

@@ -40,6 +40,8 @@ package final class ConsumerHandle: Sendable {
     /// For startup and shutdown. It is notified after each turn of the thread, when a runner becomes idle, and when the
     /// work without a slot has ended.
     package let changes = ChangeSignal()
+    /// Notified when `connectionNumber` may have changed.
+    package let connectionChanges = ChangeSignal()
     /// Whether the thread has closed its connection for good.
     package let hasEnded = Atomic<Bool>(false)
     /// Whether the worker is shutting down, so that no task may start.
@@ -152,10 +154,12 @@ package final class ConsumerHandle: Sendable {
             if state.firstOutcome == nil { state.firstOutcome = .success(()) }
         }
         changes.notify()
+        connectionChanges.notify()
     }
 
     package func disconnected(_ error: BrokerError) {
         state.withLock { ($0.isConnected, $0.problem) = (false, "\(error)") }
+        connectionChanges.notify()
     }
 
     /// A rejected first login is final. Later ones are retried.
