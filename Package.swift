@@ -264,8 +264,8 @@ let tests: Layers = [
         """,
         "ChardEngineTests": """
         CeleryProtocol CeleryWorker ChardAMQP ChardChildProcesses ChardClient ChardConfig ChardDurableProcesses
-        ChardEngine ChardIO ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestSettings
-        ChardTestWaiting OrderedCollections
+        ChardEngine ChardIO ChardRabbitMQ ChardRedis ChardSettings ChardState ChardStores ChardTestClock
+        ChardTestSettings ChardTestWaiting OrderedCollections
         """,
         "ChardPythonTests": "CeleryProtocol ChardConfig ChardPython ChardSettings",
         "ChardServicesTests": """

@@ -11,7 +11,9 @@ final class PythonCalls: Sendable {
     typealias Reply = @Sendable (CeleryValue) -> Void
 
     private struct State {
-        var tasks: [Int: Task<Void, Never>] = [:]
+        /// The calls that have no reply yet. The task of one is nil while it is being started.
+        var tasks: [Int: Task<Void, Never>?] = [:]
+        var hasEnded = false
         var takeover: SharedStateError?
         /// How long the task had run when its backend became unavailable.
         var elapsed: Int64?
@@ -45,39 +47,58 @@ final class PythonCalls: Sendable {
         case "backend_unavailable": pauseForBackend(call["text"]?.stringValue ?? "")
         case "connection_awaited": pauseTimeLimits()
         case "backend_available", "connection_granted": resumeTimeLimits()
-        case let name:
-            let step = name == "once" ? Result { try steps.start(CallFields(call)) } : nil
-            state.withLock { state in
-                state.tasks[id] = Task { [self] in
-                    var fields: CeleryMap = ["id": .int(id)]
-                    do {
-                        if let step {
-                            fields["value"] = try await step.get().value
-                        } else if name == "publish" {
-                            fields["value"] = try await publish(PythonPublisher.Message(CallFields(call), attachments))
-                        } else {
-                            fields["value"] = try await perform(name, CallFields(call))
-                        }
-                    } catch let error as SharedStateError {
-                        let calls = PythonStateCalls(context: context)
-                        if calls.requeues(after: error) { self.state.withLock { $0.takeover = error } }
-                        fields["error"] = .string(calls.kind(of: error))
-                        fields["text"] = .string(error.description)
-                        fields["version"] = error.currentVersion.map { .int($0) }
-                    } catch {
-                        fields["error"] = .string(Self.kind(of: error))
-                        fields["text"] = .string("\(error)")
-                    }
-                    self.state.withLock { $0.tasks[id] = nil }
-                    reply(.map(fields))
-                }
+        case "publish":
+            // It only queues the message before it suspends, which is quicker than waking another thread.
+            serve(id, isImmediate: true, reply: reply) { [self] in
+                try await publish(PythonPublisher.Message(CallFields(call), attachments))
             }
+        case "once":
+            let step = Result { try steps.start(CallFields(call)) }
+            serve(id, reply: reply) { try await step.get().value }
+        case let name: serve(id, reply: reply) { [self] in try await perform(name, CallFields(call)) }
         }
+    }
+
+    /// Replies with the value or the error of `work`, which is cancelled when the task ends.
+    private func serve(
+        _ id: Int,
+        isImmediate: Bool = false,
+        reply: @escaping Reply,
+        _ work: @escaping @Sendable () async throws -> CeleryValue
+    ) {
+        @Sendable func answer() async {
+            var fields: CeleryMap = ["id": .int(id)]
+            do {
+                fields["value"] = try await work()
+            } catch let error as SharedStateError {
+                let calls = PythonStateCalls(context: context)
+                if calls.requeues(after: error) { state.withLock { $0.takeover = error } }
+                fields["error"] = .string(calls.kind(of: error))
+                fields["text"] = .string(error.description)
+                fields["version"] = error.currentVersion.map { .int($0) }
+            } catch {
+                fields["error"] = .string(Self.kind(of: error))
+                fields["text"] = .string("\(error)")
+            }
+            state.withLock { _ = $0.tasks.removeValue(forKey: id) }
+            reply(.map(fields))
+        }
+        state.withLock { _ = $0.tasks.updateValue(nil, forKey: id) }
+        let task = isImmediate ? Task.immediate { await answer() } : Task { await answer() }
+        let hasEnded = state.withLock { state in
+            if state.tasks[id] != nil { state.tasks[id] = task }
+            return state.hasEnded
+        }
+        if hasEnded { task.cancel() }
     }
 
     /// The task has ended. A step that is still open is in doubt.
     func end() {
-        for task in state.withLock({ $0.tasks.values }) { task.cancel() }
+        let tasks = state.withLock { state in
+            state.hasEnded = true
+            return state.tasks.values
+        }
+        for task in tasks { task?.cancel() }
         steps.end()
     }
 

@@ -43,8 +43,12 @@ final class PythonPublisher: EngineComponent {
 
     let resources: EngineResources
     private let declared = Mutex<Set<String>>([])
+    private let slowPublishes: SlowPublishWatch
 
-    init(_ resources: EngineResources) { self.resources = resources }
+    init(_ resources: EngineResources) {
+        self.resources = resources
+        slowPublishes = SlowPublishWatch(clock: resources.context.clock, logger: resources.context.logger)
+    }
 
     /// It waits for the end of an outage, and fails only if a repeat would not help.
     ///
@@ -54,11 +58,10 @@ final class PythonPublisher: EngineComponent {
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
         var isDeclared = false
         message.request(token)
-        let warning = clock.spawn { [self] in
-            guard (try? await clock.sleep(for: .seconds(2))) != nil else { return }
-            logger.warning("Task \(run.message.label) waits for the broker to accept its message \(sent.task)")
-        }
-        defer { warning.cancel() }
+        let watched = slowPublishes.begin(
+            warning: "Task \(run.message.label) waits for the broker to accept its message \(sent.task)"
+        )
+        defer { slowPublishes.end(watched) }
         while true {
             do throws(BrokerError) {
                 try await declare(sent.declarations, again: isDeclared)
