@@ -62,7 +62,8 @@ def test_results_and_custom_headers_look_as_before():
     requests = [one for one in requests if "children" not in one]
 
     def observe():
-        return [trace.saferepr(one, 50) for one in SCALARS], [Context(dict(one)).headers for one in requests]
+        texts = ["it's", 'a"\\', "a b " * 12 + "c", "a b " * 12 + "cd", "a b " * 13]
+        return [trace.saferepr(one, 50) for one in SCALARS + texts], [Context(dict(one)).headers for one in requests]
 
     before = observe()
     shortcuts.install()

@@ -24,6 +24,8 @@ def install() -> None:
     original = trace.saferepr
 
     def saferepr(value: Any, *args: Any, **kwargs: Any) -> Any:
+        if type(value) is str and len(args) == 1 and len(value) < (args[0] or 0) and "'" not in value:
+            return f"'{value}'"
         is_short = type(value) in _SCALARS and (value is None or -(2**63) <= value < 2**63)
         return repr(value) if is_short else original(value, *args, **kwargs)
 
@@ -70,8 +72,10 @@ def dumps(value: Any) -> bytes:
         return b"null"
     if type(value) is int and -(2**63) <= value < 2**63 and _is_stock_encoder():
         return b"%d" % value
-    if type(value) is str and len(value) >= _CHUNK and _is_stock_encoder() and _needs_no_escapes(value):
-        return b'"%b"' % value.encode()
+    if type(value) is str and _is_stock_encoder():
+        if len(value) >= _CHUNK and _needs_no_escapes(value):
+            return b'"%b"' % value.encode()
+        return json.encoder.encode_basestring_ascii(value).encode()
     text = serialization.dumps(value, "json")[2]
     return text.encode() if isinstance(text, str) else bytes(text)
 
