@@ -43,7 +43,9 @@ package struct FlowArguments: Sendable {
     package func adding(defaults: CeleryMap) -> FlowArguments {
         let given = parameters.prefix(args.count)
         var arguments = self
-        arguments.kwargs.merge(defaults.filter { !given.contains($0.key) }) { passed, _ in passed }
+        for (name, value) in defaults where !given.contains(name) && kwargs.index(forKey: name) == nil {
+            arguments.kwargs.updateValue(value, forKey: name)
+        }
         return arguments
     }
 

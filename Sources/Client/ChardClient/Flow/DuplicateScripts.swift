@@ -8,22 +8,24 @@ enum DuplicateScripts {
         unwatchOriginal, watch, lapsed,
     ]
 
-    /// Reads the hash `unique:KEY`, or the string `claim:KEY` of format 2, into `held`.
+    /// Reads the hash `unique:KEY`, or the string `claim:KEY` of format 2, into `held`. A reply has ages in place of its times.
     private static let held =
         FlowScripts.clock + """
-            local exact = t[1] * 1000 + t[2] / 1000
             local held = redis.call('HMGET', KEYS[1], 'id', 'token', 'state', 'queue', 'delay', 'silent', 'since', 'at')
             local since = held[7]
-            if held[1] then
-              held[7], held[8] = tostring(exact - held[7]), tostring(exact - held[8])
-            else
+            if not held[1] then
               local id = redis.call('GET', KEYS[2])
               held = id and {id, id, 'legacy', '', '0', '0', '0', '0'} or {}
+            end
+            local function reply()
+              local exact = t[1] * 1000 + t[2] / 1000
+              if since then held[7], held[8] = tostring(exact - held[7]), tostring(exact - held[8]) end
+              return held
             end
 
             """
 
-    static let readClaim = RedisScript(held + "return held")
+    static let readClaim = RedisScript(held + "return reply()")
 
     /// Keys: the claim in both formats, the index of claims, the end mark of the new holder.
     /// Arguments: expected token and state, the six fields of the new claim, its lifetime, how long it is listed, its key.
@@ -32,10 +34,10 @@ enum DuplicateScripts {
     /// As `swapClaim`, with the key and the arguments of `watch` after the others. The run may be empty.
     static let startClaim = RedisScript(
         swap + """
-            local reply = swap()
-            if reply ~= 1 or ARGV[11] == '' then return reply end
-            redis.call('ZADD', KEYS[5], now + ARGV[12], ARGV[11])
-            redis.call('PEXPIRE', KEYS[5], 604800000)
+            local result = swap()
+            if result ~= 1 or ARGV[11] == '' then return result end
+            redis.call('ZADD', KEYS[5], string.format('%d', now + ARGV[12]), ARGV[11])
+            redis.call('PEXPIRE', KEYS[5], '604800000')
             return 1
             """
     )
@@ -55,16 +57,20 @@ enum DuplicateScripts {
     private static let swap =
         held + """
             local function swap()
-              if (held[1] and held[2] .. held[3] or '') ~= ARGV[1] then return held end
-              local stamp = string.format('%.3f', exact)
+              if (held[1] and held[2] .. held[3] or '') ~= ARGV[1] then return reply() end
+              local stamp = string.format('%d.%03d', now, t[2] % 1000)
               if held[2] ~= ARGV[3] or not since then since = stamp end
               redis.call('HSET', KEYS[1], 'id', ARGV[2], 'token', ARGV[3], 'state', ARGV[4], 'queue', ARGV[5],
                 'delay', ARGV[6], 'silent', ARGV[7], 'since', since, 'at', stamp)
               redis.call('PEXPIRE', KEYS[1], ARGV[8])
               if held[3] == 'legacy' then redis.call('DEL', KEYS[2]) end
               if ARGV[4] == 'running' or ARGV[4] == 'waiting' then redis.call('DEL', KEYS[4]) end
-              redis.call('ZADD', KEYS[3], now + ARGV[9], ARGV[10])
-              redis.call('ZREMRANGEBYSCORE', KEYS[3], '-inf', now)
+              if ARGV[9] == '0' then
+                redis.call('ZREM', KEYS[3], ARGV[10])
+              else
+                redis.call('ZADD', KEYS[3], string.format('%d', now + ARGV[9]), ARGV[10])
+                redis.call('ZREMRANGEBYSCORE', KEYS[3], '-inf', string.format('%d', now))
+              end
               return 1
             end
 
