@@ -9,7 +9,8 @@ struct AMQPReceiver {
     private struct Message {
         enum Kind {
             case delivery(redelivered: Bool, tag: UInt64, consumer: UInt16)
-            case returned(code: Int, text: String)
+            /// The reply's text stands between the routing key and the properties.
+            case returned(code: Int)
         }
 
         var kind: Kind
@@ -59,11 +60,12 @@ struct AMQPReceiver {
 
     mutating func returned(_ method: amqp_basic_return_t, channel: UInt16) {
         begin(
-            .returned(code: Int(method.reply_code), text: String(method.reply_text)),
+            .returned(code: Int(method.reply_code)),
             exchange: method.exchange,
             routingKey: method.routing_key,
             channel: channel
         )
+        _ = append(method.reply_text)
     }
 
     mutating func header(_ raw: amqp_bytes_t, bodySize: UInt64, channel: UInt16) {
@@ -175,13 +177,14 @@ struct AMQPReceiver {
             )
             delivery.consumer = consumer
             deliveries.append(delivery)
-        case .returned(let code, let text):
+        case .returned(let code):
+            let text = arena[message.routingKey.upperBound..<properties.lowerBound]
             events.append(
                 .returned(
                     AMQPReturn(
                         channel: message.channel,
                         replyCode: code,
-                        replyText: text,
+                        replyText: String(decoding: text, as: UTF8.self),
                         exchange: String(decoding: arena[message.exchange], as: UTF8.self),
                         routingKey: String(decoding: arena[message.routingKey], as: UTF8.self),
                         properties: Array(arena[properties])
@@ -194,7 +197,9 @@ struct AMQPReceiver {
 
     private mutating func append(_ bytes: amqp_bytes_t) -> Range<Int> {
         let start = arena.count
-        arena.append(contentsOf: UnsafeRawBufferPointer(start: bytes.bytes, count: bytes.bytes == nil ? 0 : bytes.len))
+        guard bytes.len > 0, let first = bytes.bytes else { return start..<start }
+        // A raw buffer would be copied byte by byte.
+        arena.append(contentsOf: UnsafeBufferPointer(start: first.assumingMemoryBound(to: UInt8.self), count: bytes.len))
         return start..<arena.count
     }
 }

@@ -31,12 +31,14 @@ package struct MessageToken: Sendable, Hashable {
     }
 
     package init?(text: String?) {
-        let parts = text?.split(separator: "/", omittingEmptySubsequences: false) ?? []
-        guard parts.count == 3, (1...64).contains(parts[0].utf8.count), (1...400).contains(parts[1].utf8.count) else {
+        let parts = text?.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false) ?? []
+        guard parts.count == 3, (1...64).contains(parts[0].count), (1...400).contains(parts[1].count) else {
             return nil
         }
-        (name, copy) = (String(parts[0]), String(parts[1]))
-        (isRepeat, isNew) = (parts[2].contains("r"), parts[2].contains("n"))
+        name = String(Substring(parts[0]))
+        copy = String(Substring(parts[1]))
+        isRepeat = parts[2].contains(UInt8(ascii: "r"))
+        isNew = parts[2].contains(UInt8(ascii: "n"))
     }
 
     /// A message's token, and the header that has it.
@@ -53,7 +55,7 @@ package struct MessageToken: Sendable, Hashable {
 
     /// The same name for the same parts.
     package static func name(from parts: String...) -> String {
-        String(Digest.hex(Digest.sha1(Array(parts.joined(separator: "\0").utf8))).prefix(16))
+        Digest.hex(Digest.sha1(Array(parts.joined(separator: "\0").utf8)).prefix(8))
     }
 
     /// For a message that has no token, but a `BrokerDelivery.senderTag`.

@@ -44,6 +44,7 @@ package struct RedisCommand: Sendable, Hashable {
         _ after: [any RedisArgument]
     ) {
         var buffer: [UInt8] = []
+        buffer.reserveCapacity(128 + 32 * after.count)
         RESPWriter.begin(1 + before.count + (key == nil ? 0 : 1) + after.count, into: &buffer)
         RESPWriter.append(name, into: &buffer)
         for argument in before { argument.writeRESP(into: &buffer) }

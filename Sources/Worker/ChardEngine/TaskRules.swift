@@ -95,9 +95,12 @@ extension RetryPolicy {
 package final class KnownTask: Sendable {
     let task: RegisteredTask
     package let rules: TaskRules
+    /// Comparing `rules.flow` with nil would copy it.
+    let hasFlowRules: Bool
 
     package init(task: RegisteredTask, rules: TaskRules) {
         self.task = task
         self.rules = rules
+        hasFlowRules = rules.flow != nil
     }
 }

@@ -13,6 +13,8 @@ package final class WorkerContext: Sendable {
     package let audit: RejectionAudit
     let clock: any EngineClock
     let envelopes: Envelopes?
+    /// Kept, because making the closure allocates.
+    private let decompress: Decompress? = WorkerContext.unpack
 
     init(celery: Celery, configuration: WorkerConfiguration, nodename: String, logger: Logger) throws {
         self.celery = celery
@@ -54,7 +56,7 @@ package final class WorkerContext: Sendable {
             deliveryInfo: delivery.info,
             accept: accept,
             limits: limits.exact,
-            decompress: Self.decompress
+            decompress: decompress
         )
     }
 
@@ -65,7 +67,7 @@ package final class WorkerContext: Sendable {
     }
 
     @Sendable
-    private static func decompress(
+    private static func unpack(
         _ format: CompressionFormat,
         _ bytes: ArraySlice<UInt8>,
         _ maxBytes: Int

@@ -28,6 +28,28 @@ import Testing
         #expect(written { RESPWriter.append(text, into: &$0) } == expected)
     }
 
+    @Test(arguments: [0xFEDC_BA98_7654_3210, 0x0123_4567_89AB_CDEF, 0x9A9A_0000_A9A9_0000, .max] as [UInt64])
+    func hexNumbersHaveNoLeadingZeros(number: UInt64) {
+        for shortened in (0...64).map({ number >> $0 }) {
+            let text = String(shortened, radix: 16)
+            #expect(written { RESPWriter.append(hex: shortened, into: &$0) } == "$\(text.count)\r\n\(text)\r\n")
+        }
+    }
+
+    @Test(arguments: [("", 0), ("ä", 9), (String(repeating: "k", count: 40), 70_000)])
+    func aPairIsWrittenAfterEachHead(key: String, size: Int) {
+        let value = [UInt8](repeating: 120, count: size)
+        let pair = written {
+            RESPWriter.append("p-" + key, into: &$0)
+            RESPWriter.append(value, into: &$0)
+        }
+        let text = written {
+            $0 += "before".utf8
+            RESPWriter.appendTwice(prefix: Array("p-".utf8), key, value, after: ([65], [66, 67]), into: &$0)
+        }
+        #expect(text == "beforeA\(pair)BC\(pair)")
+    }
+
     @Test func textIsUTF8() {
         #expect(written { RESPWriter.append("ä€", into: &$0) } == "$5\r\nä€\r\n")
     }

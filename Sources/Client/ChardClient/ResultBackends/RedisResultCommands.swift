@@ -10,7 +10,7 @@ import ChardRedis
 /// task and a SUCCESS, `SET … NX`, which costs Redis half as much. Where `NX` finds something, the script decides.
 ///
 /// No script can read what a Python worker has compressed: they all answer null then, and `StoredPayload` helps.
-package struct RedisResultCommands: Sendable {
+package final class RedisResultCommands: Sendable {
     static let taskPrefix = "celery-task-meta-"
 
     /// What stands before every key.
@@ -45,7 +45,7 @@ package struct RedisResultCommands: Sendable {
     }
 
     /// What stands before every key: `global_keyprefix`, separated.
-    package var globalPrefix: String { String(key(of: "").dropLast(Self.taskPrefix.count)) }
+    package var globalPrefix: String { prefix }
 
     package func key(of id: String) -> String { String(decoding: keyPrefix, as: UTF8.self) + id }
 
@@ -70,17 +70,7 @@ package struct RedisResultCommands: Sendable {
             commands += storeCommand(document[...], key: Array(key(of: id).utf8)[...], runBegan: runBegan).bytes
             return 1
         }
-        // Room for both commands at once, or the array would grow and copy a large document again after each part.
-        let size = firstHead.count + firstEnd.count + 2 * (keyPrefix.count + id.utf8.count + document.count + 64)
-        if commands.capacity - commands.count < size {
-            commands.reserveCapacity(max(2 * commands.capacity, commands.count + size))
-        }
-        commands.append(contentsOf: firstHead)
-        RESPWriter.append(prefix: keyPrefix, id, into: &commands)
-        RESPWriter.append(document, into: &commands)
-        commands.append(contentsOf: firstEnd)
-        RESPWriter.append(prefix: keyPrefix, id, into: &commands)
-        RESPWriter.append(document, into: &commands)
+        RESPWriter.appendTwice(prefix: keyPrefix, id, document, after: (firstHead, firstEnd), into: &commands)
         return 2
     }
 

@@ -7,22 +7,33 @@ import ChardRedis
 extension RedisResultCommands {
     fileprivate var receiptsKey: String { globalPrefix + "chard-receipts" }
 
-    package func addReceipts(_ digests: [UInt64]) -> [RedisCommand] {
-        let now = String(WallClock.microseconds / 1000)
-        return [
-            RedisCommand("ZADD", key: receiptsKey, arguments: digests.flatMap { [now, String($0, radix: 16)] }),
-            RedisCommand("EXPIRE", key: receiptsKey, Receipt.lifetime),
-        ]
+    package func addReceipts(_ digests: [UInt64]) -> (commands: [UInt8], replies: Int) {
+        let key = receiptsKey
+        let now = RESPWriter.encoded(String(WallClock.microseconds / 1000))
+        var commands = RESPWriter.begun(2 + 2 * digests.count, "ZADD")
+        commands.reserveCapacity(256 + 48 * digests.count)
+        RESPWriter.append(key, into: &commands)
+        for digest in digests {
+            commands += now
+            RESPWriter.append(hex: digest, into: &commands)
+        }
+        commands += RedisCommand("EXPIRE", key: key, Receipt.lifetime).bytes
+        return (commands, 2)
     }
 
-    package func removeReceipts(_ digests: [UInt64]) -> RedisCommand {
-        RedisCommand("ZREM", key: receiptsKey, arguments: digests.map { String($0, radix: 16) })
+    /// One command.
+    package func removeReceipts(_ digests: [UInt64]) -> [UInt8] {
+        var command = RESPWriter.begun(2 + digests.count, "ZREM")
+        RESPWriter.append(receiptsKey, into: &command)
+        for digest in digests { RESPWriter.append(hex: digest, into: &command) }
+        return command
     }
 }
 
 extension RedisResults {
     package func addReceipt(of message: MessageIdentity) async throws {
-        _ = try await client.pipeline(commands.addReceipts([message.receipt]))
+        let batch = commands.addReceipts([message.receipt])
+        _ = try await client.pipeline(encoded: batch.commands, count: batch.replies)
     }
 
     package func hasReceipt(of message: MessageIdentity) async throws -> Bool {

@@ -20,12 +20,16 @@ package struct MessageIdentity: Sendable, Hashable {
     /// - Parameter queue: An exchange may route one message to several queues.
     package init(_ message: TaskMessage, queue: String) {
         var hash = FNV1a()
-        for text in [message.id, message.task, queue] { hash.add(text.utf8.span) }
+        let id = message.id
+        let task = message.task
+        hash.add(id.utf8.span)
+        hash.add(task.utf8.span)
+        hash.add(queue.utf8.span)
         hash.add(message.retries)
         hash.add(message.replacedTaskNesting)
         let bytes = message.bytes
         hash.add(bytes.span.extracting(message.bodyRange))
-        self.init(taskID: message.id, retries: message.retries, digest: hash.value)
+        self.init(taskID: id, retries: message.retries, digest: hash.value)
     }
 
     /// What its receipt is kept under.

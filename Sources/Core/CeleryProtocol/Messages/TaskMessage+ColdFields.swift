@@ -88,14 +88,14 @@ extension TaskMessage {
     private func rawHeader(_ name: String) -> AMQPFieldValue? {
         let bytes = bytes
         let span = bytes.span
-        let name = name.utf8
+        let name = name.utf8.span
         var at = headersRange.lowerBound
         var found: AMQPFieldValue?
         while at < headersRange.upperBound {
             guard let entry = try? AMQPTable.entryName(span, &at, headersRange.upperBound),
                 let value = try? AMQPFieldValue.read(span, &at, headersRange.upperBound)
             else { break }
-            if Self.equal(span.extracting(entry), name.span) { found = value }
+            if Self.equal(span.extracting(entry), name) { found = value }
         }
         return found
     }

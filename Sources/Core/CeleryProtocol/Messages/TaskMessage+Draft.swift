@@ -109,9 +109,9 @@ extension TaskMessage.Draft {
         return try properties.encoded(table: encodedHeaders())
     }
 
-    /// The header table, entries in Celery's order; built without a map where there are no custom headers.
+    /// The header table, entries in Celery's order; built without a map where no custom header can replace one.
     private func encodedHeaders() throws -> [UInt8] {
-        guard headers.isEmpty else { return try mergedHeaders() }
+        guard headers.keys.allSatisfy({ $0.hasPrefix("x-chard-") }) else { return try mergedHeaders() }
         var table: [UInt8] = []
         table.reserveCapacity(512)
         let start = AMQPTable.openBlock(&table)
@@ -134,6 +134,7 @@ extension TaskMessage.Draft {
         try AMQPTable.encodeEntry("replaced_task_nesting", .int(replacedTaskNesting), into: &table)
         try AMQPTable.encodeEntry("stamped_headers", stampNames, into: &table)
         try AMQPTable.encodeEntry("stamps", .map(stamps), into: &table)
+        for (name, value) in headers { try AMQPTable.encodeEntry(name, value, into: &table) }
         if let compression {
             try AMQPTable.encodeEntry("compression", text: compression.format.headerValue, into: &table)
         }

@@ -116,7 +116,13 @@ public final class TaskMessage: Sendable {
     }
 
     /// A message of the fast path.
-    init(plain headers: PlainHeaders, eta: Timestamp?, expires: Timestamp?, body: TaskBody, source: MessageSource) {
+    init(
+        plain headers: PlainHeaders,
+        eta: Timestamp?,
+        expires: Timestamp?,
+        body: TaskBody,
+        source: borrowing MessageSource
+    ) {
         let bytes = source.bytes
         let id = AMQPTable.text(bytes, headers.id)
         let span = bytes.span

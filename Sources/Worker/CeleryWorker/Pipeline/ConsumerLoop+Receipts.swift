@@ -16,7 +16,7 @@ extension ConsumerLoop {
         let receipts = items.compactMap(\.receipt)
         guard !receipts.isEmpty else { return }
         let batch = commands.addReceipts(receipts)
-        redis.append(batch.flatMap(\.bytes), replies: batch.count, token: Self.ignoredToken)
+        redis.append(batch.commands, replies: batch.replies, token: Self.ignoredToken)
     }
 
     /// Call it after acknowledgements were sent. Returns when it wants to be called again.
@@ -41,7 +41,7 @@ extension ConsumerLoop {
         let receipts = exchange(&acknowledgements.confirmedReceipts, with: [])
         guard !receipts.isEmpty, let redis, let commands = results?.commands else { return }
         let token = takeToken()
-        redis.append(commands.removeReceipts(receipts).bytes, replies: 1, token: token)
+        redis.append(commands.removeReceipts(receipts), replies: 1, token: token)
         removing[token] = receipts
         redis.flush()
     }

@@ -126,7 +126,9 @@ final class PoolServer: Sendable {
 
     private func answer(_ job: PoolJob, _ run: TaskRun, _ outcome: Outcome) {
         current.withLock { $0 = nil }
-        let state = run.state.withLock { ($0.children, $0.hasStoredState, $0.retryArguments, $0.retryHeaders) }
+        let state = run.state.withLock {
+            ($0.children, $0.hasStoredState, $0.rare.retryArguments, $0.rare.retryHeaders)
+        }
         // What the task has printed shall be there when its result is.
         socket.flushStandardOutput()
         var answer = PoolAnswer(job: job.number, outcome: outcome, children: state.0, hasStoredState: state.1)

@@ -37,12 +37,12 @@ extension TaskContext {
     public func checkpoint(bytes: [UInt8]) async throws {
         run.hasCheckpoint.store(true, ordering: .relaxed)
         var writer = checkpointWriter
-        let numbers = run.state.withLock { $0.writes }
+        let numbers = run.state.withLock { $0.rare.writes }
         writer.after = numbers.mark(before: bytes)
         writer.serial = checkpointSerial.add(1, ordering: .relaxed).newValue
         do {
             try await waitingForRedis { try await checkpoints().write(bytes, of: id, by: writer) }
-            run.state.withLock { [after = writer.after] in $0.writes.advance(to: bytes, after: after) }
+            run.state.withLock { [after = writer.after] in $0.rare.writes.advance(to: bytes, after: after) }
         } catch CheckpointError.superseded {
             services.isSuperseded(run)
             throw CheckpointError.superseded
@@ -62,7 +62,7 @@ extension TaskContext {
             throw CheckpointError.superseded
         }
         run.hasCheckpoint.store(true, ordering: .relaxed)
-        run.state.withLock { $0.writes.resume(from: stored.bytes, after: stored.after) }
+        run.state.withLock { $0.rare.writes.resume(from: stored.bytes, after: stored.after) }
         return stored.bytes
     }
 

@@ -57,7 +57,7 @@ extension EventSink {
         guard isEnabled else { return }
         var options = MessageOptions(message)
         options.writer =
-            run?.state.withLock { $0.retryHeaders[TaskContext.writerHeader]?.stringValue } ?? options.writer
+            run?.state.withLock { $0.rare.retryHeaders[TaskContext.writerHeader]?.stringValue } ?? options.writer
         var fields = options.fields
         guard !fields.isEmpty else { return }
         fields["uuid"] = .string(message.id)

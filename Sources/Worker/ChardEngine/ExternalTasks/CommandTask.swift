@@ -141,7 +141,7 @@ package struct CommandTask: Sendable {
             if let error = output.error { throw error }
             return output.result()
         }
-        context.run.state.withLock { $0.lastErrors = output.lastErrors }
+        context.run.state.withLock { $0.rare.lastErrors = output.lastErrors }
         // It has ended because it was told to.
         if context.isCancelled, output.error == nil { throw CancellationError() }
         switch status {

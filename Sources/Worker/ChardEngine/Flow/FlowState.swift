@@ -36,7 +36,7 @@ final class FlowState: Sendable {
         (clock, logger) = (celery.clock, celery.logger)
     }
 
-    func concerns(_ known: KnownTask) -> Bool { known.rules.flow != nil || hasOverrides.load(ordering: .relaxed) }
+    func concerns(_ known: KnownTask) -> Bool { known.hasFlowRules || hasOverrides.load(ordering: .relaxed) }
 
     /// Nil if flow control does not apply to the message.
     @inline(__always)

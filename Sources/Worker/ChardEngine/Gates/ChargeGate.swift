@@ -15,15 +15,15 @@ struct ChargeGate: Gate {
         return run.state.withLock(\.isSettled) ? .abandon : .wait(.inLine(needs, refusal))
     }
 
-    func isCharged(_ run: TaskRun) -> Bool { run.state.withLock { $0.permit?.budget != nil } }
+    func isCharged(_ run: TaskRun) -> Bool { run.state.withLock { $0.rare.permit?.budget != nil } }
 
     /// Nil if the run has a fresh charge now.
     func renew(_ run: TaskRun) async -> (Needs, Scheduler.Refusal)? {
         guard let needs = try? await classifier.needs(of: run).get(), let rules = run.holds?.rules,
-            var permit = run.state.withLock({ $0.permit.take() })
+            var permit = run.state.withLock({ $0.rare.permit.take() })
         else { return nil }
         let refusal = await permits.charge(needs.cost, of: needs.line, rules, &permit)
-        run.state.withLock { [permit] in $0.permit = permit }
+        run.state.withLock { [permit] in $0.rare.permit = permit }
         return refusal.map { (needs, $0) }
     }
 }

@@ -34,7 +34,7 @@ struct LineGate: Gate {
         }
         let slot = permit.slot.take()
         run.holds?.update { $0.slot = slot }
-        run.state.withLock { [permit] in $0.permit = permit }
+        run.state.withLock { [permit] in $0.rare.permit = permit }
         if let refusal { return .wait(.inLine(needs, refusal)) }
         if lines.hasTurns { run.holds?.update { $0.throttle = needs.line.keyed?.throttle } }
         return .pass

@@ -69,8 +69,8 @@ struct RedeliveryGate: EngineComponent, Gate {
     /// A result under the task's ID may be that of another message. So the message is skipped only if its sender says that it
     /// is a repeat, or if it has a ``Receipt``.
     private func countStart(_ run: TaskRun, in results: any ResultStore, isOrphan: Bool) async throws -> Int {
-        let (identity, start) = (run.identity, run.state.withLock(\.startToken) ?? TaskID.make())
-        run.state.withLock { $0.startToken = start }
+        let (identity, start) = (run.identity, run.state.withLock(\.rare.startToken) ?? TaskID.make())
+        run.state.withLock { $0.rare.startToken = start }
         // Messages with a chosen ID are often identical, so only a tag tells their receipts apart.
         let isUnique = TaskID.isUnique(identity.taskID)
         let count = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)

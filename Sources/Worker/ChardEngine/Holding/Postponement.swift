@@ -191,7 +191,7 @@ package final class Postponement: EngineComponent {
 
     private func publishRetry(of run: TaskRun, after delay: Duration, token: MessageToken) async throws {
         let now = Timestamp(microsecondsSince1970: clock.wallTime)
-        let arguments = run.state.withLock { $0.retryArguments }
+        let arguments = run.state.withLock { $0.rare.retryArguments }
         var retry = try run.message.retryDraft(
             eta: delay > .zero ? now.advanced(by: delay) : nil,
             args: arguments == nil ? nil : [],
@@ -204,7 +204,7 @@ package final class Postponement: EngineComponent {
         for name in kept {
             if let value = run.message.header(name) { retry.headers[name] = value }
         }
-        retry.headers.merge(run.state.withLock { $0.retryHeaders }) { $1 }
+        retry.headers.merge(run.state.withLock { $0.rare.retryHeaders }) { $1 }
         retry.headers[TaskMessage.tokenHeader] = token.request
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in

@@ -37,7 +37,7 @@ extension TaskRun {
     func waitNext(for server: String? = nil) {
         var headers: CeleryMap = [TaskMessage.waitsHeader: .int(message.waits &+ 1)]
         headers[TaskMessage.serverHeader] = server.map { .string($0) }
-        state.withLock { [headers] in $0.retryHeaders.merge(headers) { $1 } }
+        state.withLock { [headers] in $0.rare.retryHeaders.merge(headers) { $1 } }
     }
 }
 

@@ -31,7 +31,7 @@ final class StepAttempt: Sendable {
         taskOwner = StepOwner(header: context.message.header)
         (step.owner, step.task) = (taskOwner.within(scope), (context.message.name, context.id))
         (self.step, ledger) = (step, results.onceLedger)
-        context.run.state.withLock { $0.writes.leaveFormerNumbering() }
+        context.run.state.withLock { $0.rare.writes.leaveFormerNumbering() }
     }
 
     /// - Parameter hadNoEffect: Whether a check has shown that the interrupted run of the last call had no effect.

@@ -18,7 +18,8 @@ package final class Acknowledgements {
     private let broker: ConsumerHandle
     private let clock: any EngineClock
     private let keepsReceipts: Bool
-    private var confirmations: [Int: Confirmations] = [:]
+    /// By lane. No access to it calls out, so none can meet another.
+    @exclusivity(unchecked) private var confirmations: [Confirmations] = []
     /// The tasks that wait for the confirmation of their early acknowledgement.
     private var starts: [Start: Outbox.Item] = [:]
 
@@ -29,10 +30,10 @@ package final class Acknowledgements {
     }
 
     package var unanswered: Int { trackers.reduce(0) { $0 + $1.unanswered } }
-    package var isConfirming: Bool { !confirmedReceipts.isEmpty || confirmations.values.contains { !$0.isEmpty } }
+    package var isConfirming: Bool { !confirmedReceipts.isEmpty || confirmations.contains { !$0.isEmpty } }
 
     package func isConfirming(lane: Int) -> Bool {
-        confirmations[lane]?.isEmpty == false || starts.keys.contains { $0.lane == lane }
+        lane < confirmations.count && !confirmations[lane].isEmpty || starts.keys.contains { $0.lane == lane }
     }
 
     /// Takes the answers of messages whose results are stored. They take effect with `flush`.
@@ -90,19 +91,19 @@ package final class Acknowledgements {
             starts.removeValue(forKey: key)?.start?(false)
         }
         var deadline = MonotonicTime.distantFuture
-        for index in confirmations.keys.sorted() {
+        for index in confirmations.indices where !confirmations[index].isEmpty {
             let lane = lanes[index]
-            guard confirmations[index]?.epoch == lane.epoch.load(ordering: .relaxed), let connection, isOpen(index)
+            guard confirmations[index].epoch == lane.epoch.load(ordering: .relaxed), let connection, isOpen(index)
             else {
-                abandonConfirmations(of: index)
+                abandonConfirmations(of: index, nextEpoch: lane.epoch.load(ordering: .relaxed))
                 continue
             }
-            guard let due = confirmations[index]?.due else { continue }
+            guard let due = confirmations[index].due else { continue }
             guard due <= now else {
                 deadline = min(deadline, due)
                 continue
             }
-            confirmations[index]?.pinged(at: now)
+            confirmations[index].pinged(at: now)
             try connection.ping(channel: lane.channel)
         }
         return deadline
@@ -111,8 +112,8 @@ package final class Acknowledgements {
     package func received(_ event: BrokerEvent) {
         switch event {
         case .pong(let channel):
-            guard let index = Lane.index(ofChannel: channel), let pending = confirmations[index]?.takeConfirmed()
-            else { return }
+            guard let index = Lane.index(ofChannel: channel), index < confirmations.count else { return }
+            let pending = confirmations[index].takeConfirmed()
             confirmedReceipts += pending.receipts
             run(pending.cleanups, isConfirmed: true)
         case .mayStart(let channel, let tag):
@@ -124,13 +125,13 @@ package final class Acknowledgements {
 
     private func awaitConfirmation(of item: Outbox.Item, isCurrent: Bool) {
         guard isCurrent else { return run(item.cleanup.map { [$0] } ?? [], isConfirmed: false) }
-        if let old = confirmations[item.lane], old.epoch != item.epoch { abandonConfirmations(of: item.lane) }
-        confirmations[item.lane, default: Confirmations(epoch: item.epoch)]
-            .add(receipt: keepsReceipts ? item.receipt : nil, cleanup: item.cleanup)
+        while confirmations.count <= item.lane { confirmations.append(Confirmations(epoch: item.epoch)) }
+        if confirmations[item.lane].epoch != item.epoch { abandonConfirmations(of: item.lane, nextEpoch: item.epoch) }
+        confirmations[item.lane].add(receipt: keepsReceipts ? item.receipt : nil, cleanup: item.cleanup)
     }
 
-    private func abandonConfirmations(of lane: Int) {
-        run(confirmations.removeValue(forKey: lane)?.cleanups ?? [], isConfirmed: false)
+    private func abandonConfirmations(of lane: Int, nextEpoch: Int) {
+        run(exchange(&confirmations[lane], with: Confirmations(epoch: nextEpoch)).cleanups, isConfirmed: false)
     }
 
     private func run(_ cleanups: [Cleanup], isConfirmed: Bool) {

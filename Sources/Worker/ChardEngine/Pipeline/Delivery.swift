@@ -3,57 +3,43 @@ import ChardIO
 import Synchronization
 
 /// One message that the broker lent us, until it is answered.
-package struct Delivery: Sendable {
-    let batch: DeliveryBatch
-    let index: Int
-    let epoch: Int
+package final class Delivery: Sendable {
+    private let entry: PriorityDispatch.Entry
     let lane: Lane
-    /// Set if its line has a turn. Its needs are unknown if it was parked.
-    let turn: Turn?
-    let needs: Needs?
-    let contest: PriorityDispatch.Entry.Contest?
     /// False while it is sent to wait elsewhere from among the prefetched messages.
-    var hasSlot = true
-    /// Whether monitors have been told that it is here.
-    let isAnnounced: Bool
-    /// Its place in the order of its lane.
-    let number: Int
-    /// The one that it was fetched from.
-    let holdingQueue: Int32?
-    let receivedAt: MonotonicTime?
+    let hasSlot: Bool
     /// The lease that takes the broker's place, where the task has one.
     package let hold: LeaseHold?
 
-    package init(_ entry: PriorityDispatch.Entry, lane: Lane) {
-        batch = entry.batch
-        index = entry.index
-        epoch = entry.epoch
-        turn = entry.turn
-        contest = entry.contest
-        isAnnounced = entry.isAnnounced
-        number = entry.number
-        holdingQueue = entry.holdingQueue
-        needs = entry.needs
-        receivedAt = entry.receivedAt
+    package init(_ entry: PriorityDispatch.Entry, lane: Lane, hasSlot: Bool = true) {
+        self.entry = entry
         self.lane = lane
+        self.hasSlot = hasSlot
         hold = nil
     }
 
     /// The same message, under a lease that is still to be taken.
     init(_ delivery: Delivery, hold: LeaseHold) {
-        batch = delivery.batch
-        index = delivery.index
-        epoch = delivery.epoch
+        entry = delivery.entry
         lane = delivery.lane
-        turn = delivery.turn
-        contest = delivery.contest
-        isAnnounced = delivery.isAnnounced
-        number = delivery.number
-        holdingQueue = delivery.holdingQueue
-        needs = delivery.needs
-        receivedAt = delivery.receivedAt
+        hasSlot = true
         self.hold = hold
     }
+
+    var batch: DeliveryBatch { entry.batch }
+    var index: Int { entry.index }
+    var epoch: Int { entry.epoch }
+    /// Set if its line has a turn. Its needs are unknown if it was parked.
+    var turn: Turn? { entry.turn }
+    var needs: Needs? { entry.needs }
+    var contest: PriorityDispatch.Entry.Contest? { entry.contest }
+    /// Whether monitors have been told that it is here.
+    var isAnnounced: Bool { entry.isAnnounced }
+    /// Its place in the order of its lane.
+    var number: Int { entry.number }
+    /// The one that it was fetched from.
+    var holdingQueue: Int32? { entry.holdingQueue }
+    var receivedAt: MonotonicTime? { entry.receivedAt }
 
     package var frame: BrokerDelivery { batch.deliveries[index] }
 
@@ -62,9 +48,9 @@ package struct Delivery: Sendable {
         var frame = frame
         frame.redelivered = true
         let batch = DeliveryBatch(bytes: batch.bytes, deliveries: [frame])
-        var entry = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: receivedAt)
-        entry.rank = .first
-        return entry
+        var again = PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: receivedAt)
+        again.rank = .first
+        return again
     }
 
     /// Whether the message is ours: an acknowledgement would still reach the broker, or its lease holds.

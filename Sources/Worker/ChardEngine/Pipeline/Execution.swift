@@ -75,7 +75,7 @@ package enum Execution {
         } else if let limit = retry.maxRetries ?? policy.maxRetries, retries >= limit {
             return failed(exception ?? maxRetriesExceeded(run.message), run)
         }
-        if let arguments = retry.arguments { run.state.withLock { $0.retryArguments = arguments } }
+        if let arguments = retry.arguments { run.state.withLock { $0.rare.retryArguments = arguments } }
         let delay = retry.delay ?? policy.backoff.delay(beforeRetry: retries, random: .random(in: 0..<1))
         return .retry(after: max(delay, .zero), exception, traceback: exception?.traceback(of: run) ?? "")
     }
@@ -123,7 +123,7 @@ extension ExceptionRecord {
     }
 
     func traceback(of run: TaskRun) -> String {
-        let said = run.state.withLock(\.lastErrors).map { $0 + "\n" }.joined()
+        let said = run.state.withLock(\.rare.lastErrors).map { $0 + "\n" }.joined()
         return (said.isEmpty ? "" : said + "\n")
             + traceback([Frame(file: run.known.task.name, line: 1, function: "run")])
     }

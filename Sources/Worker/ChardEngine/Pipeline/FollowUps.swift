@@ -17,7 +17,7 @@ final class FollowUps: EngineComponent {
     /// - Returns: Nil if the message went back to the broker meanwhile.
     func publishCanvas(after ending: RunReport, of run: TaskRun) async -> (RunReport, SettlementPlan)? {
         var report = ending
-        if report.record == nil, let runner = runners.other(for: run.known.rules) {
+        if report.record == nil, let runner = runners.other(for: run.known) {
             guard let recorded = await runner.record(report.outcome, of: run) else { return nil }
             report = recorded
         }

@@ -31,8 +31,7 @@ extension Intake {
 
     /// Nil if the message cannot be decoded, or names no task of this worker. A slot deals with those.
     func slotlessRun(of entry: PriorityDispatch.Entry, lane: Int) -> TaskRun? {
-        var delivery = Delivery(entry, lane: parts.pool.lanes[lane])
-        delivery.hasSlot = false
+        let delivery = Delivery(entry, lane: parts.pool.lanes[lane], hasSlot: false)
         guard let message = entry.message ?? (try? context.decode(delivery)),
             let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         else { return nil }

@@ -146,7 +146,7 @@ package final class Intake: WorkerComponent {
 
     @inline(__always)
     private func execute(_ run: TaskRun) async -> RunReport {
-        if let runner = parts.runners.other(for: run.known.rules) { return await runner.execute(run) }
+        if let runner = parts.runners.other(for: run.known) { return await runner.execute(run) }
         return await parts.runners.threads.execute(run)
     }
 

@@ -4,6 +4,7 @@ import Synchronization
 package final class Lane: Sendable {
     package let index: Int
     package let queue: QueueSettings
+    let kind: QueueFacts.Kind
     /// The name as it comes with each message.
     let nameBytes: [UInt8]
     private let firstTable: LaneTasks
@@ -93,7 +94,7 @@ package final class Lane: Sendable {
     }
 
     /// Whether other workers may get its messages at any time, and it has a turn queue when it needs one.
-    package var isShared: Bool { !isPartition && queue.broadcast == nil && !queue.isForStartup }
+    package var isShared: Bool { kind == .shared }
 
     /// Whether the line's messages keep their places in the prefetch window, as under Celery.
     func waitsInWindow(_ line: FlowLine) -> Bool {
@@ -105,7 +106,7 @@ package final class Lane: Sendable {
     package var window: UInt16 { prefetchFacts.window }
 
     /// Whether the order of its messages is to be kept.
-    package var isPartition: Bool { queue.partition != nil }
+    package var isPartition: Bool { if case .partition = kind { true } else { false } }
 
     /// How many unacknowledged messages it may have while its window is wide.
     package var prefetch: UInt16 { prefetchFacts.prefetch }
@@ -131,6 +132,7 @@ package final class Lane: Sendable {
         self.index = index
         let queue = queue.ofOneWorker
         self.queue = queue
+        kind = QueueFacts.Kind(queue)
         isRestricted = Atomic(queue.isRestricted)
         turnQueue = Array(ParkedMessage.turns(of: queue.name).utf8)
         nameBytes = Array(queue.name.utf8)

@@ -18,6 +18,8 @@ final class LaneTasks: Sendable {
     private let last = Atomic<Int>(0)
     /// Every message reads the table and it hardly ever changes, so a new one is linked instead of taking a lock.
     private let successor = AtomicLazyReference<LaneTasks>()
+    /// Reading `successor` costs 500 instructions.
+    private let isReplaced = Atomic(false)
 
     init(_ queue: QueueSettings, _ registry: TaskRegistry, _ catalogue: QueueCatalogue) {
         let list = registry.all.map { task in
@@ -40,12 +42,17 @@ final class LaneTasks: Sendable {
     @inline(__always)
     var newest: LaneTasks {
         var table = self
-        while let next = table.successor.load() { table = next }
+        while table.isReplaced.load(ordering: .acquiring), let next = table.successor.load() { table = next }
         return table
     }
 
     func replace(with table: LaneTasks) {
-        while newest.successor.storeIfNil(table) !== table {}
+        var last = self
+        while last !== table {
+            let next = last.successor.storeIfNil(table)
+            last.isReplaced.store(true, ordering: .releasing)
+            last = next
+        }
     }
 
     /// Messages of one task often follow each other, and comparing a name costs less than hashing it.

@@ -161,7 +161,7 @@ package final class Outbox: Sendable {
 }
 
 extension Outbox.Item {
-    init(_ delivery: borrowing Delivery, _ answer: SettlementPlan.Answer) {
+    init(_ delivery: Delivery, _ answer: SettlementPlan.Answer) {
         // The broker has had its answer when the lease was taken.
         let isAnswered = delivery.hold.map { !$0.isWaiting } ?? false
         self.init(

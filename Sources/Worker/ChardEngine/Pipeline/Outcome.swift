@@ -1,15 +1,17 @@
 package import CeleryProtocol
 
 /// How a run ended; every ``TaskRunner`` reports one of these.
+///
+/// The large cases are indirect, so that a success is cheap to copy.
 package enum Outcome: Sendable {
     /// The value as JSON text.
     case succeeded([UInt8])
-    case failed(ExceptionRecord, traceback: String)
-    case retry(after: Duration, ExceptionRecord?, traceback: String)
-    case rejected(TaskRejected)
+    indirect case failed(ExceptionRecord, traceback: String)
+    indirect case retry(after: Duration, ExceptionRecord?, traceback: String)
+    indirect case rejected(TaskRejected)
     case ignored
     /// Another task takes its place, with its id.
-    case replaced(Signature)
+    indirect case replaced(Signature)
     /// It was ended from outside; the reason is `terminated`. It is `expired` if it expired just before its start.
     case revoked(reason: String)
     /// It was stopped because the connection that brought its message is gone: the broker delivers it again.

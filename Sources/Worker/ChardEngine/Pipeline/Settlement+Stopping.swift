@@ -59,13 +59,13 @@ extension Settlement {
         let outcome = Outcome.failed(.timeLimitExceeded(limit.secondsValue), traceback: "")
         guard run.process is PythonJob else { return end(run, .hardTimeLimit, as: outcome) }
         let isFirst = run.state.withLock { state in
-            defer { state.stackAtLimit = state.stackAtLimit ?? TaskStack() }
-            return state.stackAtLimit == nil
+            defer { state.rare.stackAtLimit = state.rare.stackAtLimit ?? TaskStack() }
+            return state.rare.stackAtLimit == nil
         }
         guard isFirst else { return }
         Task { [self] in
             let stack = await run.stack()
-            run.state.withLock { $0.stackAtLimit = stack }
+            run.state.withLock { $0.rare.stackAtLimit = stack }
             end(run, .hardTimeLimit, as: outcome)
         }
     }

@@ -38,7 +38,7 @@ struct StartCounter: WorkerComponent {
         let queue = StartQueue(run.identity)
         do throws(BrokerError) {
             let (starts, credit) = (try await declare(queue.name), try await declare(queue.credit))
-            run.state.withLock { $0.startQueue = queue }
+            run.state.withLock { $0.rare.startQueue = queue }
             try await add(to: queue.name)
             // The first delivery is not counted.
             return starts + 2 - min(credit, 1)
@@ -66,10 +66,11 @@ struct StartCounter: WorkerComponent {
         else { return }
         do {
             try await withTimeout(.seconds(2), "waiting for the count of starts", clock: clock) {
-                guard let results = celery.resultStore, run.state.withLock(\.startQueue) == nil else {
+                guard let results = celery.resultStore, run.state.withLock(\.rare.startQueue) == nil else {
                     return try await uncountAtBroker(run)
                 }
-                while (try? await results.uncountStart(run.state.withLock(\.startToken), of: run.identity)) == nil {
+                let start = run.state.withLock(\.rare.startToken)
+                while (try? await results.uncountStart(start, of: run.identity)) == nil {
                     try await clock.sleep(for: .milliseconds(100))
                 }
             }
@@ -80,7 +81,7 @@ struct StartCounter: WorkerComponent {
 
     /// An identical message, such as a dead letter that is requeued, starts from zero. What cannot be deleted now expires.
     func forgetAfterAcknowledgement(_ run: TaskRun) {
-        let (identity, queue) = (run.identity, run.state.withLock(\.startQueue))
+        let (identity, queue) = (run.identity, run.state.withLock(\.rare.startQueue))
         run.afterAcknowledgement { isConfirmed in
             guard isConfirmed else { return }
             guard let queue else {
@@ -94,7 +95,7 @@ struct StartCounter: WorkerComponent {
     }
 
     private func uncountAtBroker(_ run: TaskRun) async throws(BrokerError) {
-        guard let queue = run.state.withLock(\.startQueue) else {
+        guard let queue = run.state.withLock(\.rare.startQueue) else {
             let credit = StartQueue(run.identity).credit
             if try await declare(credit) == 0 { try await add(to: credit) }
             return

@@ -22,10 +22,6 @@ package final class TaskRun: Sendable {
         var isSettled = false
         /// Which start of the task this is, where that was counted.
         var starts = 1
-        /// Identifies this start in the count; nil if it was not counted.
-        var startToken: String?
-        /// The queue that counts them, where there is no Redis.
-        var startQueue: StartQueue?
         /// Whether a state was stored under the task's id, so that the result is no longer the first.
         package var hasStoredState = false
         /// Whether it has returned its slot while its code runs.
@@ -36,8 +32,6 @@ package final class TaskRun: Sendable {
         var isIDReused = false
         var hasTakenReceipt = false
         var passed = GateRecord()
-        /// Its token and its charge, which go back if a later gate stops it.
-        var permit: Permit?
         /// Whether it has expired while it waited for the confirmation of its early acknowledgement.
         var hasExpired = false
         /// Whether `passed.assignedName` is recorded for a redelivery.
@@ -52,15 +46,34 @@ package final class TaskRun: Sendable {
         var handle: Task<Void, Never>?
         /// Result tuples of the tasks that this one sent.
         package var children: [CeleryValue] = []
-        /// Other arguments for the next try; nil for the same.
-        package var retryArguments: CeleryMap?
-        /// More headers for the next try.
-        package var retryHeaders = CeleryMap()
         /// The process that the body runs in, when it is not this one.
         var process: (any RunProcess)?
         /// What a Python task has used, and the process that it ran in.
         var measurement: RunMeasurement?
         var child: Int32?
+        /// See `TaskContext.runValue`.
+        var attachments: Attachments?
+        /// Nil when nothing is traced.
+        var span: RunSpan?
+        private var outOfLine = OutOfLine<RareState>()
+
+        package var rare: RareState {
+            get { outOfLine.fields }
+            _modify { yield &outOfLine.fields }
+        }
+    }
+
+    package struct RareState: RareFields {
+        /// Identifies this start in the count; nil if it was not counted.
+        var startToken: String?
+        /// The queue that counts its starts, where there is no Redis.
+        var startQueue: StartQueue?
+        /// Its token and its charge, which go back if a later gate stops it.
+        var permit: Permit?
+        /// Other arguments for the next try; nil for the same.
+        package var retryArguments: CeleryMap?
+        /// More headers for the next try.
+        package var retryHeaders = CeleryMap()
         /// Where a Python task was at its hard time limit. It is empty while that is being found out.
         var stackAtLimit: TaskStack?
         /// What its program said last, for the traceback.
@@ -71,10 +84,6 @@ package final class TaskRun: Sendable {
         var stateWriter: String?
         /// The documents whose write logs have them, by key.
         var writtenDocuments: [String: WrittenDocument] = [:]
-        /// See `TaskContext.runValue`.
-        var attachments: Attachments?
-        /// Nil when nothing is traced.
-        var span: RunSpan?
     }
 
     package let delivery: Delivery

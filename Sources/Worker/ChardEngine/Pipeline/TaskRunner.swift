@@ -57,8 +57,8 @@ struct TaskRunners: Sendable {
 
     /// Nil for `threads`, which the caller uses directly: most runs have no time for a dynamic call.
     @inline(__always)
-    func other(for rules: borrowing TaskRules) -> (any TaskRunner)? {
-        if rules.isPython { return python }
-        return rules.pool == .processes ? processes : nil
+    func other(for known: KnownTask) -> (any TaskRunner)? {
+        if known.rules.isPython { return python }
+        return known.rules.pool == .processes ? processes : nil
     }
 }

@@ -23,7 +23,7 @@ struct VerdictHandler: EngineComponent {
         // Shutdown waits for messages that have no slot any more and are not acknowledged yet.
         broker.movingCount.add(1, ordering: .relaxed)
         defer { broker.movingCount.subtract(1, ordering: .releasing) }
-        if let permit = run.state.withLock({ $0.permit.take() }) {
+        if let permit = run.state.withLock({ $0.rare.permit.take() }) {
             lines.permits.giveBack(permit, in: run.delivery.lane)
         }
         await handleWithSlots(run, await discardingCopy(run, verdict))

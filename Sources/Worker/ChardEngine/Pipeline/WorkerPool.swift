@@ -146,7 +146,7 @@ package final class WorkerPool: WorkerComponent {
         // First, so that the end of a yield is never seen together with the earlier window.
         let isYielding = lane.isYielding.load(ordering: .acquiring)
         return QueueFacts(
-            kind: QueueFacts.Kind(lane.queue),
+            kind: lane.kind,
             prefetch: lane.prefetchFacts,
             isConsumed: lane.isConsumed.load(ordering: .relaxed),
             isPaused: lane.isPaused.load(ordering: .relaxed),

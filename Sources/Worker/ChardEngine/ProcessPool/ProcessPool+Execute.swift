@@ -15,8 +15,8 @@ extension ProcessPool {
                 run.state.withLock { state in
                     state.children += answer.children
                     state.hasStoredState = state.hasStoredState || answer.hasStoredState
-                    state.retryArguments = answer.retryArguments
-                    state.retryHeaders = answer.retryHeaders
+                    state.rare.retryArguments = answer.retryArguments
+                    state.rare.retryHeaders = answer.retryHeaders
                 }
                 return answer.outcome
             case .lost(let status):

@@ -28,7 +28,7 @@ struct PythonFailureHandler: EngineComponent {
         switch outcome {
         case .failed(let exception, _) where exception.type == "TimeLimitExceeded":
             var source = SourceLines()
-            let stack = source.added(to: run.state.withLock(\.stackAtLimit) ?? TaskStack())
+            let stack = source.added(to: run.state.withLock(\.rare.stackAtLimit) ?? TaskStack())
             let arguments: CeleryMap = [
                 "limit": exception.message.first ?? .null, "stack": .string(stack.textWithNote),
             ]

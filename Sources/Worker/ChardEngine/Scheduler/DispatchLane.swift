@@ -68,6 +68,11 @@ struct DispatchLane {
         return min(message, (parkedTurns.first ?? fairTurns.first)?.turn?.time ?? .distantFuture)
     }
 
+    /// When the oldest message was received that waits in memory and is not due.
+    var oldestArrival: MonotonicTime? {
+        [waiting.first?.receivedAt, queuedTurns.first?.receivedAt, fairTurns.first?.receivedAt].compactMap(\.self).min()
+    }
+
     /// Whether its next task need not wait for earlier fetches.
     var mayPass: Bool {
         !due.isEmpty || !parkedTurns.isEmpty || !fairTurns.isEmpty || waiting.first?.isForFreeSlot == true

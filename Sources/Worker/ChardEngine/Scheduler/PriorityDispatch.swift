@@ -43,17 +43,46 @@ package struct PriorityDispatch {
         var wasSeen = false
         /// Whether its lane takes only what it can start. Behind other lanes' messages, it would be given away again and again.
         var isForFreeSlot = false
-        var passed = GateRecord()
         /// Grows within its lane.
         var number = 0
-        var contest: Contest?
-        var turn: Turn?
-        /// Set while it belongs to a line.
-        var needs: Needs?
         /// The one that it was fetched from.
         var holdingQueue: Int32?
+        private var rare = OutOfLine<Rare>()
+
+        private struct Rare: RareFields {
+            var passed = GateRecord()
+            var contest: Contest?
+            var turn: Turn?
+            var needs: Needs?
+            var message: TaskMessage?
+        }
+
         /// Kept if it was decoded while it waited.
-        var message: TaskMessage?
+        var message: TaskMessage? {
+            get { rare.isUntouched ? nil : rare.fields.message }
+            set { rare.fields.message = newValue }
+        }
+
+        var passed: GateRecord {
+            get { rare.isUntouched ? GateRecord() : rare.fields.passed }
+            set { rare.fields.passed = newValue }
+        }
+
+        var contest: Contest? {
+            get { rare.isUntouched ? nil : rare.fields.contest }
+            set { rare.fields.contest = newValue }
+        }
+
+        var turn: Turn? {
+            get { rare.isUntouched ? nil : rare.fields.turn }
+            set { rare.fields.turn = newValue }
+        }
+
+        /// Set while it belongs to a line.
+        var needs: Needs? {
+            get { rare.isUntouched ? nil : rare.fields.needs }
+            set { rare.fields.needs = newValue }
+        }
 
         private static let noBatch = DeliveryBatch(bytes: [], deliveries: [])
 
@@ -173,15 +202,15 @@ package struct PriorityDispatch {
     }
 
     func load(lane index: Int) -> LaneLoad {
-        let lane = lanes[index]
+        // It is asked in every turn, so it copies no lane.
+        let isFull = lanes[index].running >= lanes[index].slots
         return LaneLoad(
-            waiting: lane.count - lane.turnCount,
-            oldest: [lane.waiting.first, lane.queuedTurns.first, lane.fairTurns.first].compactMap { $0?.receivedAt }
-                .min(),
-            running: lane.running,
+            waiting: waiting(lane: index),
+            oldest: lanes[index].count == 0 ? nil : lanes[index].oldestArrival,
+            running: lanes[index].running,
             freeSlots: freeSlots(index),
-            starts: lane.starts,
-            progress: lane.running >= lane.slots ? lane.starts : startCount
+            starts: lanes[index].starts,
+            progress: isFull ? lanes[index].starts : startCount
         )
     }
 

@@ -33,8 +33,8 @@ extension TaskContext {
         guard !TaskID.isUnique(originalID) else { return originalID }
         if message.retries > 0, let name = message.header(Self.writerHeader)?.stringValue { return name }
         return run.state.withLock { state in
-            let name = state.retryHeaders[Self.writerHeader]?.stringValue ?? TaskID.make()
-            state.retryHeaders[Self.writerHeader] = .string(name)
+            let name = state.rare.retryHeaders[Self.writerHeader]?.stringValue ?? TaskID.make()
+            state.rare.retryHeaders[Self.writerHeader] = .string(name)
             return name
         }
     }
@@ -48,7 +48,7 @@ extension TaskContext {
             step: "",
             within: Self.enclosingSteps.last ?? ""
         )
-        let place = run.state.withLock { $0.writes.take(in: series) }
+        let place = run.state.withLock { $0.rare.writes.take(in: series) }
         return "\(content) \(place.number) \(place.series)"
     }
 }

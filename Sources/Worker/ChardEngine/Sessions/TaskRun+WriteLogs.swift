@@ -22,9 +22,9 @@ extension TaskRun {
     func prepareWrite(to access: SessionAccess, _ services: TaskServices) async {
         guard isWriterNamed else { return }
         let isFirst = state.withLock { state in
-            guard state.writtenDocuments[access.key] == nil else { return false }
-            state.writtenDocuments[access.key] = WrittenDocument(name: access.id, storage: access.storage)
-            return state.writtenDocuments.count == 1
+            guard state.rare.writtenDocuments[access.key] == nil else { return false }
+            state.rare.writtenDocuments[access.key] = WrittenDocument(name: access.id, storage: access.storage)
+            return state.rare.writtenDocuments.count == 1
         }
         guard isFirst else { return }
         let (host, writer) = (services.celery.sessionHost, stateWriter)
@@ -39,7 +39,7 @@ extension TaskRun {
     }
 
     private func retireWrites(_ retrier: Retrier) async {
-        for (_, document) in state.withLock({ $0.writtenDocuments }) {
+        for (_, document) in state.withLock({ $0.rare.writtenDocuments }) {
             await retrier.briefly("updating the write log of a session") {
                 try await document.storage.retire(document.writes, of: document.name)
             }

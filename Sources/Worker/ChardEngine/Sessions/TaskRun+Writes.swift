@@ -5,21 +5,21 @@ import Synchronization
 /// Names a run's writes to shared state, so that another delivery of its message gives them the same identities.
 extension TaskRun {
     func nextWrite(in series: WriteNumbers.Series) -> TaskWrite.Identity {
-        identity(state.withLock { $0.writes.next(in: series) }, step: series.step)
+        identity(state.withLock { $0.rare.writes.next(in: series) }, step: series.step)
     }
 
     func numberingWrite<Result>(
         in series: WriteNumbers.Series,
         _ body: (TaskWrite.Identity) async throws -> Result
     ) async throws -> Result {
-        let place = state.withLock { $0.writes.take(in: series) }
+        let place = state.withLock { $0.rare.writes.take(in: series) }
         let identity = identity(place, step: series.step)
         do {
             let result = try await body(identity)
-            state.withLock { $0.writtenDocuments[series.key]?.add(identity) }
+            state.withLock { $0.rare.writtenDocuments[series.key]?.add(identity) }
             return result
         } catch {
-            state.withLock { $0.writes.giveBack(place, in: series) }
+            state.withLock { $0.rare.writes.giveBack(place, in: series) }
             throw error
         }
     }
@@ -28,11 +28,11 @@ extension TaskRun {
     var isWriterNamed: Bool { TaskID.isUnique(message.id) || delivery.hold != nil }
 
     var stateWriter: String {
-        if let known = state.withLock({ $0.stateWriter }) { return known }
+        if let known = state.withLock({ $0.rare.stateWriter }) { return known }
         let writer = isWriterNamed ? MessageIdentity.portableText(of: message) : TaskID.make()
         return state.withLock { state in
-            state.stateWriter = state.stateWriter ?? writer
-            return state.stateWriter ?? writer
+            state.rare.stateWriter = state.rare.stateWriter ?? writer
+            return state.rare.stateWriter ?? writer
         }
     }
 

@@ -18,7 +18,7 @@ extension TaskSession {
         // A creation fails by itself if the document exists, and an expiry does no harm twice.
         let run = context.run
         guard operation != .create, operation != .expire, run.mayRepeatWrites,
-            run.state.withLock({ $0.writes.comparesOrder(of: access.key) })
+            run.state.withLock({ $0.rare.writes.comparesOrder(of: access.key) })
         else { return nil }
         let operations: [WriteNumbers.Operation] = [.create, .update, .write, .delete]
         let writes = operations.map {
@@ -41,6 +41,6 @@ extension TaskSession {
 
     /// The run leaves out writes on purpose.
     func stopComparing(_ access: SessionAccess) {
-        context.run.state.withLock { $0.writes.stopComparingOrder(of: access.key) }
+        context.run.state.withLock { $0.rare.writes.stopComparingOrder(of: access.key) }
     }
 }

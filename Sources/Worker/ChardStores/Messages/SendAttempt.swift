@@ -40,8 +40,8 @@ package struct SendAttempt: Sendable, Hashable {
 
     @inline(__always)
     package static func guards(_ id: String) -> Bool {
-        let bytes = id.utf8
-        return bytes.count == 36 && bytes[bytes.index(bytes.startIndex, offsetBy: 14)] == UInt8(ascii: "8")
+        let bytes = id.utf8.span
+        return bytes.count == 36 && bytes[14] == UInt8(ascii: "8")
     }
 
     /// A redelivery of the attempt that holds the claim is `first` again.
