@@ -7,11 +7,15 @@ from urllib.parse import urlsplit
 
 
 class Wiretap:
-    """`url` is the same server through the proxy. `sent` has the bytes of each connection."""
+    """`url` is the same server through the proxy.
+
+    `sent` has the bytes of each connection, and `ports` the ports from which the server sees them come.
+    """
 
     def __init__(self, target: str) -> None:
         parts = urlsplit(target)
         self.sent: list[bytearray] = []
+        self.ports: set[int] = set()
         self._target = parts.hostname, parts.port
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.url = target.replace(f"{parts.hostname}:{parts.port}", f"127.0.0.1:{self._listener.getsockname()[1]}", 1)
@@ -30,6 +34,7 @@ class Wiretap:
         with client, socket.create_connection(self._target) as server:
             for end in client, server:
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.ports.add(server.getsockname()[1])
             self.sent.append(record := bytearray())
             replies = threading.Thread(target=_copy, args=(server, client, bytearray()), daemon=True)
             replies.start()
