@@ -188,7 +188,7 @@ def beside_idle_workers(rig: Rig, workers: int, tasks: int = 1000) -> Run:
     rig.broker.flushall()
     with rig.running([swift_worker(rig, 64, number=number) for number in range(workers)]) as pids:
         until(lambda: rig.broker.zcard("chard:broker:idle:bench") == workers, 120)
-        # Workers release their startup memory after 5 s.
+        # Each periodic job has run by then.
         time.sleep(7)
         first = rig.sample(pids)
         time.sleep(tasks / 100)
