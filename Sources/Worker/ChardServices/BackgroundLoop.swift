@@ -13,6 +13,7 @@ package struct BackgroundLoop: Sendable {
 
     private let what: String
     private let interval: Duration
+    private let sharesWakeUps: Bool
     private let troubles: FailureTracker
     private let clock: any EngineClock
     private let stopsWork: @Sendable (any Error) -> Bool
@@ -20,16 +21,19 @@ package struct BackgroundLoop: Sendable {
 
     /// - Parameters:
     ///   - what: The job, as in "renewing leases".
+    ///   - sharesWakeUps: Whether a round may start up to a second early, which saves an idle process a wake-up.
     ///   - stopsWork: Whether an error makes the process unready. Otherwise it is impaired.
     package init(
         _ what: String,
         every interval: Duration,
         for celery: Celery,
+        sharesWakeUps: Bool = false,
         stopsWork: @escaping @Sendable (any Error) -> Bool = { _ in false },
         job: @escaping Job
     ) {
         self.what = what
         self.interval = interval
+        self.sharesWakeUps = sharesWakeUps
         self.stopsWork = stopsWork
         self.job = job
         (troubles, clock) = (celery.troubles, celery.clock)
@@ -59,10 +63,10 @@ package struct BackgroundLoop: Sendable {
             }
             troubles.review()
             round += 1
-            if let pause {
-                try? await clock.sleep(for: pause)
-            } else {
+            if sharesWakeUps, pause == nil {
                 try? await clock.waitForNextRound(atMost: interval)
+            } else {
+                try? await clock.sleep(for: pause ?? interval)
             }
         }
     }

@@ -20,7 +20,7 @@ extension WorkerCore {
             if MonotonicTime.now >= nextLimit {
                 // A running container can be resized.
                 policy.limit = group.memoryLimit ?? .max
-                nextLimit = MonotonicTime.now.advanced(by: .seconds(1))
+                nextLimit = MonotonicTime.now.advanced(by: .milliseconds(500))
             }
             let used = group.memoryUsage ?? 0
             guard policy.isAboutToRunOut(used: used, at: .now), !killChild(of: python, policy),

@@ -81,6 +81,7 @@ package final class FlowSupervisor: EngineComponent {
             "checking pauses and parked tasks",
             every: .seconds(1),
             for: celery,
+            sharesWakeUps: true,
             stopsWork: stopsWork
         ) {
             [self] _ in
@@ -91,8 +92,13 @@ package final class FlowSupervisor: EngineComponent {
             return nil
         }
         guard let store = state.store else { return await BackgroundLoop.run([lines]) }
-        let holds = BackgroundLoop("renewing slots and claims", every: .seconds(3), for: celery, stopsWork: stopsWork) {
-            [self] _ in
+        let holds = BackgroundLoop(
+            "renewing slots and claims",
+            every: .seconds(3),
+            for: celery,
+            sharesWakeUps: true,
+            stopsWork: stopsWork
+        ) { [self] _ in
             try await renewHolds(store)
             try await finder.keepOpen()
             try await notifyOrphans(store)
@@ -112,7 +118,12 @@ package final class FlowSupervisor: EngineComponent {
             return pause
         }
         let fleet = MixedFleetWatch(resources, state.holdingQueues)
-        let fairness = BackgroundLoop("checking who consumes fair queues", every: .seconds(1), for: celery) { _ in
+        let fairness = BackgroundLoop(
+            "checking who consumes fair queues",
+            every: .seconds(1),
+            for: celery,
+            sharesWakeUps: true
+        ) { _ in
             await fleet.look()
             return nil
         }

@@ -12,12 +12,17 @@ extension TaskLeases {
         guard let leases = store else { return warnOfMissingLeases() }
         let patience = Mutex(MonotonicTime(nanoseconds: 0))
         let loops = [
-            BackgroundLoop("renewing leases", every: leases.duration / 3, for: celery) { [self] _ in
+            BackgroundLoop("renewing leases", every: leases.duration / 3, for: celery, sharesWakeUps: true) {
+                [self] _ in
                 try await renewAll(leases)
                 return nil
             },
-            BackgroundLoop("looking for expired leases", every: configuration.worker.leaseCheck, for: celery) {
-                [self] _ in
+            BackgroundLoop(
+                "looking for expired leases",
+                every: configuration.worker.leaseCheck,
+                for: celery,
+                sharesWakeUps: true
+            ) { [self] _ in
                 var until = patience.withLock { $0 }
                 defer { patience.withLock { $0 = until } }
                 try await moveLapsed(leases, &until)
