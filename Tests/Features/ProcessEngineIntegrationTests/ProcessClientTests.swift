@@ -139,9 +139,9 @@ struct ProcessClientTests {
             let engine = ProcessEngine(celery, try PostgresURL(url))
             let text = "process: p\nversion: 1.0.0\nsteps: {a: {wait: {signal: go}}}"
             _ = try await engine.publish(text, file: "p", by: "ann")
-            try await engine.start(ProcessStart("p"), id: "one")
+            for _ in 0..<20 { try await engine.start(ProcessStart("p")) }
             let (replanned, plan) = try await engine.pool.withConnection { connection in
-                // Scanning a table with one row is cheaper than any lookup.
+                // Scanning so small a table is cheaper than the lookups.
                 _ = try await connection.query("ANALYZE")
                 _ = try await connection.query("PREPARE batch AS \(sql)")
                 let prepared = "FROM pg_prepared_statements WHERE name = 'batch'"
@@ -154,7 +154,7 @@ struct ProcessClientTests {
             }
             await engine.close()
             #expect(replanned == 5, "PostgreSQL plans the first five calls anyway")
-            #expect(plan.contains { $0.contains("Index Cond") && $0.contains("= ANY") }, "\(plan)")
+            #expect(plan.contains { $0.contains("_pkey") } && plan.contains { $0.contains("Index Cond") }, "\(plan)")
         }
     }
 

@@ -24,16 +24,16 @@ from support.waiting import eventually
 
 pytestmark = [pytest.mark.chard, pytest.mark.both_brokers]
 
-COUNT = 40
+COUNT = 60
 
 # The parts of a task's cost. `NAME*3` stands for three requests.
 RESULT = "SET PUBLISH"
 #: Shows that a message has finished, until the broker has its late acknowledgement.
-RECEIPT = "ZADD EXPIRE ZREM"
+RECEIPT = "ZADD EXPIRE ZREM:receipts"
 #: The receipt and the state of a task that others wait for. They are stored before its workflow goes on.
 STATE = "ZADD EXPIRE EVALSHA GET SETEX PUBLISH"
 #: Publishes a result again, for a client that has subscribed late.
-ECHO = "EVALSHA GET PUBLISH"
+ECHO = "EVALSHA:echo GET PUBLISH"
 SWIFT_CHORD = "EVALSHA EXPIRE*4 GET*3 SADD ZADD ZCARD"
 #: Celery's own code stores the state, and counts the part.
 PYTHON_CHORD = "EVALSHA MULTI EXEC EXPIRE*5 GET*4 PUBLISH SADD SETEX SISMEMBER ZADD ZCOUNT"
@@ -56,10 +56,17 @@ FETCH_PARKED = "Queue.Declare*2 Basic.Qos Basic.Consume Basic.Cancel"
 SETTLE = "EVALSHA ZSCORE HDEL*2 ZREM EXISTS LRANGE TIME HSET*2 ZADD LTRIM"
 #: Finding the queue empty, and waiting for the next message.
 WAIT = "EVALSHA CLIENT EXISTS*3 LRANGE TIME ZADD ZRANGE*2 ZREM*2 ZSCORE*2"
+#: With room in its prefetch, the fetch of a message does most of that. The acknowledgement then goes alone.
+WAIT_WITH_ROOM = "EVALSHA CLIENT EXISTS*2 LRANGE ZRANGE*2 ZSCORE"
 PUSH = "EVALSHA HGET HMGET*2 LPUSH ZREM*2 PTTL*2 HLEN HSET"
 EXCHANGE = "HGET SMEMBERS"
-#: The move, and the acknowledgements that no fetch goes with.
-PARK = "EVALSHA*3 HGET HEXISTS LPUSH HDEL*2 ZREM*2 ZSCORE ZRANGE"
+PARK = "EVALSHA HGET HEXISTS LPUSH HDEL*2 ZREM*4"
+UNPARK = "EVALSHA*2 ZSCORE*2 HDEL*2 ZREM LRANGE TIME HSET*2 ZADD LTRIM"
+#: Meanwhile, timers make the worker replace its consumer now and then.
+RESUBSCRIBE = "EVALSHA*0.5 ZSCORE*0.5 ZREM*0.5 EXISTS*0.5 TIME*0.5 ZADD*0.5 ZRANGE*0.5"
+
+#: These follow a result after some milliseconds, for all tasks that have ended by then.
+DEFERRED = {*ECHO.split(), "ZREM:receipts", "Channel.Flow"}
 
 COSTS = {
     ("task", "swift", "rabbitmq"): [RESULT, RECEIPT, CONFIRMED_ACK],
@@ -75,23 +82,26 @@ COSTS = {
     ("chord part", "python", "rabbitmq"): [PYTHON_CHORD, ACK],
     ("chord part", "python", "redis"): [PYTHON_CHORD, SETTLE],
     ("parked task", "swift", "rabbitmq"): [NAME, SEND, FETCH_PARKED, RESULT, RECEIPT, *[CONFIRMED_ACK] * 2],
-    ("parked task", "swift", "redis"): [WAIT, PARK, RESULT, RECEIPT, *[SETTLE] * 2],
+    ("parked task", "swift", "redis"): [SETTLE, WAIT_WITH_ROOM, PARK, UNPARK, RESUBSCRIBE, RESULT, RECEIPT],
     # One message for the step's task, and one for its report.
     ("process step", "swift", "rabbitmq"): [TRANSITION, STATE, ECHO, RECEIPT, ACK, CONFIRMED_ACK, *[SEND] * 2],
-    ("process step", "swift", "redis"): [TRANSITION, STATE, ECHO, RECEIPT, EXCHANGE, *[PUSH, SETTLE, WAIT] * 2],
+    ("process step", "swift", "redis"): [
+        *[TRANSITION, PUSH, SETTLE, WAIT, STATE, ECHO, RECEIPT],
+        *[EXCHANGE, PUSH, SETTLE, WAIT_WITH_ROOM],
+    ],
 }
 
 
 def check(counts: Counter[str], *key: str) -> None:
     """Rounding leaves out what happens only at the first or last task, or every few seconds."""
-    pinned: Counter[str] = Counter()
+    pinned: dict[str, float] = {}
     for word in " ".join(COSTS[key]).split():
         name, _, times = word.partition("*")
-        pinned[name] += int(times or 1)
+        pinned[name] = pinned.get(name, 0) + float(times or 1)
     found = {name: round(count / COUNT, 2) for name, count in sorted(counts.items())}
-    more = [name for name, count in found.items() if count > pinned[name] + 0.5]
+    more = [name for name, count in found.items() if count > pinned.get(name, 0) + 0.5]
     assert not more, f"{key} needs more of {more}: {found}"
-    gone = pinned.keys() - found.keys()
+    gone = pinned.keys() - found.keys() - DEFERRED
     assert not gone, f"{key} no longer needs {gone}; remove that from the table"
 
 

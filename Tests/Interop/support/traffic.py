@@ -61,10 +61,19 @@ class Traffic:
             if line["client_type"] != "lua":
                 is_counted = int(line["client_port"]) in self._redis.ports and not BACKGROUND.search(line["command"])
             if is_counted:
-                yield line["command"].split()[0].upper()
+                yield _name(line["command"])
 
     def _streams(self) -> Counter[str]:
         return _count(self._amqp, _methods) + _count(self._postgres, _statements)
+
+
+def _name(command: str) -> str:
+    """Tasks that end within milliseconds share two of the commands. Under a common name, that would hide another."""
+    if command.startswith("ZREM chard-receipts "):
+        return "ZREM:receipts"
+    if re.fullmatch(r"EVALSHA \w+ \d+( celery-task-meta-\S+)+", command):
+        return "EVALSHA:echo"
+    return command.split()[0].upper()
 
 
 def _count(tap: Wiretap | None, read: Callable[[bytes], Iterator[str]]) -> Counter[str]:

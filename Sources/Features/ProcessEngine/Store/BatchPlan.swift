@@ -3,6 +3,6 @@ enum BatchPlan {
     /// The first parameter, an array. If the planner sees its length, a short one seems to be worth a plan of its own.
     static func keys(_ type: String = "uuid") -> String { "(SELECT $1::\(type)[])::\(type)[]" }
 
-    /// A join that can only look up each key. A plan that scans the table while that is small would be kept as it grows.
+    /// A join that has to search an index for each key. With `=`, the kept plan would scan a table that was small once.
     static func lookup(_ column: String, _ key: String) -> String { "\(column) = ANY (ARRAY[\(key)])" }
 }
