@@ -21,8 +21,8 @@ import pika
 import redis
 import yaml
 
-#: On x86-64 with Swift 6.3.1.
-LAST = 43_200
+#: On x86-64 with Swift 6.3.1 and RabbitMQ 3.10. With RabbitMQ 4.0, it is 3% more.
+LAST = 32_500
 ROOT = Path(__file__).resolve().parent.parent
 WORKER = os.environ.get("CHARD_WORKER") or str(ROOT / ".build/release/example-worker")
 BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]
