@@ -32,7 +32,7 @@ final class LaneTasks: Sendable {
         let late = list.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
         asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
         hasPythonTasks = list.contains(where: \.rules.isPython)
-        hasFlowRules = list.contains { $0.rules.flow != nil }
+        hasFlowRules = list.contains(where: \.hasFlowRules)
         hasLineRules = list.contains { $0.rules.flow?.hasLine == true }
         hasRateLimits = list.contains { $0.rules.rateLimit != nil }
         hasLeases = list.contains(where: \.rules.isLeased)
