@@ -47,7 +47,7 @@ def assert_accessible(browser, url, pages, enter=None, name="", looks=LOOKS, **v
 
 def assert_nothing_moves(browser, url, changes, updates=1):
     moved = moves(browser, url, changes, updates)
-    assert not moved, f"{url}: {moved}"
+    assert not moved, f"{url}: {moved}; its findings meanwhile: {browser.evaluate('[...window.findings]')}"
 
 
 def send_five(house):

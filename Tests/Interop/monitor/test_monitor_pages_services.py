@@ -52,7 +52,7 @@ def test_instances_are_what_consul_says(house, agent, page):
 
 def test_where_consul_and_the_workers_disagree_it_says_so(house, page):
     page.wait_text(".findings", f"{house.lost} is running, but its Consul health check is critical.")
-    page.wait_text(".findings", "refused")                   # before its first check Consul knows no reason
+    assert "refused" in page.text(".findings")
     # A new worker has 15 seconds to register, and findings are cached.
     page.until(lambda: f"{house.node} is running but not registered in Consul." in page.text(".findings"),
                "the unregistered worker", 60)

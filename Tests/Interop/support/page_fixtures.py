@@ -122,8 +122,14 @@ def moves(browser, url, changes, updates=2, attempts=3):
         window.moved = []; window.updates = 0;
         const problems = () => document.querySelectorAll('.verdict .findings > li').length
             + (document.querySelector('.verdict h1')?.textContent ?? '').replace(/[0-9.,]+/g, '');
+        const findings = () => document.querySelector('.findings')?.textContent.replace(/\\s+/g, ' ') ?? '';
         window.problems = new Set([problems()]);
-        document.addEventListener('chard:updated', () => { window.updates++; window.problems.add(problems()); });
+        window.findings = new Set([findings()]);
+        document.addEventListener('chard:updated', () => {
+            window.updates++;
+            window.problems.add(problems());
+            window.findings.add(findings());
+        });
         new PerformanceObserver(list => list.getEntries().forEach(one => window.moved.push([one.value,
             one.sources.map(source => source.node?.outerHTML?.slice(0, 160) ?? source.node?.nodeValue)])))
             .observe({type: 'layout-shift'});

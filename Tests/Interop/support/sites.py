@@ -231,7 +231,8 @@ def with_consul(services: Services, folder: Path) -> Iterator[House]:
     try:
         agent.client = consul.Consul(f"http://127.0.0.1:{port}")
         consul.eventually(lambda: agent.client.leader, 60, what="Consul")
-        section = {"url": agent.client.url, "check_interval": "1s", "check_timeout": "1s"}
+        # A check that times out on a busy machine would change its state and its output.
+        section = {"url": agent.client.url, "check_interval": "1s", "check_timeout": "30s"}
         beat = {"lock": "consul", "entries": {"tick": {"task": "examples.add", "args": [1, 1], "schedule": "1h"}}}
         top = {"consul": section, "beat": beat}
         with (plain(services, folder, settings={"broker_interval": "300ms"}, top=top) as house,
@@ -245,7 +246,7 @@ def with_consul(services: Services, folder: Path) -> Iterator[House]:
             port = dead.getsockname()[1]
             agent.client.call("PUT", "agent/service/register", {
                 "ID": "cache-1", "Name": "cache", "Address": "127.0.0.1", "Port": port, "Tags": ["replica"],
-                "Check": {"Name": "port of the cache", "TCP": f"127.0.0.1:{port}", "Interval": "1s", "Timeout": "1s"}})
+                "Check": {"Name": "port of the cache", "TCP": f"127.0.0.1:{port}", "Interval": "1s", "Timeout": "30s"}})
             yield house
     finally:
         agent.end()
@@ -268,6 +269,9 @@ def settled_services(house: House) -> Reader:
         return states == ["passing", "critical"] and "refused" in rows.get("cache-1", {}).get("Checks", "")
 
     page.until(is_complete, "the result of every check")
+    # A new check is critical without output. Consul publishes each check's output after a random delay, and the monitor
+    # caches its findings, so the unreachable worker's finding may be the last to change.
+    page.wait_text(".findings", "refused")
     return page
 
 
