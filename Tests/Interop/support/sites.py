@@ -231,8 +231,7 @@ def with_consul(services: Services, folder: Path) -> Iterator[House]:
     try:
         agent.client = consul.Consul(f"http://127.0.0.1:{port}")
         consul.eventually(lambda: agent.client.leader, 60, what="Consul")
-        # A check that times out on a busy machine would change its state and its output.
-        section = {"url": agent.client.url, "check_interval": "1s", "check_timeout": "30s"}
+        section = {"url": agent.client.url, "check_interval": "1s", "check_timeout": "1s"}
         beat = {"lock": "consul", "entries": {"tick": {"task": "examples.add", "args": [1, 1], "schedule": "1h"}}}
         top = {"consul": section, "beat": beat}
         with (plain(services, folder, settings={"broker_interval": "300ms"}, top=top) as house,
@@ -246,7 +245,7 @@ def with_consul(services: Services, folder: Path) -> Iterator[House]:
             port = dead.getsockname()[1]
             agent.client.call("PUT", "agent/service/register", {
                 "ID": "cache-1", "Name": "cache", "Address": "127.0.0.1", "Port": port, "Tags": ["replica"],
-                "Check": {"Name": "port of the cache", "TCP": f"127.0.0.1:{port}", "Interval": "1s", "Timeout": "30s"}})
+                "Check": {"Name": "port of the cache", "TCP": f"127.0.0.1:{port}", "Interval": "1s", "Timeout": "1s"}})
             yield house
     finally:
         agent.end()
