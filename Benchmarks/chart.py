@@ -14,7 +14,11 @@ from statistics import median
 #: The cases of python_apps.py that get a panel, with its title.
 PANELS = {"no-op": "No-op task (worker overhead only)", "10 ms body": "Task that uses 10 ms of CPU"}
 NAMES = {"chard": "Chard", "celery": "Celery", "dramatiq": "Dramatiq"}
-WIDTH, MARGIN, BAR_LEFT, BAR_WIDTH, ROW = 640, 16, 96, 470, 26
+WIDTH = 640
+MARGIN = 16
+BAR_LEFT = 96
+BAR_WIDTH = 470
+ROW = 26
 
 
 def rates(runs: list[dict], case: str) -> dict[str, float]:
@@ -31,7 +35,8 @@ def label(x: float, y: int, text: str, style: str = "") -> str:
 
 
 def svg(found: dict) -> str:
-    parts, y = [], 0
+    parts = []
+    y = 0
     for case, title in PANELS.items():
         medians = rates(found["python"]["throughput"], case)
         y += ROW + 4

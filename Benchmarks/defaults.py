@@ -15,7 +15,8 @@ class DefaultChard(Chard):
 
 
 class DefaultYardstick(Yardstick):
-    prefetch, batch = 64, 32
+    prefetch = 64
+    batch = 32
 
 
 def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:

@@ -40,8 +40,11 @@ def used(who: int) -> float:
 
 
 def main() -> None:
-    kind, count, words = sys.argv[1], int(sys.argv[2]), sys.argv[3:]
-    begun, before = time.monotonic(), used(resource.RUSAGE_SELF)
+    kind = sys.argv[1]
+    count = int(sys.argv[2])
+    words = sys.argv[3:]
+    begun = time.monotonic()
+    before = used(resource.RUSAGE_SELF)
     found = in_pool(count) if kind == "pool" else as_command(count, words)
     seconds = time.monotonic() - begun
     assert found == count * [3], "a result is wrong"

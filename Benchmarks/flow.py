@@ -20,7 +20,8 @@ from waiting import wait_until
 
 ROOT = Path(__file__).resolve().parent.parent
 WORKER = os.environ.get("CHARD_WORKER") or str(ROOT / ".build/release/example-worker")
-BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]
+BROKER = os.environ["CELERY_BROKER_URL"]
+BACKEND = os.environ["CELERY_RESULT_BACKEND"]
 
 
 class Fleet:
@@ -60,7 +61,8 @@ def ended(file: Path) -> int:
 
 def one_slot(folder: Path) -> str:
     """Empty tasks in sequence, to measure the handover of the slot."""
-    fleet, file = Fleet(folder, {"concurrency": 1}), folder / "one"
+    fleet = Fleet(folder, {"concurrency": 1})
+    file = folder / "one"
     file.unlink(missing_ok=True)
     for number in range(5000):
         fleet.visit(file, "a", number, 0)
@@ -72,7 +74,8 @@ def one_slot(folder: Path) -> str:
 
 def many_keys(folder: Path, keys: int, rules: dict[str, object]) -> str:
     """Three tasks of 10 ms for each key, the first of all keys before the second of any."""
-    fleet, file = Fleet(folder, rules), folder / "keys"
+    fleet = Fleet(folder, rules)
+    file = folder / "keys"
     file.unlink(missing_ok=True)
     for number in range(3):
         for key in range(keys):
@@ -84,7 +87,8 @@ def many_keys(folder: Path, keys: int, rules: dict[str, object]) -> str:
 
 def backlog(folder: Path, tasks: int) -> str:
     """One customer's task behind the backlog of another, who has two slots."""
-    fleet, file = Fleet(folder, {"concurrency": {"limit": 2, "key": "agent_id"}}), folder / "backlog"
+    fleet = Fleet(folder, {"concurrency": {"limit": 2, "key": "agent_id"}})
+    file = folder / "backlog"
     file.unlink(missing_ok=True)
     for number in range(tasks):
         fleet.visit(file, "big", number, 0.1)

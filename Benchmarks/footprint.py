@@ -17,7 +17,8 @@ QUEUE = "bench-classic"
 
 
 def start(bench: Bench, worker: Worker) -> dict:
-    servers, found = bench.servers, {"worker": worker.name}
+    servers = bench.servers
+    found = {"worker": worker.name}
     task = servers.fill(QUEUE, "classic", 1)[0]
     listener = Results(servers.redis_port)
     listener.socket.settimeout(30)

@@ -25,7 +25,8 @@ import redis
 
 HERE = Path(__file__).resolve().parent
 KEY = "benchmark-key-0123456789abcdef0123456789"
-BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]
+BROKER = os.environ["CELERY_BROKER_URL"]
+BACKEND = os.environ["CELERY_RESULT_BACKEND"]
 TASK = {"task": "bench.echo", "args": ["hello"]}
 SETTINGS = {
     "queues": {"bench": {"routes": ["bench.*"]}},

@@ -19,7 +19,9 @@ from runner import Bench
 from servers import Servers, TaskIDs
 from workers import Chard
 
-QUEUE, TASKS_OF_A_QUEUE, LARGE_TASKS = "bench-classic", 100, 100
+QUEUE = "bench-classic"
+TASKS_OF_A_QUEUE = 100
+LARGE_TASKS = 100
 
 
 class ManyQueues(Chard):
@@ -39,7 +41,8 @@ class LargeArguments(Chard):
     """Uses a queue's default settings, because a prefetch of 1000 is unrealistic for such messages."""
 
     def __init__(self, bench: Bench, kilobytes: int) -> None:
-        self.value, self.config = "x" * 1000 * kilobytes, bench.servers.folder / "defaults.yaml"
+        self.value = "x" * 1000 * kilobytes
+        self.config = bench.servers.folder / "defaults.yaml"
         self.config.write_text(yaml.safe_dump({"queues": {QUEUE: {}}}))
 
     def fill(self, servers: Servers, queue: str, type: str, tasks: int) -> list[str]:

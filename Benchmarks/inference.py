@@ -44,7 +44,9 @@ def milliseconds(work: Callable[[], object]) -> float:
 def measure(app: Celery, name: str, rounds: int) -> float:
     arguments, path, body = CALLS[name]
     server = http.client.HTTPConnection(urllib.parse.urlsplit(OLLAMA).netloc, timeout=120)
-    direct, inside, whole = [], [], []
+    direct = []
+    inside = []
+    whole = []
 
     def call() -> None:
         server.request("POST", path, json.dumps(body).encode())

@@ -25,7 +25,8 @@ import yaml
 LAST = 32_500
 ROOT = Path(__file__).resolve().parent.parent
 WORKER = os.environ.get("CHARD_WORKER") or str(ROOT / ".build/release/example-worker")
-BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]
+BROKER = os.environ["CELERY_BROKER_URL"]
+BACKEND = os.environ["CELERY_RESULT_BACKEND"]
 LINKS = {"callbacks": None, "errbacks": None, "chain": None, "chord": None}
 
 

@@ -46,10 +46,12 @@ def throughput(database: psycopg.Connection, environment: dict[str, str], broker
             # Rows that are older than the leader are marked as repeats, which is slower.
             time.sleep(0.2)
             database.execute(FILL, {"queue": queue, "tasks": tasks, "bad": bad})
-            began, before = time.monotonic(), cpu_seconds(relay.pid)
+            began = time.monotonic()
+            before = cpu_seconds(relay.pid)
             while database.execute("SELECT max(id) FROM chard.outbox").fetchone()[0] is not None:
                 time.sleep(0.02)
-            seconds, used = time.monotonic() - began, cpu_seconds(relay.pid) - before
+            seconds = time.monotonic() - began
+            used = cpu_seconds(relay.pid) - before
         finally:
             relay.terminate()
     good = tasks - tasks // 100 if bad else tasks
@@ -64,7 +66,9 @@ def throughput(database: psycopg.Connection, environment: dict[str, str], broker
 
 def latency(database: psycopg.Connection, queue: str, options: str, url: str, seconds: float, rate: float) -> str:
     """One task per transaction at a low rate, timed from just before the COMMIT until a consumer has it."""
-    sent, took, done = {}, [], threading.Event()
+    sent = {}
+    took = []
+    done = threading.Event()
 
     def consume() -> None:
         connection = pika.BlockingConnection(pika.URLParameters(url))
@@ -99,7 +103,8 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=20, help="of the measurement of latency")
     parser.add_argument("--rate", type=float, default=100, help="transactions a second then")
     arguments = parser.parse_args()
-    admin, name = os.environ["CHARD_TEST_POSTGRES_1"], f"outbox_{uuid.uuid4().hex[:8]}"
+    admin = os.environ["CHARD_TEST_POSTGRES_1"]
+    name = f"outbox_{uuid.uuid4().hex[:8]}"
     url = os.environ["CELERY_BROKER_URL"]
     broker = url.removesuffix("//") + "/%2F" if url.endswith("//") else url
     with psycopg.connect(admin, autocommit=True) as server:

@@ -22,7 +22,8 @@ PYTHON = FOLDER / "bin" / "python"
 
 class Peer(Worker):
     """Its application also sends the tasks, because each peer has its own message format."""
-    is_python, types = True, ("classic", "quorum")
+    is_python = True
+    types = ("classic", "quorum")
 
     def fill(self, servers: Servers, queue: str, type: str, tasks: int) -> TaskIDs:
         ids = TaskIDs(servers.next_run(), tasks)
@@ -32,7 +33,8 @@ class Peer(Worker):
 
 
 class Taskiq(Peer):
-    name, title = "taskiq", "taskiq, aio-pika"
+    name = "taskiq"
+    title = "taskiq, aio-pika"
 
     def command(self, servers: Servers, queue: str, type: str, latency: bool) -> list[object]:
         return [PYTHON, "-m", "taskiq", "worker", "--app-dir", HERE, "--workers", 2, "--max-prefetch", 400,
@@ -43,7 +45,9 @@ class Taskiq(Peer):
 
 
 class Dramatiq(Peer):
-    name, title, types = "dramatiq", "Dramatiq", ("classic",)
+    name = "dramatiq"
+    title = "Dramatiq"
+    types = ("classic",)
 
     def command(self, servers: Servers, queue: str, type: str, latency: bool) -> list[object]:
         return ["env", "dramatiq_queue_prefetch=500", PYTHON, "-m", "dramatiq", "--path", HERE, "--processes", 2,

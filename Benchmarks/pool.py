@@ -25,7 +25,8 @@ class InProcesses(Chard):
     observer = FamilyObserver
 
     def __init__(self, folder: Path, name: str, task: str, settings: dict[str, object]) -> None:
-        self.task, self.config = task, folder / f"{name}.yaml"
+        self.task = task
+        self.config = folder / f"{name}.yaml"
         whole = yaml.safe_load(Chard.config.read_text()) | {"tasks": {task: settings}}
         whole["defaults"]["concurrency"] = 8                 # a hundred commands at once would only wait for each other
         self.config.write_text(yaml.safe_dump(whole))
@@ -41,7 +42,9 @@ def direct(kind: str, count: int, *words: str) -> dict:
 
 
 def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
-    folder, options, found = bench.servers.folder, bench.options, []
+    folder = bench.servers.folder
+    options = bench.options
+    found = []
     thread = InProcesses(folder, "thread", "examples.add", {})
     pool = InProcesses(folder, "pool", "examples.add", {"pool": "processes"})
     command = InProcesses(folder, "command", "bench.command", {"command": COMMAND})

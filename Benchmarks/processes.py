@@ -65,7 +65,8 @@ class Database:
     """A database that exists for one run."""
 
     def __init__(self) -> None:
-        self.admin, self.name = os.environ["CHARD_TEST_POSTGRES_1"], f"bench_{uuid.uuid4().hex[:8]}"
+        self.admin = os.environ["CHARD_TEST_POSTGRES_1"]
+        self.name = f"bench_{uuid.uuid4().hex[:8]}"
         self.url = self.admin.rpartition("/")[0] + f"/{self.name}"
 
     def __enter__(self) -> str:
@@ -103,7 +104,9 @@ class Bench:
     """Workers that drive processes and run their steps."""
 
     def __init__(self, url: str, database: psycopg.Connection, folder: Path) -> None:
-        self.database, self.folder, self.queue = database, folder, f"bench-{uuid.uuid4().hex[:8]}"
+        self.database = database
+        self.folder = folder
+        self.queue = f"bench-{uuid.uuid4().hex[:8]}"
         self.environment = {**os.environ, "CHARD_PROCESSES_URL": url}
         self.workers: list[subprocess.Popen] = []
         broker = os.environ["CELERY_BROKER_URL"].removesuffix("//") + "/%2F?heartbeat=0"
@@ -196,7 +199,8 @@ def chard(count: int, workers: int) -> tuple[float, float, float]:
 
 
 def throughput(arguments: argparse.Namespace) -> None:
-    own, theirs = [], []
+    own = []
+    theirs = []
     for _ in range(arguments.runs):
         rate, middle, late = chard(arguments.count, arguments.workers)
         own.append(rate)
@@ -206,13 +210,15 @@ def throughput(arguments: argparse.Namespace) -> None:
             theirs.append(best)
             print(f"DBOS: {best:,.0f} processes/s", flush=True)
     if theirs:
-        ours, others = median(own), median(theirs)
+        ours = median(own)
+        others = median(theirs)
         print(f"medians: {ours:,.0f} and {others:,.0f}, {ours / others:.1f} times as many")
 
 
 def each(arguments: argparse.Namespace) -> None:
     """The time and the workers' CPU time for one item of a large list, and of a list a tenth as long."""
-    large, small = arguments.size, arguments.size // 10
+    large = arguments.size
+    small = arguments.size // 10
     with new_bench() as bench:
         for limit in (1, 10, None):
             step = bench.echo("{{item}}", each="{{input.items}}", **({"at_once": limit} if limit else {}))
@@ -245,7 +251,8 @@ def history(arguments: argparse.Namespace) -> None:
         for name in ("plain", "compensable"):
             rows = bench.database.execute(query, [bench.run(name)[0]]).fetchall()
             span = len(rows) // 10
-            first, last = (rows[span + 5][0] - rows[5][0]) / span, (rows[-1][0] - rows[-1 - span][0]) / span
+            first = (rows[span + 5][0] - rows[5][0]) / span
+            last = (rows[-1][0] - rows[-1 - span][0]) / span
             print(f"history, {name} rounds: a step takes {first:.2f} ms at first, and {last:.2f} ms after "
                   f"{sum(count for _, count in rows):,} events ({last / first:.2f} times)", flush=True)
 

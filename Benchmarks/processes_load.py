@@ -43,7 +43,9 @@ class Starter:
     threads = 8
 
     def __init__(self, name: str, rate: float) -> None:
-        self.process, self.rate, self.ends = name, rate, False
+        self.process = name
+        self.rate = rate
+        self.ends = False
         #: Whether each is to fail.
         self.started: dict[str, bool] = {}
         #: When the newest was sent, and its id.
@@ -60,7 +62,9 @@ class Starter:
             thread.join(60)
 
     def run(self) -> None:
-        channel, due, count = None, time.monotonic() + random() * self.threads / self.rate, 0
+        channel = None
+        due = time.monotonic() + random() * self.threads / self.rate
+        count = 0
         while not self.ends:
             time.sleep(max(0, due - time.monotonic()))
             due = max(due, time.monotonic() - 1) + self.threads / self.rate
@@ -99,7 +103,8 @@ class Load:
     """The workers, the database, and its queries."""
 
     def __init__(self, folder: Path, url: str, wait: float) -> None:
-        self.url, self.queue = url, f"load-{uuid.uuid4().hex[:8]}"
+        self.url = url
+        self.queue = f"load-{uuid.uuid4().hex[:8]}"
         self.environment = {**os.environ, "CHARD_PROCESSES_URL": url}
         self.logs = folder / "logs"
         self.logs.mkdir()
@@ -149,7 +154,8 @@ class Load:
 
     def starts(self, starter: Starter, seconds: float) -> list[float]:
         """Milliseconds from the message until the process is visible, for one process at a time."""
-        took, end = [], time.monotonic() + seconds
+        took = []
+        end = time.monotonic() + seconds
         with psycopg.connect(self.url, autocommit=True) as connection:
             while time.monotonic() < end:
                 sent, ident = starter.newest
@@ -165,7 +171,8 @@ class Load:
         sql = """SELECT e.process, extract(epoch FROM e.time)::float * 1000, e.events FROM (
                    SELECT id FROM chard.processes WHERE changed > to_timestamp(%s) ORDER BY random() LIMIT 5000
                  ) p JOIN chard.process_events e ON e.process = p.id ORDER BY e.process, e.number"""
-        took, began = [], {}
+        took = []
+        began = {}
         for process, moment, events in self.ask(sql, since):
             for event in events:
                 job = (process, event.get("step"))
@@ -185,7 +192,9 @@ class Load:
 
 def trouble(load: Load, seconds: float, between: float) -> int:
     """Kills one worker after the other, and restarts each server once."""
-    services, killed, end = shlex.split(os.environ["CHARD_TEST_SERVICES"]), 0, time.monotonic() + seconds
+    services = shlex.split(os.environ["CHARD_TEST_SERVICES"])
+    killed = 0
+    end = time.monotonic() + seconds
     servers = list(SERVERS)
     while time.monotonic() < end or servers:
         time.sleep(between)
@@ -205,7 +214,8 @@ def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
         starter.start()
         wait_until(lambda: load.running() >= arguments.count, arguments.wait * 4 + 60,
                    f"{arguments.count} at once", 0.2)
-        since, running = time.time(), load.running()
+        since = time.time()
+        running = load.running()
         starts = load.starts(starter, arguments.calm)
         if not (steps := load.steps(since)):
             # On a busy machine, a short measurement may be over before a step has ended.
@@ -222,7 +232,8 @@ def measure(arguments: argparse.Namespace, folder: Path, url: str) -> bool:
             load.show_unfinished()
             raise
         found = load.ask("SELECT id::text, status, reason FROM chard.processes")
-        ends, reasons = {row[0]: row[1] for row in found}, {row[0]: row[2] for row in found}
+        ends = {row[0]: row[1] for row in found}
+        reasons = {row[0]: row[2] for row in found}
         wrong = check(load.ledger, starter.started, ends)
     finally:
         starter.ends = True
@@ -244,7 +255,8 @@ def main() -> None:
     parser.add_argument("--between", type=float, default=10, help="seconds between two kills")
     parser.add_argument("--patience", type=float, default=600, help="seconds that all may take to end")
     arguments = parser.parse_args()
-    admin, name = os.environ["CHARD_TEST_POSTGRES_1"], f"load_{uuid.uuid4().hex[:8]}"
+    admin = os.environ["CHARD_TEST_POSTGRES_1"]
+    name = f"load_{uuid.uuid4().hex[:8]}"
     folder = ROOT / ".run" / name
     folder.mkdir(parents=True)
     with psycopg.connect(admin, autocommit=True) as connection:

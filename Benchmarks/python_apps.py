@@ -41,7 +41,10 @@ class AppWorker(Worker):
     observer = LateObserver
 
     def __init__(self, name: str, django: bool, multiplier: int, body: float = 0, children: int = 2) -> None:
-        self.name, self.title, self.body, self.children = name, name.capitalize(), body, children
+        self.name = name
+        self.title = name.capitalize()
+        self.body = body
+        self.children = children
         self.program = installed.celery() if name == "celery" else installed.chard()
         self.variables = [f"BENCH_DJANGO={'1' if django else ''}", f"BENCH_PREFETCH_MULTIPLIER={multiplier}"]
 
@@ -70,7 +73,8 @@ def measure(bench: Bench, progress: Callable[[str], None]) -> dict:
 
 def throughput(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
     """Each other worker's run is between two of Chard."""
-    options, found = bench.options, []
+    options = bench.options
+    found = []
     for case, django, multiplier, body in CASES:
         chard, celery = (AppWorker(name, django, multiplier, body) for name in ("chard", "celery"))
         others = [celery, *(peers.PEERS if case == CASES[0][0] else [])]
@@ -91,7 +95,8 @@ def work_off(bench: Bench, process: Running, tasks: int) -> TaskIDs:
 def memory(bench: Bench, name: str, progress: Callable[[str], None]) -> list[list[float]]:
     """Eight Django children: PSS and anonymous memory after 10,000 tasks, and for Chard after each further 100,000."""
     bench.servers.delete_all()
-    done, found = 0, []
+    done = 0
+    found = []
     with running(AppWorker(name, True, 125, children=8), bench.servers, QUEUE, "classic") as process:
         while done < (bench.options.soak_tasks if name == "chard" else 1):
             done += len(work_off(bench, process, 100_000 if done else 10_000))
@@ -102,7 +107,9 @@ def memory(bench: Bench, name: str, progress: Callable[[str], None]) -> list[lis
 
 def sleepers(bench: Bench) -> list[dict]:
     """How many async tasks sleep at the same moment, by their own clocks."""
-    servers, tasks, found = bench.servers, bench.options.async_tasks, []
+    servers = bench.servers
+    tasks = bench.options.async_tasks
+    found = []
     for seconds in 1, 5:
         servers.delete_all()
         servers.results.clear()
@@ -111,7 +118,8 @@ def sleepers(bench: Bench) -> list[dict]:
         worker = AppWorker("chard", False, 500)
         worker.variables.append("BENCH_ASYNC=1")
         with running(worker, servers, QUEUE, "classic", options=options) as process:
-            peak, deadline = (0.0, 0.0), time.monotonic() + 120
+            peak = (0.0, 0.0)
+            deadline = time.monotonic() + 120
             while servers.results.count() < tasks and time.monotonic() < deadline:
                 time.sleep(0.5)
                 peak = max(peak, pss_mb(process.pid))
@@ -126,7 +134,8 @@ def sleepers(bench: Bench) -> list[dict]:
 
 
 def text(found: dict) -> str:
-    part, lines = found["python"], []
+    part = found["python"]
+    lines = []
     for case, *_ in CASES:
         runs = [run for run in part["throughput"] if run["case"] == case]
         for name in dict.fromkeys(run["worker"] for run in runs):

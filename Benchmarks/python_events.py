@@ -33,7 +33,8 @@ def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
 
 
 def text(found: dict) -> str:
-    runs, lines = found["python-events"], []
+    runs = found["python-events"]
+    lines = []
     for events, build in dict.fromkeys((run["events"], run["build"]) for run in runs):
         some = report.good(runs, events=events, build=build)
         cpu_us = report.cell(report.median(run["cpu_us"] for run in some), "{:,.1f}")

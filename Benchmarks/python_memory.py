@@ -53,7 +53,8 @@ def working(rig: Rig, program: Path, django: bool, children: int) -> Iterator[in
 
 def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    programs, rows = {"Chard": installed.chard(), "Celery": installed.celery()}, []
+    programs = {"Chard": installed.chard(), "Celery": installed.celery()}
+    rows = []
     with tempfile.TemporaryDirectory() as folder, contextlib.closing(Rig(Path(folder))) as rig:
         for title, django, children in CASES:
             for name, program in programs.items():

@@ -165,7 +165,8 @@ def latency(rig: Rig, tasks: int = 500) -> None:
 
 def growth(rig: Rig) -> None:
     """One run each, with Swift tasks."""
-    worker, delayed = swift_worker(rig, 1000), f"chard:broker:delayed:{QUEUE}"
+    worker = swift_worker(rig, 1000)
+    delayed = f"chard:broker:delayed:{QUEUE}"
     tomorrow = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)).isoformat()
     found = {f"backlog of {size:,}": backlog(rig, worker, 200_000, size) for size in (200_000, 2_000_000)}
     for size in (100_000, 1_000_000):
@@ -202,7 +203,8 @@ def beside_idle_workers(rig: Rig, workers: int, tasks: int = 1000) -> Run:
 def shutdown(rig: Rig, held: int = 200) -> None:
     """Celery's worker requeues its delayed tasks under WATCH, while Chard works off another queue's backlog."""
     tomorrow = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)).isoformat()
-    entry, rows = message("ID", body(1, 2), "python.add", tomorrow).replace(QUEUE, "held"), []
+    entry = message("ID", body(1, 2), "python.add", tomorrow).replace(QUEUE, "held")
+    rows = []
     for case, workers, permission in (("alone", 0, "+"), ("beside Chard", 1, "+"), ("without INFO", 1, "-")):
         rig.broker.flushall()
         rig.broker.execute_command("ACL", "SETUSER", "default", f"{permission}info")

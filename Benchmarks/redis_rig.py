@@ -58,7 +58,9 @@ class Rig:
     def __init__(self, folder: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as probe:
             port = probe.getsockname()[1]
-        self.folder, self.url, self.sent = folder, f"redis://127.0.0.1:{port}", 0
+        self.folder = folder
+        self.url = f"redis://127.0.0.1:{port}"
+        self.sent = 0
         words = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "", "--dir", str(folder)]
         self.server = subprocess.Popen(words, stdout=subprocess.DEVNULL)
         self.broker, self.results = (redis.Redis(port=port, db=db) for db in (0, 1))

@@ -12,11 +12,13 @@ import cluster
 import report
 from runner import Bench
 
-FEW, MANY = 1, 4
+FEW = 1
+MANY = 4
 
 
 def measure(bench: Bench, progress: Callable[[str], None]) -> list[dict]:
-    server, found = copy.copy(bench.servers), []
+    server = copy.copy(bench.servers)
+    found = []
     server.url = os.environ["CELERY_BROKER_URL"]
     workers = list(filter(None, map(bench.worker, ("yardstick", "chard"))))
     for type in bench.options.queues:

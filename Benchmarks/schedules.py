@@ -18,7 +18,8 @@ from observe import cpu_seconds
 
 ROOT = Path(__file__).resolve().parent.parent
 CHARD = os.environ.get("CHARD") or str(ROOT / ".build/release/chard")
-BROKER, BACKEND = os.environ["CELERY_BROKER_URL"], os.environ["CELERY_RESULT_BACKEND"]
+BROKER = os.environ["CELERY_BROKER_URL"]
+BACKEND = os.environ["CELERY_RESULT_BACKEND"]
 REDBEAT = '''
 from celery import Celery
 app = Celery("r", broker="{broker}", backend="{backend}")
@@ -46,12 +47,18 @@ def measure(command: list[str], folder: Path, queue: str, entries: int, seconds:
         assert time.monotonic() < end, (folder / "log").read_text()[-3000:]
         time.sleep(0.01)
     time.sleep(3)
-    second, before, used, began = start(), count(), cpu_seconds(first.pid), time.monotonic()
+    second = start()
+    before = count()
+    used = cpu_seconds(first.pid)
+    began = time.monotonic()
     time.sleep(seconds)
-    sent, took, used = count() - before, time.monotonic() - began, cpu_seconds(first.pid) - used
+    sent = count() - before
+    took = time.monotonic() - began
+    used = cpu_seconds(first.pid) - used
     first.kill()
     first.wait()
-    at, killed = count(), time.monotonic()
+    at = count()
+    killed = time.monotonic()
     while count() <= at + 1 and time.monotonic() < killed + 60:
         time.sleep(0.01)
     away = time.monotonic() - killed
@@ -69,7 +76,8 @@ def main() -> None:
     parser.add_argument("--redbeat", default=sys.executable, help="a Python that has celery-redbeat")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
-        folder, queue = Path(name), f"beat-{uuid.uuid4().hex[:8]}"
+        folder = Path(name)
+        queue = f"beat-{uuid.uuid4().hex[:8]}"
         entries = {str(n): {"task": "nothing", "schedule": "1s", "queue": queue} for n in range(options.entries)}
         settings = {"key_prefix": queue, "lock_ttl": "5s", "entries": entries}
         (folder / "beat.yaml").write_text(yaml.safe_dump({"beat": settings}))

@@ -50,7 +50,8 @@ def free_port() -> int:
 @contextlib.contextmanager
 def redis_server() -> Iterator[tuple[int, int, Results]]:
     """One Redis for all modes: its plain port, its TLS port, and a client."""
-    plain, secure = free_port(), free_port()
+    plain = free_port()
+    secure = free_port()
     command = ["redis-server", "--bind", "127.0.0.1", "--port", plain, "--tls-port", secure, "--save", "",
                "--tls-ca-cert-file", CA, "--tls-cert-file", CA.with_name("server.pem"),
                "--tls-key-file", CA.with_name("server-key.pem")]
@@ -70,7 +71,8 @@ def fill(servers: Servers, environment: dict[str, str], tasks: int) -> list[str]
                    check=True, stdout=subprocess.DEVNULL)
     connection, channel = servers.channel()
     _, properties, body = channel.basic_get(QUEUE, auto_ack=True)
-    template, original = b"".join(properties.encode()), properties.headers["id"].encode()
+    template = b"".join(properties.encode())
+    original = properties.headers["id"].encode()
     ids = [str(uuid.uuid4()) for _ in range(tasks)]
     for one in ids:
         channel.basic_publish("", QUEUE, body, Encoded(template.replace(original, one.encode())))
@@ -89,7 +91,8 @@ def drain(program: str, environment: dict[str, str], results: Results, tasks: in
                 time.sleep(0.002)
             return count, time.monotonic(), cpu_seconds(worker.pid)
         try:
-            before, after = reach(tasks // 10), reach(tasks)
+            before = reach(tasks // 10)
+            after = reach(tasks)
             time.sleep(0.3)                                  # the count includes a few keys that are not results
         finally:
             worker.terminate()
@@ -131,7 +134,8 @@ def main() -> None:
         servers.delete(QUEUE, f"{QUEUE}.dead")
     rates = {name: statistics.median(rate for rate, _ in found) for name, found in runs.items()}
     for name, found in runs.items():
-        cpu, each = statistics.median(cpu for _, cpu in found), ", ".join(f"{rate:,.0f}" for rate, _ in found)
+        cpu = statistics.median(cpu for _, cpu in found)
+        each = ", ".join(f"{rate:,.0f}" for rate, _ in found)
         print(f"{name:15} {rates[name]:8,.0f} tasks/s  {rates[name] / rates['off']:.2f} of off  "
               f"{cpu:6.1f} µs of worker CPU per task  ({each})")
 

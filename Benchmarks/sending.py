@@ -29,7 +29,9 @@ def command(bench: Bench, sender: str, queue: str, type: str, tasks: int, window
 
 
 def one(bench: Bench, sender: str, type: str, kind: str) -> dict:
-    servers, queue, window = bench.servers, f"bench-{type}", KINDS[kind]
+    servers = bench.servers
+    queue = f"bench-{type}"
+    window = KINDS[kind]
     tasks = bench.options.sending_single if window == 1 else bench.options.sending_tasks
     found = {"sender": sender, "queue": type, "kind": kind}
     servers.delete_all()

@@ -253,7 +253,8 @@ def main() -> None:
         programs["chard"] = [os.path.abspath(options.chard), "--python", installed.FOLDER / "bin" / "python"]
     elif "chard" in options.workers:
         programs["chard"] = [installed.chard()]
-    lines, failures = [], 0
+    lines = []
+    failures = 0
     for name, broker, worker, scale in itertools.product(options.rows, options.brokers, options.workers, options.scale):
         if ROWS[name].needs_chard and worker != "chard":
             continue
@@ -263,7 +264,8 @@ def main() -> None:
             cells = run(ROWS[name], programs[worker], rabbitmq, scale)
             outcome = cells[0]
         except (RuntimeError, TimeoutError) as error:
-            cells, outcome = ["failed", "–", "–", "–"], f"failed: {error}"
+            cells = ["failed", "–", "–", "–"]
+            outcome = f"failed: {error}"
             failures += 1
         print(f"{name}, {title}, scale {scale:g}: {outcome}", file=sys.stderr, flush=True)
         lines.append([name, title, f"{scale:g}", *cells])

@@ -36,8 +36,11 @@ class Trial:
     """One workload under one kind of worker. Without a RabbitMQ URL, the rig's Redis is also the broker."""
 
     def __init__(self, rig: Rig, program: Command, rabbitmq: str | None, timeout: float) -> None:
-        self.rig, self.program, self.timeout = rig, program, timeout
-        self.broker, self.queue = rabbitmq or rig.url, f"waits-{uuid.uuid4().hex[:8]}"
+        self.rig = rig
+        self.program = program
+        self.timeout = timeout
+        self.broker = rabbitmq or rig.url
+        self.queue = f"waits-{uuid.uuid4().hex[:8]}"
         self.ids: list[str] = []
         self.pids: list[int] = []
         self.cleanup = contextlib.ExitStack()
@@ -72,7 +75,8 @@ class Trial:
 
     def begin(self, workers: int | None = None) -> None:
         """Begins the measurement, and releases this many workers. The default is all."""
-        self.initial_costs, self.began = self._total_costs(), time.time()
+        self.initial_costs = self._total_costs()
+        self.began = time.time()
         for number in range(workers or len(self.pids)):
             self.release(number)
 
@@ -125,7 +129,8 @@ class Trial:
 
     def costs(self) -> Costs:
         """Per started task, since `begin`."""
-        totals, tasks = self._total_costs(), len(self.starts())
+        totals = self._total_costs()
+        tasks = len(self.starts())
         return Costs(*((now - initial) / tasks for now, initial in zip(totals, self.initial_costs, strict=True)))
 
     def check_results(self) -> None:

@@ -43,7 +43,8 @@ def reported(folder: Path) -> list[Test]:
 
 def main(quick: Path, rest: Path) -> int:
     try:
-        expected, runs = set(listed(rest)), Counter(reported(quick) + reported(rest))
+        expected = set(listed(rest))
+        runs = Counter(reported(quick) + reported(rest))
     except (OSError, ElementTree.ParseError) as error:
         print(f"tiers: not checked, because a step did not finish: {error}")
         return 1

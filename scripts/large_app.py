@@ -24,10 +24,12 @@ QUEUES = [
     for project, name, kind, speed in itertools.product(PROJECTS, APPS, ("periodic", "interactive"), ("fast", "slow"))
 ]
 #: No worker consumes these queues, and no task is routed to them.
-UNCONSUMED, CONSUMED = QUEUES[4:10], QUEUES[:4] + QUEUES[10:]
+UNCONSUMED = QUEUES[4:10]
+CONSUMED = QUEUES[:4] + QUEUES[10:]
 WORKERS = {f"celery@archive-edms-worker_{letter}.eu-west.internal": CONSUMED[n::3] for n, letter in enumerate("abc")}
 #: The last ten tasks fail, and the workflow has the first 50.
-FAILING, STEPS = TASKS[-10:], TASKS[:50]
+FAILING = TASKS[-10:]
+STEPS = TASKS[:50]
 UNREGISTERED = [f"{name}_v2" for name in TASKS[:3]]
 
 app = Celery("large_app")
@@ -63,7 +65,8 @@ def send_tasks() -> dict[str, str]:
     for name in UNREGISTERED:
         app.send_task(name)
     steps = [app.signature(name, kwargs={"document_id": 16}, immutable=True) for name in STEPS]
-    root, member = steps[0].freeze(), steps[3].freeze()
+    root = steps[0].freeze()
+    member = steps[3].freeze()
     chain(*steps[:3], group(steps[3:47]), *steps[47:]).delay().get(timeout=60)
     results = [app.send_task(name, kwargs={"document_id": number}) for number, name in enumerate(TASKS)]
     for result in results:

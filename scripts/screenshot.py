@@ -61,7 +61,9 @@ def build_invoice(order: int) -> None:
 
 def send_tasks(minutes: float) -> None:
     """Orders arrive in slow waves. A batch of invoices queues up every few minutes."""
-    started, order, batches = time.monotonic(), 0, 0
+    started = time.monotonic()
+    order = 0
+    batches = 0
     while (elapsed := time.monotonic() - started) < minutes * 60:
         order += 1
         charge.delay(order)
@@ -140,7 +142,8 @@ def main() -> None:
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     if options.large:
-        module, workers = "large_app", {name: large_app.worker_words(name) for name in large_app.WORKERS}
+        module = "large_app"
+        workers = {name: large_app.worker_words(name) for name in large_app.WORKERS}
     else:
         module = "screenshot"
         workers = {name: ["worker", "-n", name, "-Q", WORKERS[name], "-c2", "-E", "-lINFO"] for name in WORKERS}

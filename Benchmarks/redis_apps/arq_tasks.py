@@ -17,7 +17,10 @@ async def add(context: object, x: int, y: int) -> int:
 class Settings:
     functions = (add,)
     redis_settings = RedisSettings.from_dsn(os.environ["BENCH_REDIS"])
-    queue_name, max_jobs, keep_result, poll_delay = "bench", 500, 0, 0.01
+    queue_name = "bench"
+    max_jobs = 500
+    keep_result = 0
+    poll_delay = 0.01
 
 
 async def send(count: int) -> None:

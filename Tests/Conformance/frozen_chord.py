@@ -14,7 +14,8 @@ def has_lost_a_part(error):
     second = next((variables["second"] for variables in frames if "second" in variables), None)
     if second is None:
         return False
-    backend, group = second.backend, second.parent.id
+    backend = second.backend
+    group = second.parent.id
 
     def ended(result):
         return str(backend.get_task_meta(result.id, cache=False).get("date_done") or "")

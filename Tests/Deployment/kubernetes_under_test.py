@@ -135,7 +135,9 @@ class Release:
     """
 
     def __init__(self, cluster, namespace, tag):
-        self.cluster, self.namespace, self.name = cluster, namespace, "chard"
+        self.cluster = cluster
+        self.namespace = namespace
+        self.name = "chard"
         self.values = {
             "defaults": {"image": {"tag": tag}, "minReadySeconds": 0, "resources": {"requests": {"cpu": "20m"}}},
             "trial": {"enabled": True, "nodeSelector": {"kubernetes.io/hostname": "node1"}},
@@ -156,7 +158,8 @@ class Release:
         other = copy.copy(self)
         keys = {"CELERY_BROKER_URL": "broker-url", "CELERY_RESULT_BACKEND": "redis-url"}
         secrets = {variable: {"name": "chard-trial", "key": key} for variable, key in keys.items()}
-        other.name, other.values = name, {"defaults": {**self.values["defaults"], "secrets": secrets}}
+        other.name = name
+        other.values = {"defaults": {**self.values["defaults"], "secrets": secrets}}
         try:
             yield other
         finally:

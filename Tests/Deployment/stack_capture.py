@@ -36,7 +36,9 @@ PORTS = (
 
 class Capture:
     def __init__(self, stack):
-        self.stack, self.files, self.processes = stack, [], []
+        self.stack = stack
+        self.files = []
+        self.processes = []
 
     def __enter__(self):
         ports = " or ".join(f"port {port}" for port in (*PORTS, *self.stack.ports.values()))

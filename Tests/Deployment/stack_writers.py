@@ -56,7 +56,8 @@ class Writer:
     """Runs a program that prints a number and a time for each acknowledged write, until its input ends."""
 
     def __init__(self, stack):
-        self.stack, self.acknowledged = stack, {}
+        self.stack = stack
+        self.acknowledged = {}
         self.url = f"postgres://admin:{stack.secret('postgres_admin')}@postgres:5432/chard?sslmode=verify-full"
 
     def admin(self, *words):
@@ -106,7 +107,8 @@ class OutboxWriter(Writer):
 
     def __init__(self, stack, service, tenant):
         super().__init__(stack)
-        self.service, self.tenant = service, tenant
+        self.service = service
+        self.tenant = tenant
 
     def start(self):
         self.admin("env", f"CHARD_RELAY_URL={self.url}", "chard", "relay", "install")

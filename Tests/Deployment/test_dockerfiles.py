@@ -67,7 +67,8 @@ def test_compose_starts_the_example_app(engine, tmp_path):
 
 @pytest.fixture(scope="module")
 def compiler(engine, tmp_path_factory):
-    folder, tag = tmp_path_factory.mktemp("compiler"), f"compiler:{uuid.uuid4().hex[:8]}"
+    folder = tmp_path_factory.mktemp("compiler")
+    tag = f"compiler:{uuid.uuid4().hex[:8]}"
     for name, text in {"Dockerfile": COMPILER, "swift": SWIFT, "strip": "#!/bin/sh\n"}.items():
         (folder / name).write_text(text)
         (folder / name).chmod(0o755)

@@ -32,7 +32,8 @@ swiftc -static-stdlib "$1/main.swift" -o "$1/trimmed" "${FLAGS[@]}"
 def test_a_smaller_program_has_the_same_time_zones_and_formats(tmp_path):
     (tmp_path / "main.swift").write_text(PROGRAM)
     subprocess.run(["bash", "-c", BUILD, "bash", tmp_path], cwd=ROOT, check=True)
-    full, trimmed = tmp_path / "full", tmp_path / "trimmed"
+    full = tmp_path / "full"
+    trimmed = tmp_path / "trimmed"
     assert full.stat().st_size - trimmed.stat().st_size > 20_000_000
     for environment in ({}, {"LANG": "de_DE.UTF-8"}):
         assert subprocess.check_output(trimmed, env=environment) == subprocess.check_output(full, env=environment)

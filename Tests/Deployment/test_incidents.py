@@ -113,7 +113,8 @@ def test_a_healthy_celery_fleet_stays_green_until_a_second_beat_starts(redis_pro
     for _ in range(2):
         proj.start("-c", "1", "-E", command=[*CELERY, "worker"])
     start(proj, "celery-beat", *CELERY, "beat")
-    overview, turns = watch(proj, 2), iter(range(1000))
+    overview = watch(proj, 2)
+    turns = iter(range(1000))
 
     def is_green() -> bool:
         turn = next(turns)

@@ -158,7 +158,8 @@ def test_an_upgrade_lets_running_tasks_finish(chard, client, load):
 
 
 def test_a_version_that_cannot_run_tasks_is_rolled_back(chard, client, load):
-    old, good = ready(chard), versions(client)
+    old = ready(chard)
+    good = versions(client)
     with load, chard.client() as sender:
         # The task `version` fails in the new pod, so that pod must not take any of these.
         results = [sender.send_task("version", countdown=seconds) for seconds in range(5, 45, 2)]
@@ -171,7 +172,8 @@ def test_a_version_that_cannot_run_tasks_is_rolled_back(chard, client, load):
 
 
 def test_a_canary_takes_a_share_of_the_tasks(chard, client, load):
-    old, (stable,) = ready(chard), versions(client)
+    old = ready(chard)
+    (stable,) = versions(client)
     with load:
         change_workers(chard, {"canary": {"env": {"VERSION": "canary"}}})
         eventually(lambda: versions(client) == {stable, "canary"}, WAIT, what="results of both versions")
@@ -283,7 +285,8 @@ def test_a_switch_to_autoscaling_keeps_the_replicas(chard):
 
 
 def test_tls_signing_and_encryption(chard, client, tmp_path):
-    key, certificate = tmp_path / "tls.key", tmp_path / "tls.crt"
+    key = tmp_path / "tls.key"
+    certificate = tmp_path / "tls.crt"
     request = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "90", "-subj", "/CN=safe-chard"]
     run(*request, "-keyout", key, "-out", certificate)
     pair = {"tls.key": key.read_text(), "tls.crt": certificate.read_text()}

@@ -86,7 +86,8 @@ def test_it_scales_from_zero_to_ten_and_back_and_interrupts_no_task(site):
     by_age = [
         name_of(pod) for pod in sorted(site.pods("worker-long"), key=lambda pod: pod["metadata"]["creationTimestamp"])
     ]
-    idle, busy = by_age[:7], by_age[7:]
+    idle = by_age[:7]
+    busy = by_age[7:]
     finish(idle)
     # Three tasks need four slots, including the headroom.
     wait(lambda: len(pods()) == 4, "the removal of the idle workers")

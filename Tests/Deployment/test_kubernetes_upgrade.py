@@ -40,14 +40,16 @@ def pods(release: Release, *components: str) -> set[str]:
 
 def upgrade_under_load(release: Release, changes: dict[str, Any]) -> int:
     """Every worker must be replaced, and every task must run exactly once. Returns the number of tasks."""
-    old, done = pods(release, "worker-default"), Event()
+    old = pods(release, "worker-default")
+    done = Event()
     results: list[AsyncResult] = []
     with release.client() as app, ThreadPoolExecutor(1) as pool:
 
         def send() -> None:
             while not done.wait(0.2):
                 number = len(results)
-                seconds, countdown = 3 if number % 10 == 0 else 0.1, 5 if number % 10 == 5 else None
+                seconds = 3 if number % 10 == 0 else 0.1
+                countdown = 5 if number % 10 == 5 else None
                 results.append(app.send_task("shop.count", (number, seconds), queue="shop", countdown=countdown))
 
         def wait_for_tasks(count: int) -> None:

@@ -38,7 +38,8 @@ class Vault:
     """A development server, and the token of a machine that may only renew its certificate."""
 
     def __init__(self, folder):
-        address, token = f"127.0.0.1:{own_port()}", uuid.uuid4().hex
+        address = f"127.0.0.1:{own_port()}"
+        token = uuid.uuid4().hex
         self.environment = {"PATH": f"{PROGRAMS}:{os.environ['PATH']}", "HOME": str(folder),
                             "VAULT_ADDR": f"http://{address}", "VAULT_TOKEN": token}
         self.process = WorkerProcess([PROGRAMS / "vault", "server", "-dev", "-dev-no-store-token",
@@ -63,8 +64,10 @@ class Vault:
 
 class Site:
     def __init__(self, folder, stack):
-        self.folder, self.stack = folder, stack
-        self.own, self.ca = str(folder / "certs" / "tls.pem"), str(folder / "certs" / "ca.pem")
+        self.folder = folder
+        self.stack = stack
+        self.own = str(folder / "certs" / "tls.pem")
+        self.ca = str(folder / "certs" / "ca.pem")
         self.ports = {name: own_port() for name in ("health", "monitor", "gateway", "redis", "rediss")}
         self.services = Services("rotation")
         # The broker's files are about to be replaced, so the instance is of no use afterwards.
@@ -139,12 +142,14 @@ def test_no_task_is_lost_while_certificates_and_the_ca_change(tmp_path, request,
         site.vault.renew(tmp_path / "former", "24h")
         former = str(tmp_path / "former" / "tls.pem")
         assert accepts(site, former)
-        ledger, done = Ledger(site.services.broker, "work", tmp_path / "lines"), Event()
+        ledger = Ledger(site.services.broker, "work", tmp_path / "lines")
+        done = Event()
         caller = stack.enter_context(ThreadPoolExecutor(1)).submit(site.call_gateway, done)
         stack.callback(done.set)
         stack.callback(ledger.done.set)
         ledger.start()
-        rounds, began = SECONDS // RENEWAL_SECONDS, time.monotonic()
+        rounds = SECONDS // RENEWAL_SECONDS
+        began = time.monotonic()
         steps = dict(zip((rounds // 4, rounds // 2, rounds * 3 // 4), ROTATE.splitlines(), strict=True))
         for number in range(rounds):
             if caller.done():

@@ -33,7 +33,8 @@ def installed(machine: Machine, file: str, broker: str, backend: str) -> None:
 
 @pytest.fixture(scope="module", params=sorted(RELEASES), ids="debian{}".format)
 def machine(services, request: pytest.FixtureRequest) -> Iterator[Machine]:
-    broker_url, backend_url = services.broker, services.backend
+    broker_url = services.broker
+    backend_url = services.backend
     package = package_under_test.package(request.param)
     with engine_with(RELEASES[request.param]) as engine:
         machine = Machine(engine, package.parent, RELEASES[request.param])
@@ -123,8 +124,10 @@ def test_removal_stops_and_deletes(machine: Machine, queue: str, send: Callable[
 def test_an_upgrade_while_tasks_run(broker_url: str, backend_url: str, queue: str,
                                     make_app: Callable[..., Celery]) -> None:
     """From the first released package."""
-    old, new = package_under_test.first_package(), package_under_test.package()
-    unit, app = f"chard-worker@{queue}", make_app(queue)
+    old = package_under_test.first_package()
+    new = package_under_test.package()
+    unit = f"chard-worker@{queue}"
+    app = make_app(queue)
     with engine_with(RELEASES["12"]) as engine:
         machine = Machine(engine, old.parent)
         try:

@@ -129,7 +129,9 @@ def test_tls_trusts_the_cas_of_the_system(clean, services, queue):
 @pytest.fixture
 def https(tmp_path):
     """A server with a self-signed certificate, which records the paths of its requests."""
-    certificate, key, paths = tmp_path / "server.crt", tmp_path / "server.key", []
+    certificate = tmp_path / "server.crt"
+    key = tmp_path / "server.key"
+    paths = []
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test", "-addext",
                     "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True)
 
@@ -190,7 +192,8 @@ def repository_of_the_work_tree(folder):
 
 
 def test_pip_installs_from_a_git_url(tmp_path, shop):
-    project, virtualenv = tmp_path / "shop", tmp_path / "venv"
+    project = tmp_path / "shop"
+    virtualenv = tmp_path / "venv"
     django_under_test.write(project, "12")
     url = f"git+file://{repository_of_the_work_tree(tmp_path / 'chard.git')}#subdirectory=python"
     subprocess.run([sys.executable, "-m", "venv", virtualenv], check=True)

@@ -87,7 +87,8 @@ def in_task(app):
 
     def run(function, *replies):
         signature = define(app)(lambda: function()).s()
-        child, delivery = Child(app, *replies), deliver(signature)
+        child = Child(app, *replies)
+        delivery = deliver(signature)
         end = child.run(delivery)
         return end, app.AsyncResult(delivery.id).result, child.pool.calls
 

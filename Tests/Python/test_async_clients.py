@@ -32,7 +32,9 @@ class Stall:
     """A blocking call that ends when the test says so."""
 
     def __init__(self):
-        self.started, self.ended, self.may_end = 0, 0, threading.Event()
+        self.started = 0
+        self.ended = 0
+        self.may_end = threading.Event()
 
     def __call__(self):
         self.started += 1
@@ -51,13 +53,16 @@ def test_every_blocking_method_has_an_async_form_with_the_same_parameters():
     for kind in Document, Metric, Weights, Watch, State, Processes, ProcessHandle:
         names = {name for name in vars(kind) if name[0] != "_" and not name.endswith("_async")} - local.get(kind, set())
         for name in names:
-            blocking, other = getattr(kind, name), getattr(kind, f"{name}_async")
+            blocking = getattr(kind, name)
+            other = getattr(kind, f"{name}_async")
             assert inspect.iscoroutinefunction(other) and inspect.signature(other) == inspect.signature(blocking)
 
 
 def test_a_session_works_while_the_default_executor_is_full(state):
     async def main():
-        loop, stall, session = asyncio.get_running_loop(), Stall(), state.session("s")
+        loop = asyncio.get_running_loop()
+        stall = Stall()
+        session = state.session("s")
         loop.set_default_executor(ThreadPoolExecutor(1))
         busy = loop.run_in_executor(None, stall)
         with pytest.raises(NotFound):
@@ -72,7 +77,9 @@ def test_a_session_works_while_the_default_executor_is_full(state):
 
 def test_stalled_calls_use_few_threads_and_can_be_cancelled_at_once():
     async def main():
-        threads, stall, variable = Threads(2), Stall(), contextvars.ContextVar("variable")
+        threads = Threads(2)
+        stall = Stall()
+        variable = contextvars.ContextVar("variable")
         calls = [asyncio.create_task(threads.run(stall)) for _ in range(5)]
         await until(lambda: stall.started == 2)
         for call in calls:
@@ -91,7 +98,8 @@ def test_stalled_calls_use_few_threads_and_can_be_cancelled_at_once():
 
 def test_a_cancelled_task_waits_for_its_call():
     async def main():
-        job, stall = Job(None, None), Stall()
+        job = Job(None, None)
+        stall = Stall()
         current_job.set(job)
         call = asyncio.create_task(Threads(belongs_to_task=True).run(stall))
         await until(lambda: stall.started)

@@ -94,7 +94,8 @@ def test_the_coroutine_of_a_decorated_task_is_run_and_not_dropped(app):
 
 @pytest.mark.parametrize("runner", ["chard", "celery", "fixture", "none"])
 def test_celerys_inline_calls_run_the_coroutine_on_one_loop(app, runner):
-    loops, failures = set(), []
+    loops = set()
+    failures = []
 
     @app.task(bind=True, autoretry_for=[KeyError])
     async def double(self, number):
@@ -115,7 +116,8 @@ def test_celerys_inline_calls_run_the_coroutine_on_one_loop(app, runner):
     async def outer_loop():
         return asyncio.get_running_loop()
 
-    failing, wrapped = define(app)(lambda: 1 / 0), define(app, "wrapped")(decorated)
+    failing = define(app)(lambda: 1 / 0)
+    wrapped = define(app, "wrapped")(decorated)
     if runner == "chard":
         async_tasks.prepare(app)
     elif runner == "celery":
@@ -189,7 +191,8 @@ def test_under_celery_ordinary_tasks_can_run_the_loop_that_the_app_has_saved(app
 
 
 def test_a_lifespan_opens_once_in_order_and_again_after_a_failure(app):
-    events, failures = [], [OSError("refused")]
+    events = []
+    failures = [OSError("refused")]
 
     @lifespan
     async def first():
@@ -221,7 +224,8 @@ def test_a_lifespan_opens_once_in_order_and_again_after_a_failure(app):
 
 
 def test_a_soft_limit_waits_for_the_tasks_threads_and_leaves_its_subtasks(app):
-    events, release = [], threading.Event()
+    events = []
+    release = threading.Event()
 
     def work():
         signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
@@ -243,7 +247,8 @@ def test_a_soft_limit_waits_for_the_tasks_threads_and_leaves_its_subtasks(app):
 
 @pytest.mark.parametrize("is_on_its_way", [False, True])
 def test_a_soft_limit_during_the_start_cancels_the_coroutine(app, monkeypatch, is_on_its_way):
-    events, start = [], CoroutineRun.start
+    events = []
+    start = CoroutineRun.start
 
     def interrupted(*args):
         monkeypatch.setattr(CoroutineRun, "start", start)

@@ -54,14 +54,17 @@ def test_a_step_that_has_taken_effect_outlasts_an_outage(run, redis_server, cloc
         redis_server.connected = False
         return 7
 
-    attempt.time, clock.on_sleep = clock, lambda: setattr(redis_server, "connected", True)
+    attempt.time = clock
+    clock.on_sleep = lambda: setattr(redis_server, "connected", True)
     assert run(lambda: once("a", work)).retval == 7
-    redis_server.connected, clock.on_sleep = False, lambda: None
+    redis_server.connected = False
+    clock.on_sleep = lambda: None
     assert isinstance(run(lambda: once("b", pytest.fail)).info.retval, ChardError)
 
 
 def test_a_step_runs_if_the_reply_to_its_start_is_lost(run, redis, clock):
-    attempt.time, evaluate = clock, redis.eval
+    attempt.time = clock
+    evaluate = redis.eval
 
     def lose_the_reply(*arguments):
         redis.eval = evaluate

@@ -18,11 +18,13 @@ class ShortReads:
     """A socket that returns its bytes in pieces of random sizes."""
 
     def __init__(self, data, chance):
-        self._data, self._chance = data, chance
+        self._data = data
+        self._chance = chance
 
     def recv(self, most, flags=0):
         size = min(most, self._chance.choice([1, 2, 13, 14, 15, 1000, 100_000]))
-        piece, self._data = self._data[:size], self._data[size:]
+        piece = self._data[:size]
+        self._data = self._data[size:]
         return piece
 
 
@@ -59,14 +61,17 @@ def test_orders_survive_any_splitting_of_the_stream(peer):
 
 
 def test_a_frame_larger_than_the_socket_buffer_and_the_one_behind_it(peer):
-    channel, body = peer.open_channel(), random.Random(1).randbytes(5 << 20)
+    channel = peer.open_channel()
+    body = random.Random(1).randbytes(5 << 20)
     threading.Thread(target=peer.socket.sendall, args=[frame(RUN, 1, body=body) + frame(INTERRUPT, 2)]).start()
     assert channel.receive().body == body
     assert channel.receive().job == 2
 
 
 def test_a_tasks_own_timeout_does_not_cut_a_frame_off(peer):
-    channel, text, reports = peer.open_channel(), "x" * (5 << 20), []
+    channel = peer.open_channel()
+    text = "x" * (5 << 20)
+    reports = []
     has_timed_out = threading.Event()
 
     def time_out(*_):
@@ -79,7 +84,8 @@ def test_a_tasks_own_timeout_does_not_cut_a_frame_off(peer):
         has_timed_out.wait(30)
         reports.extend([peer.report().value, peer.report().value])
 
-    reader, former = threading.Thread(target=interrupt_and_read), signal.signal(signal.SIGUSR1, time_out)
+    reader = threading.Thread(target=interrupt_and_read)
+    former = signal.signal(signal.SIGUSR1, time_out)
     reader.start()
     try:
         with pytest.raises(TimeoutError):
@@ -116,7 +122,8 @@ def test_the_socket_has_no_timeout_and_is_not_inherited(peer):
 
 
 def test_each_report_has_its_fields(peer):
-    channel, end = peer.open_channel(), End(frames.RETRIED, frames.REQUEUE, "é", "Traceback", b'{"a": 1}', 2**31)
+    channel = peer.open_channel()
+    end = End(frames.RETRIED, frames.REQUEUE, "é", "Traceback", b'{"a": 1}', 2**31)
     channel.send_ready()
     channel.send_end(2**32 - 1, end)
     channel.send_call(7, {"name": "log"})
@@ -137,8 +144,10 @@ def test_large_reports_of_several_threads_do_not_mix(peer):
 
 
 def test_times_in_headers_are_naive_as_from_py_amqp(peer):
-    channel, time = peer.open_channel(), datetime(2026, 1, 2, tzinfo=UTC)
-    headers, naive = {"x-death": [{"time": time}]}, {"x-death": [{"time": datetime(2026, 1, 2)}]}
+    channel = peer.open_channel()
+    time = datetime(2026, 1, 2, tzinfo=UTC)
+    headers = {"x-death": [{"time": time}]}
+    naive = {"x-death": [{"time": datetime(2026, 1, 2)}]}
     peer.send(RUN, value=[headers, {}])
     peer.send(REQUEST, value=["lost", {}, [headers, {}]])
     peer.send(REPLY, value={"value": time})

@@ -41,7 +41,9 @@ class Scene:
 
 def lose_the_reply_to_the_next_count(redis):
     """Redis applies the transaction or the script, and then the connection breaks."""
-    lost, pipeline, evalsha = [], redis.pipeline, redis.evalsha
+    lost = []
+    pipeline = redis.pipeline
+    evalsha = redis.evalsha
 
     def lose(call, is_count, *args, **kwargs):
         reply = call(*args, **kwargs)
@@ -56,7 +58,8 @@ def lose_the_reply_to_the_next_count(redis):
         pipe.execute = lambda: lose(execute, any(one[0][0] in ("ZCOUNT", "LLEN") for one in pipe.command_stack))
         return pipe
 
-    redis.pipeline, redis.evalsha = lossy_pipeline, lambda *args: lose(evalsha, True, *args)
+    redis.pipeline = lossy_pipeline
+    redis.evalsha = lambda *args: lose(evalsha, True, *args)
     return lost
 
 
@@ -90,7 +93,9 @@ def test_parts_with_equal_results_all_count(redis_app, key_file):
 @ORDERS
 @pytest.mark.parametrize("lost_part", [0, 1], ids=["first", "last"])
 def test_a_count_that_is_repeated_after_a_lost_reply_counts_once(redis_app, redis, clock, is_ordered, lost_part):
-    outages.time, scene, callbacks = clock, Scene(redis_app, is_ordered), []
+    outages.time = clock
+    scene = Scene(redis_app, is_ordered)
+    callbacks = []
     clock.on_sleep = lambda: [redis.delete(claim) for claim in redis.keys("*.c") if clock.now > redis.ttl(claim) > 0]
     for index, part in enumerate(scene.start(1, 2)):
         if index == lost_part:
@@ -100,7 +105,8 @@ def test_a_count_that_is_repeated_after_a_lost_reply_counts_once(redis_app, redi
 
 
 def test_a_repeated_count_leaves_the_callback_to_the_part_that_is_sending_it(redis_app, redis, clock):
-    outages.time, scene = clock, Scene(redis_app)
+    outages.time = clock
+    scene = Scene(redis_app)
     first, _ = scene.start(1, 2)
     claim = redis_app.backend.get_key_for_group(first.headers["group"], ".c")
     redis.set(claim, "another part", ex=60)
@@ -129,7 +135,8 @@ def test_a_finished_chord_leaves_no_parts_and_sends_no_second_callback(redis_app
 
 def frozen_chord(scene, clock, **options):
     """A function that applies the same frozen chord, and returns its parts."""
-    frozen_chords.time, clock.time = clock, lambda: 0
+    frozen_chords.time = clock
+    clock.time = lambda: 0
     frozen = chord([scene.part.s(number).set(**options) for number in (1, 2)], scene.total.s())
     frozen.freeze()
     scene.finish_callback = lambda: scene.app.backend.mark_as_done(frozen.body.id, None)
@@ -138,8 +145,11 @@ def frozen_chord(scene, clock, **options):
 
 @ORDERS
 def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_size(redis_app, clock, is_ordered):
-    scene, backend = Scene(redis_app, is_ordered), redis_app.backend
-    apply, set_size, sizes = frozen_chord(scene, clock), backend.set_chord_size, []
+    scene = Scene(redis_app, is_ordered)
+    backend = redis_app.backend
+    apply = frozen_chord(scene, clock)
+    set_size = backend.set_chord_size
+    sizes = []
     assert scene.run(*apply()) == [[5, 10]] and not clock.sleeps
     scene.finish_callback()
     backend.set_chord_size = lambda *arguments: sizes.append(arguments)
@@ -163,7 +173,9 @@ def test_a_frozen_chord_runs_again_if_a_part_ends_before_its_sender_has_set_the_
 def test_only_one_quick_first_delivery_waits_for_the_sender(redis_app, clock, options, age, is_repeat, longest):
     scene = Scene(redis_app)
     apply = frozen_chord(scene, clock, **options)
-    parts, late, later = apply(), apply(), apply()
+    parts = apply()
+    late = apply()
+    later = apply()
     assert scene.run(*parts) == [[5, 10]]
     scene.finish_callback()
     clock.time = lambda: time.time() + age if age else 0
@@ -174,7 +186,8 @@ def test_only_one_quick_first_delivery_waits_for_the_sender(redis_app, clock, op
 def test_late_parts_of_an_overlapping_run_do_not_count_for_the_next_run(redis_app, redis, clock, is_ordered):
     scene = Scene(redis_app, is_ordered)
     apply = frozen_chord(scene, clock)
-    parts, overlapping = apply(), apply()
+    parts = apply()
+    overlapping = apply()
     assert scene.run(*parts) == [[5, 10]]
     assert scene.run(*overlapping) == [] and not clock.sleeps
     if CELERY < (5, 7):
@@ -200,7 +213,8 @@ def crash_before_the_callback(scene):
 @pytest.fixture
 def without_cleanup(redis):
     """A killed process runs no `finally` block, so Redis must not change while the callback's exception passes."""
-    execute, pipeline = redis.execute_command, redis.pipeline
+    execute = redis.execute_command
+    pipeline = redis.pipeline
 
     def alive(call):
         def guarded(*args, **kwargs):
@@ -210,7 +224,8 @@ def without_cleanup(redis):
 
         return guarded
 
-    redis.execute_command, redis.pipeline = alive(execute), alive(pipeline)
+    redis.execute_command = alive(execute)
+    redis.pipeline = alive(pipeline)
 
 
 def test_a_redelivery_sends_the_callback_that_a_crash_has_prevented(redis_app, without_cleanup):
@@ -219,7 +234,8 @@ def test_a_redelivery_sends_the_callback_that_a_crash_has_prevented(redis_app, w
 
 
 def test_the_main_process_completes_the_chord_or_requeues_its_last_part(redis_app, without_cleanup):
-    scene, began = Scene(redis_app), time.time() - 60
+    scene = Scene(redis_app)
+    began = time.time() - 60
     last = crash_before_the_callback(scene)
     error = {"exc_module": "billiard.exceptions", "exc_type": "WorkerLostError", "exc_message": []}
     end = Endings(worker_of(redis_app), {"application/json"}).lost(last.message(), error, True, True, began)
@@ -230,7 +246,8 @@ def test_the_main_process_completes_the_chord_or_requeues_its_last_part(redis_ap
 
 @pytest.mark.parametrize("ending", [("hard_limit", 5), ("revoked", "terminated", 15)], ids=["time limit", "terminate"])
 def test_a_chord_ends_if_its_last_part_is_stopped_while_it_sends_the_callback(redis_app, without_cleanup, ending):
-    scene, (name, *arguments) = Scene(redis_app), ending
+    scene = Scene(redis_app)
+    (name, *arguments) = ending
     last = crash_before_the_callback(scene)
     getattr(Endings(worker_of(redis_app), {"application/json"}), name)(last.message(), *arguments, late=True)
     # Without claims, the part's second count ends the chord.

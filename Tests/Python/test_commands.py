@@ -26,7 +26,8 @@ def test_a_workers_manifest(describe):
         async def fetch(self, url: str, *rest, limit=float("inf")): ...
     """
     manifest = describe("worker", source)
-    add, fetch = manifest["tasks"]["add"], manifest["tasks"]["fetch"]
+    add = manifest["tasks"]["add"]
+    fetch = manifest["tasks"]["fetch"]
     assert (add["parameters"], add["defaults"], add["async"], add["variadic"]) == (["x", "y"], {"y": 2}, False, False)
     assert (fetch["parameters"], fetch["defaults"], fetch["async"], fetch["variadic"]) == (["url"], {}, True, True)
     assert fetch["signature"] == {

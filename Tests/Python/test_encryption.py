@@ -26,7 +26,9 @@ def cipher_of(key, salt):
 
 
 def encrypt_by_the_manual(key, plain):
-    salt, nonce, header = bytes(16), bytes(12), header_of(key)
+    salt = bytes(16)
+    nonce = bytes(12)
+    header = header_of(key)
     return (
         header + base64.b64encode(salt + nonce + cipher_of(key, salt).encrypt(nonce, plain, header.encode())).decode()
     )
@@ -67,7 +69,8 @@ def test_the_salt_changes_regularly(ring):
 
 
 def test_rotation_without_a_restart(ring, key_file, clock):
-    old, new = ring.encrypt(b"old"), encrypt_by_the_manual(NEW_KEY, b"new")
+    old = ring.encrypt(b"old")
+    new = encrypt_by_the_manual(NEW_KEY, b"new")
     with pytest.raises(DecryptionError, match=header_of(NEW_KEY)[8:16]):
         keys.decrypt(new)
     write_keys(key_file, OLD_KEY, NEW_KEY)
@@ -109,7 +112,8 @@ def test_results_that_cannot_be_encrypted_are_rejected(app, key_file):
     app.conf.result_serializer = "pickle"
     with pytest.raises(ImproperlyConfigured, match="result_serializer"):
         encryption.setup(app, key_file)
-    app.conf.result_serializer, app.backend_cls = "json", "db+sqlite://"
+    app.conf.result_serializer = "json"
+    app.backend_cls = "db+sqlite://"
     with pytest.raises(ImproperlyConfigured, match="database"):
         encryption.setup(app, key_file)
 

@@ -23,7 +23,8 @@ class Scene:
 
     def __init__(self, app):
         base, self._handlers = recording_handlers()
-        self.app, self.endings = app, Endings(worker_of(app), ACCEPT)
+        self.app = app
+        self.endings = Endings(worker_of(app), ACCEPT)
         self.task = define(app, base=base)(lambda x: x)
         errback = define(app, "errback")(lambda task_id: None)
         self.delivery = deliver(self.task.s(1), link_error=errback.s())
@@ -164,7 +165,8 @@ def test_revoking_by_id_changes_only_tasks_that_have_not_started(app):
 @pytest.mark.parametrize("stores", [True, False])
 def test_an_unknown_task_fails_and_its_errbacks_run(scene, stores):
     error = {"exc_module": "celery.exceptions", "exc_type": "NotRegistered", "exc_message": ["gone"]}
-    scene.message.headers["task"], unknown = "gone", received(signals.task_unknown)
+    scene.message.headers["task"] = "gone"
+    unknown = received(signals.task_unknown)
     scene.endings.unknown(scene.message, error, scene.id, stores)
     assert isinstance(scene.result.result, NotRegistered) is stores and len(drain(scene.app)) == stores
     assert [(one["name"], one["id"], repr(one["exc"])) for one in unknown] == [("gone", scene.id, "KeyError('gone')")]
@@ -181,7 +183,8 @@ def test_an_invalid_message_fails(scene, module, kind, sendings):
 
 
 def test_task_received_is_sent_only_for_a_readable_message(scene):
-    sendings, broken = received(signals.task_received), scene.delivery.message()
+    sendings = received(signals.task_received)
+    broken = scene.delivery.message()
     broken.body = b"{broken"
     scene.endings.received(broken)
     scene.endings.received(scene.message)

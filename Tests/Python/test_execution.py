@@ -87,7 +87,9 @@ def test_a_retry_sends_one_message_and_reports_a_delay_that_covers_it(app, by_et
 
 def test_retries_end_at_max_retries(app):
     signature = raising(app, OSError(), autoretry_for=[OSError], max_retries=2, default_retry_delay=0)
-    child, waiting, kinds = Child(app), [deliver(signature)], []
+    child = Child(app)
+    waiting = [deliver(signature)]
+    kinds = []
     while waiting:
         kinds.append(child.run(waiting.pop()).kind)
         waiting += drain(app)
@@ -137,7 +139,8 @@ def test_an_outcome_that_cannot_be_stored_is_not_reported_as_done(app):
 
 def test_a_broken_body_is_rejected_and_its_caller_notified(app):
     delivery = deliver(define(app)(lambda: pytest.fail("ran")).s())
-    delivery.body, rejections = b"{broken", received(signals.task_rejected)
+    delivery.body = b"{broken"
+    rejections = received(signals.task_rejected)
     assert Child(app).run(delivery)[:2] == (channel.UNDECODABLE, REJECT)
     assert (app.AsyncResult(delivery.id).state, rejections) == ("FAILURE", [])
 
@@ -151,7 +154,8 @@ def test_pickle_is_rejected_unless_the_app_accepts_it(app):
 
 def test_a_broken_message_is_kept_while_its_caller_cannot_be_notified(app):
     delivery = deliver(define(app)(lambda: 1).s())
-    delivery.body, type(app.backend).set = b"{broken", lambda *_, **__: 1 / 0
+    delivery.body = b"{broken"
+    type(app.backend).set = lambda *_, **__: 1 / 0
     assert Child(app).run(delivery).kind == channel.UNSTORED
 
 

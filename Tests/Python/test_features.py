@@ -167,7 +167,8 @@ def test_once_async_records_a_plain_function(in_task):
 
 def test_once_async_does_not_need_the_default_executor(in_task):
     async def main():
-        loop, finished = asyncio.get_running_loop(), threading.Event()
+        loop = asyncio.get_running_loop()
+        finished = threading.Event()
         loop.set_default_executor(ThreadPoolExecutor(1))
         blocker = loop.run_in_executor(None, finished.wait, 30)
         result = await once_async("pay", lambda: 7)
@@ -178,7 +179,9 @@ def test_once_async_does_not_need_the_default_executor(in_task):
 
 
 def test_a_cancellation_before_the_work_leaves_no_doubt(in_task):
-    asked, cancelled, answer = threading.Event(), threading.Event(), ScriptedPool.call
+    asked = threading.Event()
+    cancelled = threading.Event()
+    answer = ScriptedPool.call
 
     def slow_call(*arguments):
         asked.set()
@@ -237,7 +240,8 @@ def test_a_step_of_a_durable_process_that_raises_ignore_reports_a_failure(app, h
         raise Ignore
 
     errback = "cleanup" if how == "is no step" else "chard.process.failed"
-    child, delivery = Child(app), deliver(task.s(), link_error=app.signature(errback, ["order-7", 1]))
+    child = Child(app)
+    delivery = deliver(task.s(), link_error=app.signature(errback, ["order-7", 1]))
     child.run(delivery)
     sent = [one.headers["task"] for one in drain(app)]
     expected = {"ignores": ([errback], "FAILURE"), "replaces": (["other"], "PENDING"), "is no step": ([], "PENDING")}

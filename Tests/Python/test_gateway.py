@@ -159,7 +159,8 @@ def test_a_sender_that_insists_gets_a_message_with_the_options_of_the_task(app, 
 
     app.conf.task_always_eager = objection == "eager"
     app.task(name="add", base=Once, queue="own", expires=60, time_limit=5)(fail)
-    seen, args = sent_headers(), [1] if objection == "arguments" else []
+    seen = sent_headers()
+    args = [1] if objection == "arguments" else []
     [row] = Builder(app, None).build("add", json.dumps([args, {}, {}]), {"task_id": ID}, None, insists=True)
     assert (row["queue"], row["ttl"], seen[0]["timelimit"]) == ("own", 60, [5, None])
 
@@ -171,7 +172,8 @@ def test_a_sender_that_insists_writes_json_for_a_task_that_the_app_lacks(app):
 
 
 def test_a_refusal_affects_neither_other_calls_nor_later_tasks(app):
-    task, seen = app.task(name="add")(nothing), sent_headers()
+    task = app.task(name="add")(nothing)
+    seen = sent_headers()
     calls = [
         {"task": "add", "call": json.dumps([args, {}, {}]), "options": {"task_id": "order-7"}, "own_queue": None}
         for args in ([], [1])

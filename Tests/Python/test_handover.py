@@ -25,7 +25,8 @@ def test_a_plain_result_is_reported_as_the_apps_json(app):
 
 
 def test_the_worker_gets_the_children_with_the_result(app):
-    job, child = define(app)(lambda *_: 1), Child(app)
+    job = define(app)(lambda *_: 1)
+    child = Child(app)
     assert is_handed_over(app, deliver(job.s() | job.s().set(task_id="next")), child=child)
     (call,) = child.pool.calls
     assert call["name"] == "children" and json.loads(call["json"]) == [[["next", None], None]]
@@ -57,7 +58,8 @@ def test_not_after_the_app_has_connected_a_receiver(app, signal):
 
 def test_a_task_that_its_code_has_sent_is_among_the_children(app):
     other = define(app, "other")(lambda: 1)
-    job, child = define(app)(lambda: other.apply_async(task_id="sent").id), Child(app)
+    job = define(app)(lambda: other.apply_async(task_id="sent").id)
+    child = Child(app)
     assert is_handed_over(app, deliver(job.s()), child=child)
     assert [json.loads(call["json"]) for call in child.pool.calls] == [[[["sent", None], None]]]
 

@@ -12,7 +12,8 @@ from support.tasks import define, deliver, drain, worker_of
 
 @pytest.fixture
 def revoke(app, peer):
-    delivery, own = deliver(define(app)(lambda: None).s()), peer.open_channel()
+    delivery = deliver(define(app)(lambda: None).s())
+    own = peer.open_channel()
 
     def request():
         peer.send(channel.REQUEST, 7, value=["revoked", {"reason": "expired"}, delivery.fields], body=delivery.body)
@@ -60,7 +61,8 @@ def test_a_receiver_that_stops_the_worker_does_not_leave_the_request_unanswered(
 
 
 def test_serving_ends_when_the_socket_is_closed(app, peer):
-    helper, own = Helper(worker_of(app)), peer.open_channel()
+    helper = Helper(worker_of(app))
+    own = peer.open_channel()
     peer.send(channel.REQUEST, value=["ping", {}, None])
     assert helper.serve_one(own) and peer.report().value.kind == channel.SUCCEEDED
     peer.socket.close()

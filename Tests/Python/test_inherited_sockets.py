@@ -20,7 +20,8 @@ def test_only_new_connections_are_closed():
 
     old = connect()
     keep = set(inherited_sockets.open_sockets().values()) - {os.fstat(listener.fileno()).st_ino}
-    new, pair = connect(), socket.socketpair()
+    new = connect()
+    pair = socket.socketpair()
     pair[1].sendall(b"reply")
     inherited_sockets.disconnect(keep)
     assert [one[0].recv(5) for one in (old, new, pair, connect())] == [b"reply", b"", b"reply", b"reply"]

@@ -46,7 +46,8 @@ def folders(*patterns):
     return {folder for folder in found if any(path.is_file() for path in folder.rglob("*"))}
 
 
-SOURCES, TESTS = table("Sources"), table("Tests")
+SOURCES = table("Sources")
+TESTS = table("Tests")
 SYSTEM_LIBRARIES = {ROOT / "Sources" / path for path in re.findall(r'^ +system\("([^"]+)"', MANIFEST, re.M)}
 LAYERS = list(dict.fromkeys(folder.parent.name for folder in SOURCES))
 LAYER_OF = {folder.name: folder.parent.name for folder in [*SOURCES, *SYSTEM_LIBRARIES]}

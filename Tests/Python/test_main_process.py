@@ -11,7 +11,9 @@ from support.frames import READY, Peer
 from support.loading import Loaded
 from support.tasks import deliver
 
-FORKED, EXITED, PEAK = 0xF1, 0xF2, 0xF3
+FORKED = 0xF1
+EXITED = 0xF2
+PEAK = 0xF3
 RECORDING = """
     def note(text):
         with open("notes", "a") as file:
@@ -59,7 +61,8 @@ def start_pool(main):
 
 @pytest.mark.parametrize("pool", ["prefork", "solo", "threads"])
 def test_a_pool_runs_a_task_and_the_process_ends_with_the_socket(app, tmp_path, pool):
-    main, delivery = Loaded(tmp_path, f"worker -P {pool}", mode="run"), deliver(app.signature("add", [1]))
+    main = Loaded(tmp_path, f"worker -P {pool}", mode="run")
+    delivery = deliver(app.signature("add", [1]))
     start_pool(main)
     child, pid = start_role(main, 1, Role.TASKS)
     assert (pid == main.pid) is (pool != "prefork")
@@ -73,7 +76,8 @@ def test_a_pool_runs_a_task_and_the_process_ends_with_the_socket(app, tmp_path, 
 
 def test_threads_run_tasks_when_gevent_has_patched_only_sockets(app, tmp_path):
     source = "from gevent import monkey; monkey.patch_all(thread=False, select=False)"
-    main, delivery = Loaded(tmp_path, "worker -P threads", source, mode="run"), deliver(app.signature("add", [1]))
+    main = Loaded(tmp_path, "worker -P threads", source, mode="run")
+    delivery = deliver(app.signature("add", [1]))
     start_pool(main)
     child, _ = start_role(main, 1, Role.TASKS)
     for job in range(3):
@@ -97,7 +101,8 @@ def test_a_task_can_start_a_session_and_its_app_can_reap_children(app, tmp_path)
             import signal
             signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     """
-    main, delivery = Loaded(tmp_path, "worker", source, mode="run"), deliver(app.signature("detach"))
+    main = Loaded(tmp_path, "worker", source, mode="run")
+    delivery = deliver(app.signature("detach"))
     start_pool(main)
     child, _ = start_role(main, 1, Role.TASKS)
     child.send(channel.RUN, 5, channel.EVENTS, delivery.fields, delivery.body)

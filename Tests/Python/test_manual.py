@@ -42,7 +42,8 @@ def servers(redis_app, redis, tmp_path, monkeypatch):
             redis_app.backend.store_result(headers["id"], REPLIES[sender], "SUCCESS")
 
     signals.after_task_publish.connect(reply, weak=False)
-    connection.connect, sys.modules["sqlalchemy"] = lambda _: redis, SimpleNamespace(text=str)
+    connection.connect = lambda _: redis
+    sys.modules["sqlalchemy"] = SimpleNamespace(text=str)
     monkeypatch.syspath_prepend(ROOT / "Tests/Python/typed")
     monkeypatch.chdir(tmp_path)
 

@@ -36,7 +36,8 @@ def test_each_valid_fixture_has_the_request_that_celery_gave_it():
     valid = [one for one in FIXTURES if "error" not in one["expect"]]
     assert len(valid) > 50
     for fixture in valid:
-        message, expected = of_fixture(fixture), fixture["expect"]
+        message = of_fixture(fixture)
+        expected = fixture["expect"]
         message.unpack(ACCEPT)
         request = Context(message.request("w@test"))
         found = {name: getattr(request, name) for name in ("id", "task", "group", "args", "kwargs")}

@@ -65,8 +65,10 @@ def test_a_line_is_shown_as_the_app_writes_it(app, handlers, lines):
 
 
 def test_a_line_of_another_logger_never_stands_in_for_a_later_one(app):
-    shared, other = handler(level=logging.ERROR), logging.getLogger("library")
-    other.handlers, other.propagate = [shared], False
+    shared = handler(level=logging.ERROR)
+    other = logging.getLogger("library")
+    other.handlers = [shared]
+    other.propagate = False
     assert captured(app, [shared], lambda: (other.error("elsewhere"), log.warning("dropped"))) == []
 
 

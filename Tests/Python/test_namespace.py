@@ -27,7 +27,8 @@ def fill(state):
 
 
 def contents(state):
-    agent, weights = state.agent("x").read(), state.weights("x").load()
+    agent = state.agent("x").read()
+    weights = state.weights("x").load()
     return agent and agent.value, weights and weights.value, state.metric("x", "x").read().total
 
 

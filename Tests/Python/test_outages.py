@@ -47,7 +47,8 @@ def test_which_errors_are_outages():
 
 def test_a_success_waits_for_the_backend_and_stays_a_success(app, clock):
     base, handlers = recording_handlers()
-    runs, errback = [], define(app, "errback")(lambda task_id: None)
+    runs = []
+    errback = define(app, "errback")(lambda task_id: None)
     delivery = deliver(define(app, base=base)(lambda: runs.append(1) or 42).s(), link_error=errback.s())
     fail_until(app, clock, 600, ConnectionError("refused"))
     child = Child(app)
@@ -80,7 +81,8 @@ def test_a_tasks_own_state_and_code_outside_a_task_get_the_error(app, clock):
             self.update_state(state="PROGRESS")
         assert clock.now == 0
 
-    child, delivery = Child(app), deliver(job.s())
+    child = Child(app)
+    delivery = deliver(job.s())
     fail_until(app, clock, 1, ConnectionError())
     with pytest.raises(ConnectionError):
         app.backend.mark_as_done("other", 1)

@@ -48,7 +48,8 @@ def test_a_row_has_the_message_of_apply_async(app, job, session):
     options = {"task_id": str(uuid.uuid4()), "priority": 3, "headers": {"tenant": "é"}, "time_limit": 5}
     result = enqueue(job.s(1, "é"), session=session, **options)
     assert drain(app) == []
-    [[row]], sent = session.statements, deliver(job.s(1, "é"), **options)
+    [[row]] = session.statements
+    sent = deliver(job.s(1, "é"), **options)
     assert (row["task_id"], row["name"], row["queue"], row["ttl"]) == (result.id, "job", "celery", None)
     assert base64.b64decode(row["envelope"]["body"]) == sent.body and row["envelope"]["mandatory"]
     assert properties_of(row) == sent.properties | {"application_headers": sent.headers, "delivery_mode": 2}
@@ -79,7 +80,8 @@ def test_a_row_declares_the_routed_queue_as_the_app_would(app, session):
     app.conf.task_routes = {"film": {"queue": "video"}}
     enqueue(app.signature("film"), session=session, expires=30, task_id="order-7")
     [[row]] = session.statements
-    [queue], envelope = row["envelope"]["queues"], row["envelope"]
+    [queue] = row["envelope"]["queues"]
+    envelope = row["envelope"]
     assert (envelope["exchange"], envelope["routing_key"], row["ttl"]) == ("media", "video.hd", 30)
     assert (queue["name"], queue["durable"], queue["arguments"]) == ("video", True, {"x-max-priority": 5})
     assert [(one["exchange"]["type"], one["routing_key"]) for one in queue["bindings"]] == [("topic", "video.hd")]

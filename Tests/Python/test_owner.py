@@ -24,7 +24,8 @@ def run(request, app):
             Child(app).run(delivery)
             return drain(app)
         signals.worker_init.send(Mock(app=app, pool_cls="solo"))
-        message, task = delivery.message(), app.tasks[delivery.headers["task"]]
+        message = delivery.message()
+        task = app.tasks[delivery.headers["task"]]
         message.unpack({"application/json"})
         fields = message.request(HOSTNAME)
         trace.build_tracer(task.name, task, app=app)(delivery.id, fields["args"], fields["kwargs"], fields)
@@ -53,7 +54,8 @@ def test_whatever_a_task_sends_has_its_owner(app, run):
 
 
 def test_the_rest_of_a_workflow_has_the_owner(app, run):
-    step, failing = define(app, "step")(lambda *_: None), define(app, "failing")(lambda: 1 / 0)
+    step = define(app, "step")(lambda *_: None)
+    failing = define(app, "failing")(lambda: 1 / 0)
     errback = define(app, "errback")(lambda task_id: None)
     start = define(app, "start")(lambda: chord([step.s()], step.s()).delay() and None)
     [second] = run(deliver(chain(step.s().set(headers=OWNER), step.s(), step.s())))
@@ -96,7 +98,8 @@ def test_a_retry_has_the_owner_in_the_same_way(app, run, headers, options):
 @pytest.fixture
 def pay(redis_app, redis):
     """Runs the step `a` with these headers, and returns the number of the call that has made it."""
-    connection.connect, calls = lambda _: redis, []
+    connection.connect = lambda _: redis
+    calls = []
     task = define(redis_app, ignore_result=True)(lambda: once("a", lambda: len(calls)))
     signals.worker_init.send(Mock(app=redis_app, pool_cls="solo"))
 

@@ -238,5 +238,6 @@ def test_a_task_class_may_move_the_arguments_too(app, base, expected):
 def test_a_session_is_not_read_from_the_wrong_argument(app):
     def body(database, session_id, text): ...
 
-    known, unknown = app.task(name="a")(supplying(body)), app.task(name="b")(rebinding(body))
+    known = app.task(name="a")(supplying(body))
+    unknown = app.task(name="b")(rebinding(body))
     assert [find_id("session_id", task, ["s", "hello"], {}, {}) for task in (known, unknown)] == ["s", None]

@@ -71,7 +71,9 @@ def dotted(node):
 
 def borrowed(source):
     """The private names that the source uses, the names that it patches, and its imports from internal modules."""
-    nodes, imported, own = list(ast.walk(ast.parse(source))), {}, {"self", "cls", *sys.stdlib_module_names}
+    nodes = list(ast.walk(ast.parse(source)))
+    imported = {}
+    own = {"self", "cls", *sys.stdlib_module_names}
     for node in nodes:
         if isinstance(node, ast.ImportFrom) and node.level:
             own |= {alias.asname or alias.name for alias in node.names}

@@ -204,7 +204,8 @@ def test_threads_get_their_own_replies_in_any_order(app, peer):
 
 @pytest.mark.parametrize(("how", "kind"), [(SOFT_LIMIT, channel.FAILED), (STOP, channel.EXITED)])
 def test_threads_interrupt_one_job_and_the_thread_serves_the_next(app, peer, how, kind):
-    started, release = threading.Semaphore(0), threading.Event()
+    started = threading.Semaphore(0)
+    release = threading.Event()
 
     @app.task
     def job():

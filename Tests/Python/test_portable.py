@@ -50,8 +50,10 @@ def test_every_public_module_imports_without_unix():
 @pytest.mark.parametrize(("platform", "variable"), [("darwin", ""), ("win32", ""), ("linux", "1")])
 def test_the_build_adds_no_executable(platform, variable):
     sys.modules["hatchling.builders.hooks.plugin.interface"] = SimpleNamespace(BuildHookInterface=object)
-    hook, data = runpy.run_path(str(ROOT / "python/hatch_build.py"))["ExecutableHook"](), {}
-    sys.platform, os.environ["CHARD_PORTABLE"] = platform, variable
+    hook = runpy.run_path(str(ROOT / "python/hatch_build.py"))["ExecutableHook"]()
+    data = {}
+    sys.platform = platform
+    os.environ["CHARD_PORTABLE"] = variable
     hook.initialize("standard", data)
     hook.finalize("standard", data, "")
     assert data == {}
@@ -61,7 +63,8 @@ def test_the_command_explains_how_to_run_a_worker(tmp_path):
     # The command must not take itself for the executable.
     (tmp_path / "chard").write_text("#!/bin/sh\n")
     (tmp_path / "chard").chmod(0o755)
-    sys.argv, os.environ["PATH"] = ["chard", "-A", "shop", "worker"], str(tmp_path)
+    sys.argv = ["chard", "-A", "shop", "worker"]
+    os.environ["PATH"] = str(tmp_path)
     with pytest.raises(SystemExit, match="(?s)celery -A shop worker\n.*docker run"):
         launcher.main()
     sys.argv = ["chard", "--app", "shop", "process", "test", "worker"]

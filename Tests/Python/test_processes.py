@@ -40,8 +40,11 @@ class Driver:
     """The worker that drives processes. It answers each request with the next reply; None is no answer."""
 
     def __init__(self, app, redis, clock):
-        self.replies, self.requests, self.prefix = [], [], ""
-        self._app, self._redis = app, redis
+        self.replies = []
+        self.requests = []
+        self.prefix = ""
+        self._app = app
+        self._redis = redis
         replies.time = handle.time = clock
         with app.connection_for_write() as connection:
             Queue("chard.process")(connection.default_channel).declare()
@@ -132,7 +135,8 @@ def test_a_reply_is_read_after_an_outage_of_redis(driver, redis_server, clock, r
     def on_sleep():
         redis_server.connected = recovers and clock.now > 0.5
 
-    clock.on_sleep, order = on_sleep, driver.client(success(), timeout=1).handle("order-7")
+    clock.on_sleep = on_sleep
+    order = driver.client(success(), timeout=1).handle("order-7")
     if recovers:
         assert order.describe().status == "running"
     else:

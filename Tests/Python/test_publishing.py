@@ -24,7 +24,9 @@ class Worker:
     """A running task, the worker's side of its calls, and what kombu sends by itself."""
 
     def __init__(self, broker, has_next_step=False, replies=(), **settings):
-        self.calls, self.direct, self.replies = [], [], list(replies)
+        self.calls = []
+        self.direct = []
+        self.replies = list(replies)
         self.app = Celery(broker=broker)
         self.app.conf.update(settings)
         plain = Producer.publish
@@ -38,8 +40,10 @@ class Worker:
         Producer.publish = publish
         publishing.install(self.app)
         self.job = Job(None, self)
-        self.job.task, self.job.request = SimpleNamespace(app=self.app), {"id": "own"}
-        self.job.has_next_step, self.job.thread = has_next_step, threading.get_ident()
+        self.job.task = SimpleNamespace(app=self.app)
+        self.job.request = {"id": "own"}
+        self.job.has_next_step = has_next_step
+        self.job.thread = threading.get_ident()
         self.job.is_traced = True
         current_job.set(self.job)
 
@@ -71,11 +75,13 @@ def test_the_worker_gets_the_message_after_routers_and_signals(scheme):
     assert worker.declared_queues() == [["orders"]] and json.loads(body)[0] == [1]
     if scheme == "redis":
         fields = json.loads(properties)
-        headers, priority = fields["headers"], fields["properties"]["priority"]
+        headers = fields["headers"]
+        priority = fields["properties"]["priority"]
     else:
         message = Message()
         message._load_properties(Message.CLASS_ID, properties, 0)
-        headers, priority = message.headers, message.priority
+        headers = message.headers
+        priority = message.priority
     assert (headers["trace"], priority) == ("t", 6)
 
 
@@ -128,7 +134,8 @@ def test_what_may_outlive_the_task_or_interrupt_a_call_sends_by_itself(monkeypat
     worker.caller = threading.get_ident()
     worker.send(task_id="own")
     # As in a hook of a custom Request.
-    worker.caller, worker.job.is_traced = None, False
+    worker.caller = None
+    worker.job.is_traced = False
     worker.send(task_id="own")
     assert (worker.calls, len(worker.direct)) == ([], 3)
 

@@ -29,7 +29,8 @@ def test_a_success_between_celerys_read_and_its_write_stays(redis_app, key_file,
 @pytest.mark.parametrize(("expires", "ttl"), [(500, range(490, 501)), (None, [-1])])
 def test_otherwise_retry_is_stored_and_published_as_by_celery(redis_app, redis, expires, ttl):
     redis_app.conf.result_expires = expires
-    backend, listener = redis_app.backend, redis.pubsub()
+    backend = redis_app.backend
+    listener = redis.pubsub()
     retry_state.install(backend)
     backend.mark_as_started("a")
     listener.subscribe(key := backend.get_key_for_task("a"))

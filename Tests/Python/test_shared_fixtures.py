@@ -168,7 +168,8 @@ def test_signed_headers_in_any_time_zone(monkeypatch):
 
     monkeypatch.setenv("TZ", "JST-9")
     time.tzset()
-    publishing.time, publishing.uuid = SimpleNamespace(time=lambda: 1.8e9), SimpleNamespace(uuid4=lambda: "nonce")
+    publishing.time = SimpleNamespace(time=lambda: 1.8e9)
+    publishing.uuid = SimpleNamespace(uuid4=lambda: "nonce")
     check("signing", "tables", "table", table)
 
 

@@ -22,7 +22,9 @@ from support.keys import identity
 from support.tasks import define, deliver, drain
 
 # Made here, so that the tests share them.
-WEB, RENEWED, EXPIRED = identity("web"), identity("renewed"), identity("expired", days=-1)
+WEB = identity("web")
+RENEWED = identity("renewed")
+EXPIRED = identity("expired", days=-1)
 DAY = 86_400
 
 
@@ -106,11 +108,13 @@ def test_with_encryption_the_ciphertext_is_signed(app, files, key_file):
 
 def test_the_second_signature_covers_headers_destination_and_body(app, own_keys):
     publishing.install(own_keys, 3 * DAY, "celeryev", False)
-    eta, began = datetime.now(UTC) + timedelta(days=10), int(time.time())
+    eta = datetime.now(UTC) + timedelta(days=10)
+    began = int(time.time())
     first = deliver(app.signature("job", [1]), eta=eta, headers={"tenant": "a"})
     # As a retry, which passes its headers on.
     second = deliver(app.signature("job", [1]), headers={"x-chard-signature": first.headers["x-chard-signature"]})
-    table, other = signed_headers(first), signed_headers(second)
+    table = signed_headers(first)
+    other = signed_headers(second)
     assert table["headers"] == {name: value for name, value in first.headers.items() if name != "x-chard-signature"}
     assert table["content"] == [hashlib.sha256(first.body).hexdigest(), first.properties["reply_to"], first.id]
     assert (table["exchange"], table["routing_key"], table["until"]) == ("", "celery", int(eta.timestamp()) + 3 * DAY)

@@ -36,7 +36,8 @@ connect = connection.connect
 
 @pytest.fixture
 def state(app, redis):
-    connection.connect, app.conf.chard_state_url = lambda _: redis, "redis://redis.invalid"
+    connection.connect = lambda _: redis
+    app.conf.chard_state_url = "redis://redis.invalid"
     return State(app)
 
 
@@ -44,7 +45,8 @@ def run_under_celery(app, delivery):
     """Without a job, as in `celery worker`. Returns the task's result."""
     message = delivery.message()
     message.unpack({"application/json"})
-    request, task = message.request(HOSTNAME), app.tasks[delivery.headers["task"]]
+    request = message.request(HOSTNAME)
+    task = app.tasks[delivery.headers["task"]]
     tracer = build_tracer(task.name, task, app=app, propagate=True)
     return tracer(delivery.id, request["args"], request["kwargs"], request).retval
 
@@ -60,7 +62,8 @@ def nested(levels):
 def test_any_bytes_survive_packing(app, key_file, is_encrypted):
     if is_encrypted:
         encryption.setup(app, key_file)
-    chance, encodings = random.Random(1), set()
+    chance = random.Random(1)
+    encodings = set()
     for _ in range(100):
         data = chance.randbytes(chance.choice([0, 5, 2000])) * chance.choice([1, 50])
         stored = b"17" + values.pack(data, 1024, "")
@@ -154,7 +157,8 @@ def test_versions_guard_each_change(state, redis):
 
 
 def test_every_write_restarts_the_time_to_live(state):
-    session, agent = state.session("s"), state.agent("a")
+    session = state.session("s")
+    agent = state.agent("a")
     session.write(1, ttl=NEVER)
     agent.write(1)
     assert (session.time_to_live(), agent.time_to_live()) == (None, None)
@@ -164,7 +168,9 @@ def test_every_write_restarts_the_time_to_live(state):
 
 
 def test_an_update_loses_no_concurrent_write_and_leaves_its_default_alone(state):
-    session, default, rivals = state.session("s"), [], ["first", "second"]
+    session = state.session("s")
+    default = []
+    rivals = ["first", "second"]
 
     def add(items):
         if rivals:
@@ -218,7 +224,8 @@ def test_writes_have_the_names_that_swift_gives_them():
         assert (writes.delivery == "repeat") == case["is_repeat"]
         for write in case["writes"]:
             series = Series("key", write["operation"], write["step"], write["within"])
-            id, other_run = writes.next_ids(series)[0], TaskWrites(Context(case["headers"]))
+            id = writes.next_ids(series)[0]
+            other_run = TaskWrites(Context(case["headers"]))
             assert id == write["id"] if write["id"] else id != other_run.next_ids(series)[0], case["name"]
             writes.count(series)
 
@@ -256,7 +263,8 @@ def test_a_write_whose_reply_is_lost_is_applied_once(app, state, redis):
 
 
 def test_an_inline_task_never_gets_the_session_of_another_user(app, state):
-    own, shared = define(app, "own")(lambda session_id: current_session().id), define(app)(lambda: current_session().id)
+    own = define(app, "own")(lambda session_id: current_session().id)
+    shared = define(app)(lambda: current_session().id)
 
     @app.task
     def outer(session_id):
@@ -298,15 +306,18 @@ def test_a_watch_reports_changes_and_ignores_other_programs(state, redis):
 
 
 def test_weights_in_several_parts(state, redis):
-    weights, data = state.weights("ranker"), random.Random(1).randbytes((2 << 20) + 1)
-    first, second = weights.store(data + b"longer"), weights.store(data)
+    weights = state.weights("ranker")
+    data = random.Random(1).randbytes((2 << 20) + 1)
+    first = weights.store(data + b"longer")
+    second = weights.store(data)
     assert weights.load() == values.Versioned(data, first.version + 1) and weights.info() == second
     assert redis.keys() == [b"model:ranker:weights"] and redis.ttl("model:ranker:weights") == -1
     assert weights.delete() and weights.load() is None
 
 
 def test_an_upload_that_redis_has_lost_leaves_the_old_weights(state, redis):
-    weights, setrange = state.weights("ranker"), redis.setrange
+    weights = state.weights("ranker")
+    setrange = redis.setrange
     weights.store(b"old")
     redis.setrange = lambda key, *rest: (redis.delete(key), setrange(key, *rest))
     with pytest.raises(Unavailable):

@@ -15,7 +15,8 @@ def test_the_worker_compiles_in_the_file_that_python_reads():
 
 
 def step_call(pick):
-    token, lifetime = pick("abc"), pick([20_000, 90_000])
+    token = pick("abc")
+    lifetime = pick([20_000, 90_000])
     owners = [["step"], ["own", "step"], ["own", "step", "step"], ["other", "step", "step"], ["other", "step", "own"]]
     keys = [len(keys := pick(owners)), *keys]
     return pick(
@@ -31,15 +32,18 @@ def step_call(pick):
 
 
 def checkpoint_call(pick):
-    fence, after = pick([1, 2, 3]), pick("abc")
+    fence = pick([1, 2, 3])
+    after = pick("abc")
     write = scripts.WRITE, 1, "checkpoint", fence, 20, pick([b"1", b"2"]), pick(["", "zstd"]), 1, after
     write = *write, pick("vw"), pick([1, 2, 3])
     return pick([write, (scripts.READ, 1, "checkpoint", fence, 20, after)])
 
 
 def commit_call(pick):
-    keys, delivery = pick([["document"], ["document", "log"], ["document", "log"]]), pick(["first", "repeat", "resent"])
-    action, expected = pick(["write", "write", "delete", "expire"]), pick(["any", "none", "current", 1])
+    keys = pick([["document"], ["document", "log"], ["document", "log"]])
+    delivery = pick(["first", "repeat", "resent"])
+    action = pick(["write", "write", "delete", "expire"])
+    expected = pick(["any", "none", "current", 1])
     expected = "any" if action == "expire" or (action, expected) == ("delete", "none") else expected
     writer = [pick("abcdefgh"), delivery, 0, pick(["", "", *"abc"])] if "log" in keys else ["", "first", 0, ""]
     writer.append('"db": 0')
@@ -60,7 +64,8 @@ def test_memory_answers_random_calls_as_redis_does(redis, monkeypatch, make_call
     now = 1.8e9
     monkeypatch.setattr(time, "time", lambda: now)
     for seed in range(20):
-        pick, memory = random.Random(seed).choice, Memory()
+        pick = random.Random(seed).choice
+        memory = Memory()
         redis.flushall()
         for number in range(25):
             now += pick([0.125, 0.125, 0.125, 6.3125, 16.3125])

@@ -139,7 +139,8 @@ class Server:
 
 
 def runs_with(handler, **options):
-    app, server = Celery("shop", broker="amqp://broker.invalid"), Server()
+    app = Celery("shop", broker="amqp://broker.invalid")
+    server = Server()
 
     @app.task(bind=True, shared=False, **options)
     def call(self, name):
@@ -173,7 +174,8 @@ def test_it_takes_effect_after_a_handler_in_a_base_class():
 
 
 def test_it_takes_effect_after_gather_has_returned_it():
-    app, server = Celery("shop", broker="amqp://broker.invalid"), Server()
+    app = Celery("shop", broker="amqp://broker.invalid")
+    server = Server()
 
     async def request():
         server()

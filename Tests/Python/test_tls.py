@@ -36,7 +36,8 @@ def test_the_block_outranks_the_apps_options_also_after_a_failover():
 
 def test_only_connections_that_use_tls_are_changed():
     install(broker=BLOCK, result_backend=BLOCK)
-    plain, secure = Celery(broker="amqp://a", backend="redis://r"), Celery(backend="rediss://r?ssl_cert_reqs=none")
+    plain = Celery(broker="amqp://a", backend="redis://r")
+    secure = Celery(backend="rediss://r?ssl_cert_reqs=none")
     assert not plain.connection_for_write().ssl and "ssl_ca_certs" not in plain.backend.connparams
     expected = {"ssl_cert_reqs": ssl.CERT_REQUIRED, "ssl_ca_certs": "/ca.pem", "ssl_check_hostname": True}
     assert secure.backend.connparams.items() >= expected.items()

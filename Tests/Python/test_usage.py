@@ -36,7 +36,8 @@ def measure(meter, work, result_size=0):
 
 
 def test_each_task_has_its_own_growth_and_peak():
-    meter, kept = usage.ProcessMeter(), []
+    meter = usage.ProcessMeter()
+    kept = []
     _, memory, growth, peak = measure(meter, lambda: touched(40 * MIB).close())
     assert abs(growth) < MIB and peak - memory > 35 * MIB
     _, memory, growth, peak = measure(meter, lambda: kept.append(touched(5 * MIB)))

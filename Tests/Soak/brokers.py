@@ -36,7 +36,9 @@ class Channel:
         self.channel = connection.channel()
         self.channel.confirm_select()
         self.channel.events["basic_ack"].add(self.take)
-        self.connection, self.waiting, self.count = connection, {}, 0
+        self.connection = connection
+        self.waiting = {}
+        self.count = 0
 
     def take(self, tag: int, multiple: bool) -> None:
         for one in [one for one in self.waiting if one <= tag] if multiple else [tag]:
@@ -74,7 +76,8 @@ class RabbitMQ:
     server = "rabbit"
 
     def __init__(self, services: Services, kind: str | None) -> None:
-        self.services, self.url = services, services.broker
+        self.services = services
+        self.url = services.broker
         self.channel, self.bare = Channel(self.url), Bare(self.url)
         self.version = services.output("ctl", "version").strip()
         self.queue_settings = {"type": kind or ("quorum" if int(self.version.split(".")[0]) >= 4 else "classic")}
@@ -119,7 +122,8 @@ class RedisChannel:
         self.client = Redis.from_url(url, socket_timeout=30, retry=Retry(NoBackoff(), 0))
 
     def publish(self, messages: Iterable[Message]) -> set[str]:
-        pipeline, ids = self.client.pipeline(transaction=False), []
+        pipeline = self.client.pipeline(transaction=False)
+        ids = []
         for message in messages:
             ids.append(message.id)
             pipeline.lpush(message.queue, encoded(message.queue, message.body, headers=message.headers,
@@ -142,7 +146,8 @@ class RedisBroker:
     server = "redis"
 
     def __init__(self, services: Services) -> None:
-        self.services, self.url = services, services.backend
+        self.services = services
+        self.url = services.backend
         self.channel, self.bare = RedisChannel(self.url), RedisBare(self.url)
         self.queue_settings: dict[str, str] = {}
         self.admin = Redis.from_url(self.url, socket_timeout=30)

@@ -14,7 +14,9 @@ from redis.exceptions import RedisError
 class Faults(threading.Thread):
     def __init__(self, workers: list[Worker], broker: Broker, seed: int, pause: float) -> None:
         super().__init__(daemon=True)
-        self.workers, self.services, self.pause = workers, broker.services, pause
+        self.workers = workers
+        self.services = broker.services
+        self.pause = pause
         self.broker = broker
         self.rng = random.Random(f"{seed}.troubles")
         self.kinds: dict[Callable[[], None], int] = {
@@ -58,7 +60,8 @@ class Faults(threading.Thread):
         worker.start()
 
     def freeze_worker(self) -> None:
-        worker, seconds = self.worker(), self.rng.choice([1, 8, 20])
+        worker = self.worker()
+        seconds = self.rng.choice([1, 8, 20])
         worker.signal(signal.SIGSTOP)
         time.sleep(seconds)
         worker.signal(signal.SIGCONT)
@@ -71,7 +74,8 @@ class Faults(threading.Thread):
 
     def kill_child(self) -> None:
         # Drawn even if there is no child, so that the seed repeats the later faults.
-        position, children = self.rng.random(), self.python_children()
+        position = self.rng.random()
+        children = self.python_children()
         kill(children[int(position * len(children)):][:1])
 
     def kill_all_children(self) -> None:

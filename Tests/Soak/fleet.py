@@ -16,7 +16,8 @@ class Worker:
     variables: dict[str, str] = {}
 
     def __init__(self, command: list[str], log: Path) -> None:
-        self.command, self.log = command, log
+        self.command = command
+        self.log = log
         self.starts = self.kills = 0
         self.start()
 
@@ -75,7 +76,8 @@ class PythonWorker(Worker):
     """Runs soak_app.py. Its children are loaders, and theirs run the tasks."""
 
     #: How many synchronous and how many `async def` tasks it runs at a time.
-    CONCURRENCY, ASYNC_CONCURRENCY = 4, 8
+    CONCURRENCY = 4
+    ASYNC_CONCURRENCY = 8
     variables = {"PYTHONPATH": str(HERE), "PYTHONDONTWRITEBYTECODE": "1", "C_FORCE_ROOT": "1"}
     # The prefork pool then overlaps, and the threads pool still restarts.
     variables["CHARD_WORKER_OVERLAP_RELOADS"] = "true"

@@ -8,7 +8,8 @@ from typing import Any
 from support import messages
 
 #: The queues: delivered at least once, and at most once.
-MAIN, ONCE = "soak", "soak.once"
+MAIN = "soak"
+ONCE = "soak.once"
 #: The queue of soak_app.py.
 PYTHON = "soak.python"
 #: Kinds that are acknowledged before they run, and so are lost if their worker is killed.
@@ -37,7 +38,8 @@ class Job:
 class Jobs:
     def __init__(self, seed: str, prepare_chord: Callable[[str, int], None], has_python: bool) -> None:
         """`prepare_chord` notes how many parts a group has, as Celery's client does."""
-        self.rng, self.prepare_chord = random.Random(seed), prepare_chord
+        self.rng = random.Random(seed)
+        self.prepare_chord = prepare_chord
         self.kinds: dict[Callable[[], Job], int] = {
             self.plain: 60, self.slow: 6, self.retry: 5, self.later: 8, self.chain: 5, self.chord: 4, self.leased: 4,
             self.limited: 3, self.at_most_once: 4, self.rejected: 1,
@@ -85,7 +87,9 @@ class Jobs:
         return Job("chain", rest[-1]["options"]["task_id"], [first])
 
     def chord(self) -> Job:
-        body, group, parts = self.signature("examples.pair", ("end",)), messages.new_id(), self.rng.randrange(2, 8)
+        body = self.signature("examples.pair", ("end",))
+        group = messages.new_id()
+        parts = self.rng.randrange(2, 8)
         self.prepare_chord(group, parts)
         sent = [self.message("examples.add", (1, index), embed={"chord": body}, group=group, group_index=index)
                 for index in range(parts)]
@@ -137,7 +141,8 @@ class Jobs:
         return Job("python chain", rest[-1]["options"]["task_id"], [first])
 
     def python_chord(self) -> Job:
-        group, parts = messages.new_id(), self.rng.randrange(2, 8)
+        group = messages.new_id()
+        parts = self.rng.randrange(2, 8)
         body = self.signature("python.expect", (list(range(1, parts + 1)),), PYTHON)
         self.prepare_chord(group, parts)
         sent = [self.message(self.either("add"), (1, index), PYTHON, {"chord": body}, group=group, group_index=index)

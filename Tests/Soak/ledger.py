@@ -32,12 +32,19 @@ class Ledger(threading.Thread):
         super().__init__(daemon=True)
         self.redis = Redis.from_url(broker.services.backend, socket_timeout=20)
         self.jobs = Jobs(f"{seed}.tasks", self.prepare_chord, has_python)
-        self.broker, self.channel, self.bare, self.rate = broker, broker.channel, broker.bare, rate
+        self.broker = broker
+        self.channel = broker.channel
+        self.bare = broker.bare
+        self.rate = rate
         self.open: dict[str, Open] = {}
         # By kind.
-        self.accepted, self.finished, self.failed, self.dead = Counter(), Counter(), Counter(), Counter()
+        self.accepted = Counter()
+        self.finished = Counter()
+        self.failed = Counter()
+        self.dead = Counter()
         # Acknowledged early: failed because their child was killed, and gone because their worker was.
-        self.killed, self.gone = Counter(), Counter()
+        self.killed = Counter()
+        self.gone = Counter()
         # Celery's own backend does not retry the bookkeeping of a chord: it fails the chord if Redis is unavailable.
         self.failed_by_celery = Counter()
         self.unknown = 0
@@ -50,7 +57,8 @@ class Ledger(threading.Thread):
         self.redis.set(f"celery-taskset-meta-{group}.s", parts, ex=86400)
 
     def run(self) -> None:
-        began, sent = time.monotonic(), 0
+        began = time.monotonic()
+        sent = 0
         while not self.ending.is_set():
             due = min(500, int((time.monotonic() - began) * self.rate) - sent)
             if due <= 0 or len(self.open) > self.MOST_OPEN:
@@ -95,7 +103,8 @@ class Ledger(threading.Thread):
             self.take_dead(f"{queue}.dead")
 
     def counter_of_failure(self, task_id: str) -> Counter[str]:
-        kind, stored = self.open[task_id].kind, json.loads(self.redis.get(key(task_id)))
+        kind = self.open[task_id].kind
+        stored = json.loads(self.redis.get(key(task_id)))
         if kind in PYTHON_EARLY and stored["result"] and stored["result"]["exc_type"] == "WorkerLostError":
             return self.killed
         if kind == "python chord" and REDIS_ERRORS.search(str(stored["result"])):

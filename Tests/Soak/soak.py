@@ -139,7 +139,8 @@ def soak(options: argparse.Namespace, rate: float, workers: list[Worker], broker
     wait_for_consumers(ledger, workers, [MAIN, ONCE, PYTHON] if has_python else [MAIN, ONCE])
     ledger.start()
     faults.start()
-    end, minute = time.monotonic() + options.minutes * 60, 0
+    end = time.monotonic() + options.minutes * 60
+    minute = 0
     while time.monotonic() < end or ledger.accepted.total() < (options.tasks or 0):
         if faults.error is not None:
             break

@@ -65,7 +65,8 @@ def _checkpoint_text(job: Job, value: object) -> str:
     if not job.has_checkpoint_type:
         with contextlib.suppress(TypeError):
             return str(json.dumps(value))
-    text, restore = stored.dumps(value), job.restore_checkpoint
+    text = stored.dumps(value)
+    restore = job.restore_checkpoint
     if not restore and (kind := stored.type_of(value)) not in (None, tuple):
         # `last_checkpoint` rejects such a type itself.
         with contextlib.suppress(TypeError):
@@ -119,7 +120,8 @@ def _last_checkpoint(default: object, as_type: object) -> object:
 
     job = running_job()
     if as_type or kind not in (None, tuple):
-        job.restore_checkpoint, job.has_checkpoint_type = restore, bool(as_type) or not isinstance(default, tuple)
+        job.restore_checkpoint = restore
+        job.has_checkpoint_type = bool(as_type) or not isinstance(default, tuple)
     text = call(job, "last_checkpoint")
     if text is None:
         return default

@@ -28,7 +28,8 @@ def trimmed(package: bytes) -> bytes:
     items = {body[name:body.index(0, name) + 1]: body[at:end] for (name, at), end in zip(table, ends, strict=True)}
     kept = {name: item for name, item in items.items() if not UNUSED.fullmatch(name[:-1].decode().split("/")[-1])}
 
-    head, name_offset = struct.pack("<I", len(kept)), 4 + 8 * len(kept)
+    head = struct.pack("<I", len(kept))
+    name_offset = 4 + 8 * len(kept)
     data = bytearray(b"".join(kept))
     first_name = name_offset
     for name, item in kept.items():

@@ -19,7 +19,9 @@ REPLACEABLE = {
     # std::condition_variable::wait. The versions differ only for threads that are cancelled.
     b"GLIBCXX_3.4.30": {b"_ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE"},
 }
-DYNSYM, VERNEED, VERSYM = 11, 0x6FFFFFFE, 0x6FFFFFFF
+DYNSYM = 11
+VERNEED = 0x6FFFFFFE
+VERSYM = 0x6FFFFFFF
 SYMBOL_SIZE = 24
 
 
@@ -65,7 +67,9 @@ def lower(file: mmap.mmap) -> None:
     by_kind = {section.kind: section for section in listed}
     if VERNEED not in by_kind:
         return
-    strings, symbols, versions = listed[by_kind[VERNEED].link], by_kind[DYNSYM], by_kind[VERSYM]
+    strings = listed[by_kind[VERNEED].link]
+    symbols = by_kind[DYNSYM]
+    versions = by_kind[VERSYM]
     indexes = file[versions.offset:versions.offset + versions.size]
 
     def string(offset: int) -> bytes:

@@ -100,7 +100,8 @@ def packages_of(folder: Path, make: bool) -> Machine:
 
     A new one follows CHARD_SERVERS. An `up` with another value is rejected: one generation cannot read another's data.
     """
-    file, wanted = folder / "servers", os.environ.get("CHARD_SERVERS", "") if make else ""
+    file = folder / "servers"
+    wanted = os.environ.get("CHARD_SERVERS", "") if make else ""
     if wanted and wanted not in KINDS:
         raise Failure(f"CHARD_SERVERS must be one of {', '.join(KINDS)}, not '{wanted}'")
     has = read(file) or ("" if (folder / "ports").exists() else wanted) or "12"

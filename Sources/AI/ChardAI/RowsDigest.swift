@@ -9,9 +9,11 @@ struct RowsDigest {
 
     mutating func add(_ json: [UInt8]) {
         // The sum of a container's finished parts, and the FNV-1a hash of its current part.
-        var (sum, part) = (UInt64(0), Self.start)
+        var sum = UInt64(0)
+        var part = Self.start
         var outer: [(sum: UInt64, part: UInt64)] = []
-        var (isInString, isEscaped) = (false, false)
+        var isInString = false
+        var isEscaped = false
         for byte in json {
             var input = UInt64(byte)
             if isInString {
@@ -23,10 +25,12 @@ struct RowsDigest {
                 case UInt8(ascii: "\""): isInString = true
                 case UInt8(ascii: "{"), UInt8(ascii: "["):
                     outer.append((sum, part))
-                    (sum, part) = (0, Self.start)
+                    sum = 0
+                    part = Self.start
                     continue
                 case UInt8(ascii: ","):
-                    (sum, part) = (sum &+ Self.mixed(part), Self.start)
+                    sum = sum &+ Self.mixed(part)
+                    part = Self.start
                     continue
                 case UInt8(ascii: "}"), UInt8(ascii: "]"):
                     input = Self.mixed(sum &+ Self.mixed(part) &+ input)

@@ -14,7 +14,10 @@ extension Tenant {
         public var vector: [Float]?
 
         public init(id: String, text: String, metadata: CeleryMap = [:], vector: [Float]? = nil) {
-            (self.id, self.text, self.metadata, self.vector) = (id, text, metadata, vector)
+            self.id = id
+            self.text = text
+            self.metadata = metadata
+            self.vector = vector
         }
     }
 

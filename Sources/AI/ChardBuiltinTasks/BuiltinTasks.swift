@@ -12,7 +12,8 @@ package struct BuiltinTasks: Sendable {
     private let stores: Stores
 
     package init(_ celery: Celery) {
-        (self.celery, stores) = (celery, Stores(celery))
+        self.celery = celery
+        stores = Stores(celery)
         celery.use(stores)
         celery.use(stores.availability)
     }

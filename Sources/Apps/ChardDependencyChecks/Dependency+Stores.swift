@@ -44,7 +44,8 @@ extension Dependency {
                 key: settings.apiKey,
                 timeout: .seconds(3)
             )
-            let (name, setting) = ("Vector store \(store.name)", "vectors.stores.\(store.name)")
+            let name = "Vector store \(store.name)"
+            let setting = "vectors.stores.\(store.name)"
             let advice = "Check that it is running and that \(setting) is correct."
             let server = Server(address: store.address, subject: name, advice: advice)
             var dependency = Dependency(ID("vectors:\(store.name)"), name, server: server) {

@@ -24,7 +24,8 @@ extension AMQPConnection {
         var sent = 0
         while sent < bytes.count {
             let count = bytes.withUnsafeBytes { buffer in
-                let (start, count) = (buffer.baseAddress! + sent, buffer.count - sent)
+                let start = buffer.baseAddress! + sent
+                let count = buffer.count - sent
                 return tlsWriter?.send(start, count) ?? Glibc.send(descriptor, start, count, Int32(MSG_NOSIGNAL))
             }
             if count > 0 {

@@ -55,7 +55,8 @@ extension AMQPConnection {
             guard let connection = handshake.connection else { throw failure("the broker sent no certificate") }
             return (status, AMQPTLSWriter(connection))
         }
-        let (pending, verdict) = (TLSError.pending(), handshake.verdict)
+        let pending = TLSError.pending()
+        let verdict = handshake.verdict
         if tls.verifiesPeer, verdict != X509_V_OK { throw failure(explain(TLSError(verdict: verdict, host: host))) }
         if let pending { throw failure(explain(pending)) }
         return (status, nil)

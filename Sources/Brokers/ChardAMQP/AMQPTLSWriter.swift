@@ -22,7 +22,8 @@ final class AMQPTLSWriter {
         errno = 0
         let result = SSL_write_ex(connection, bytes, count, &written)
         if result == 1 { return written }
-        let (cause, state) = (errno, SSL_get_error(connection, result))
+        let cause = errno
+        let state = SSL_get_error(connection, result)
         ERR_clear_error()
         errno = state == SSL_ERROR_WANT_WRITE ? EAGAIN : [0, EAGAIN, EINTR].contains(cause) ? EPROTO : cause
         return -1

@@ -17,7 +17,8 @@ struct OverduePublishes {
     mutating func add(_ message: BrokerMessage, tag: UInt64) {
         guard let id = message.sendID else { return }
         if standings.count >= Self.capacity { self = OverduePublishes() }
-        (standings[id], unconfirmed[tag]) = (.unconfirmed(tag: tag), id)
+        standings[id] = .unconfirmed(tag: tag)
+        unconfirmed[tag] = id
     }
 
     /// Nil unless the message is another attempt of one of them.

@@ -26,7 +26,8 @@ package struct MessageToken: Sendable, Hashable {
     /// - Parameter name: Nil for a random one.
     package init(name: String? = nil, isRepeat: Bool = false) {
         let (high, low) = RandomWords.pair()
-        (self.name, copy) = (name ?? String(high, radix: 36), String(low >> 24, radix: 36))
+        self.name = name ?? String(high, radix: 36)
+        copy = String(low >> 24, radix: 36)
         self.isRepeat = isRepeat
     }
 
@@ -94,7 +95,8 @@ package struct MessageToken: Sendable, Hashable {
     /// For another attempt to send the same copy.
     package var repeated: MessageToken {
         var token = self
-        (token.copy, token.isRepeat) = ("\(firstAttempt)\(Self.attemptMark)\(Self().copy)", true)
+        token.copy = "\(firstAttempt)\(Self.attemptMark)\(Self().copy)"
+        token.isRepeat = true
         return token
     }
 

@@ -12,7 +12,9 @@ package struct Exchange: Sendable, Hashable {
     package var isForSubscriptions = false
 
     package init(_ name: String, type: String, isDurable: Bool) {
-        (self.name, self.type, self.isDurable) = (name, type, isDurable)
+        self.name = name
+        self.type = type
+        self.isDurable = isDurable
     }
 }
 

@@ -28,7 +28,9 @@ final class RabbitMQConnection: BrokerConnection {
     var pendingEvents: [BrokerEvent] = []
 
     init(_ amqp: AMQPConnection, topology: WorkerTopology) {
-        (self.amqp, self.topology, shared) = (amqp, topology, SharedChannel(amqp))
+        self.amqp = amqp
+        self.topology = topology
+        shared = SharedChannel(amqp)
         fetches = RabbitMQFetches(amqp)
     }
 
@@ -139,7 +141,8 @@ final class RabbitMQConnection: BrokerConnection {
 
     /// It changes the limit for later consumers of the channel.
     func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool {
-        let (gate, broker) = (DelayGate(target: queue).name, topology.broker)
+        let gate = DelayGate(target: queue).name
+        let broker = topology.broker
         guard MonotonicTime.now.nanoseconds >= broker.gatesAgainAt.load(ordering: .relaxed) else { return false }
         guard amqp.awaitsConsumers || gateTags.contains(consumerTag) else { return false }
         do throws(BrokerError) {

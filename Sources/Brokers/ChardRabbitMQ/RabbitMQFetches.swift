@@ -84,7 +84,8 @@ final class RabbitMQFetches {
     /// A consumer has had its last delivery. Returns the fetches that have found their queue empty.
     func hasEnded(_ tag: String) throws(BrokerError) -> [UInt32] {
         guard let source = source(of: tag), let round = end(source) else { return [] }
-        let (unanswered, isQueueEmpty) = (Array(round.consumer.waiting), round.consumer.isQueueEmpty)
+        let unanswered = Array(round.consumer.waiting)
+        let isQueueEmpty = round.consumer.isQueueEmpty
         try start(isQueueEmpty ? round.later : unanswered + round.later, source)
         return isQueueEmpty ? unanswered : []
     }
@@ -93,7 +94,8 @@ final class RabbitMQFetches {
 
     private func start(_ fetches: [UInt32], _ source: Source) throws(BrokerError) {
         guard !fetches.isEmpty else { return }
-        let (number, count) = (takeNumber(), UInt16(clamping: fetches.count))
+        let number = takeNumber()
+        let count = UInt16(clamping: fetches.count)
         let tag = NumberedConsumer.tag("fetch.\(serial)", number: number)
         let consumer = FetchConsumer(for: fetches.prefix(Int(count)))
         rounds[source] = Round(tag: tag, number: number, consumer: consumer, later: Array(fetches[Int(count)...]))

@@ -14,7 +14,9 @@ final class RabbitMQQueues: QueueAccess {
     private(set) var state: State
 
     init(_ connection: AMQPConnection, channel: UInt16, state: State = .idle) {
-        (self.connection, self.channel, self.state) = (connection, channel, state)
+        self.connection = connection
+        self.channel = channel
+        self.state = state
     }
 
     var brokerVersion: String { connection.brokerVersion }
@@ -210,9 +212,10 @@ extension QueueSettings {
 
 extension AMQPConnection {
     func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) {
-        let (name, type, durable, autoDelete) = (
-            exchange.name, exchange.type, exchange.isDurable, exchange.isAutoDeleted
-        )
+        let name = exchange.name
+        let type = exchange.type
+        let durable = exchange.isDurable
+        let autoDelete = exchange.isAutoDeleted
         let arguments = exchange.arguments
         if exchange.acceptsExisting {
             try ensureExchange(

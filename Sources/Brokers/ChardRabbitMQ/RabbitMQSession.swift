@@ -12,7 +12,9 @@ final class RabbitMQSession: BrokerSession, AMQPSessionDelegate {
     private var current: RabbitMQConnection?
 
     init(_ session: AMQPSession, broker: RabbitMQBroker, logger: Logger) {
-        (self.session, self.broker, self.logger) = (session, broker, logger)
+        self.session = session
+        self.broker = broker
+        self.logger = logger
         session.delegate = self
     }
 

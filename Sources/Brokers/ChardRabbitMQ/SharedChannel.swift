@@ -53,7 +53,9 @@ final class SharedChannel {
 
     /// The broker has closed the channel. Returns the members, which the delegate must open again.
     func noteClosed() -> [UInt16] {
-        (appliedLimit, consumerLimit, pings) = (nil, 0, [])
+        appliedLimit = nil
+        consumerLimit = 0
+        pings = []
         for (channel, member) in members {
             members[channel]?.consumerTags = []
             members[channel]?.unanswered = member.unanswered.filter { $0.value.channel != Self.number }
@@ -75,7 +77,8 @@ final class SharedChannel {
         if own != consumerLimit || appliedLimit != limit {
             try amqp.limitPrefetch(limit, isGlobal: true, channel: Self.number)
         }
-        (appliedLimit, consumerLimit) = (limit, own)
+        appliedLimit = limit
+        consumerLimit = own
         let tag = NumberedConsumer.tag(consumerTag, number: channel)
         try amqp.consume(queue, consumerTag: tag, channel: Self.number)
         members[channel]?.consumerTags.insert(tag)
@@ -104,7 +107,8 @@ final class SharedChannel {
         }
         members[channel]?.lastTag = last + 1
         members[channel]?.unanswered[last + 1] = (delivery.channel, delivery.deliveryTag)
-        (delivery.channel, delivery.deliveryTag) = (channel, last + 1)
+        delivery.channel = channel
+        delivery.deliveryTag = last + 1
         return true
     }
 

@@ -20,10 +20,13 @@ package struct ManagementInspector: QueueInspector {
 extension QueueMetrics {
     package init(_ queue: RabbitMQManagement.Queue) {
         self.init(name: queue.name)
-        (ready, unacknowledged, consumers) = (queue.messagesReady, queue.messagesUnacknowledged, queue.consumers)
+        ready = queue.messagesReady
+        unacknowledged = queue.messagesUnacknowledged
+        consumers = queue.consumers
         // A queue that was never used has no statistics.
         let rates = queue.rates ?? (queue.messages == 0 ? .zero : nil)
-        (arrivalRate, finishRate) = (rates?.published, rates?.acknowledged)
+        arrivalRate = rates?.published
+        finishRate = rates?.acknowledged
         oldestMessage = queue.headMessageTimestamp.map(Double.init)
     }
 }

@@ -40,7 +40,8 @@ struct KombuBinding: Hashable {
     /// Matches as that expression does. Unlike on RabbitMQ, `a.#` does not match `a`.
     func matches(_ routingKey: String) -> Bool {
         guard isTopic else { return key == routingKey }
-        let (text, dot) = (Array(routingKey.utf8), UInt8(ascii: "."))
+        let text = Array(routingKey.utf8)
+        let dot = UInt8(ascii: ".")
         // The positions in the text that the pattern so far can end at.
         var ends = [0]
         for (index, word) in key.split(separator: ".", omittingEmptySubsequences: false).enumerated() {

@@ -46,7 +46,8 @@ final class RedisBrokerLink {
         var options = RedisConnectionOptions(clientName: name)
         options.connectTimeout = broker.configuration.broker.connectTimeout
         options.responseTimeout = broker.keys.settings.timeout
-        (self.broker, self.url) = (broker, url)
+        self.broker = broker
+        self.url = url
         do {
             stream = try RedisStream(url: server, options: options, attempt: attempt, beside: other)
         } catch {

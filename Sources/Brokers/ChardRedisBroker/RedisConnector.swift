@@ -17,7 +17,9 @@ struct RedisConnector {
     var abandoned: [ScriptCall] = []
 
     init(_ broker: RedisBroker, name: String, logger: Logger) {
-        (self.broker, self.name, self.logger) = (broker, name, logger)
+        self.broker = broker
+        self.name = name
+        self.logger = logger
         index = broker.configuration.broker.failover == .shuffle ? .random(in: broker.urls.indices) : 0
     }
 
@@ -41,7 +43,8 @@ struct RedisConnector {
     }
 
     mutating func succeeded() {
-        (failures, connectedAt) = (0, .now)
+        failures = 0
+        connectedAt = .now
         logger.info("connected to \(broker.urls[index]) as \"\(name)\"")
     }
 

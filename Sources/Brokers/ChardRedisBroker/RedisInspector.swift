@@ -22,7 +22,8 @@ package final class RedisInspector: QueueInspector {
 
     /// - Parameter watched: Queues to report besides the configured ones, even if Redis has no key for them.
     package init(_ configuration: WorkerConfiguration, watching watched: [String] = []) {
-        let (name, catalogue) = ("chard inspector", configuration.catalogue)
+        let name = "chard inspector"
+        let catalogue = configuration.catalogue
         let logger = Logger(label: name) { _ in SwiftLogNoOpLogHandler() }
         client = RedisBrokerClient(RedisBroker(configuration), name: name, logger: logger)
         let configured = (catalogue.queues + (catalogue.partitions?.queues ?? [])).filter { $0.broadcast == nil }
@@ -59,9 +60,13 @@ package final class RedisInspector: QueueInspector {
         read: @escaping @Sendable (DeliveryBatch, _ queue: String) -> Value?
     ) async throws(BrokerError) -> Value? {
         try await client.call(timeout: Self.timeout) { (_, publisher) throws(BrokerError) -> Value? in
-            let (link, attempt, wanted) = (publisher.link, "searching delayed messages", Array(text.utf8))
-            let (keys, end) = (link.broker.keys, MonotonicTime.now.advanced(by: timeout))
-            var (seen, reader) = (0, KombuReader())
+            let link = publisher.link
+            let attempt = "searching delayed messages"
+            let wanted = Array(text.utf8)
+            let keys = link.broker.keys
+            let end = MonotonicTime.now.advanced(by: timeout)
+            var seen = 0
+            var reader = KombuReader()
             for queue in queues {
                 var rank = 0
                 while seen < limit, MonotonicTime.now < end {

@@ -19,7 +19,9 @@ struct RedisKeys: Sendable {
     var unackedIndex: String { settings.keyPrefix + settings.unackedIndexKey }
     /// Names those two keys unless they are Celery's defaults. Apps with different ones share the leases of a database.
     var store: String {
-        let (hash, index, usual) = (settings.unackedKey, settings.unackedIndexKey, RedisBrokerSettings())
+        let hash = settings.unackedKey
+        let index = settings.unackedIndexKey
+        let usual = RedisBrokerSettings()
         return hash == usual.unackedKey && index == usual.unackedIndexKey ? "" : "\0\(hash)\0\(index)"
     }
     /// A sorted set of the times at which leases end, in milliseconds by Redis's clock.

@@ -13,7 +13,8 @@ final class RedisPublisher {
         init(_ message: BrokerMessage, delay: Duration = .zero) {
             var message = message
             token = MessageToken.takeRequested(from: &message)
-            (self.message, self.delay) = (message, delay)
+            self.message = message
+            self.delay = delay
             if token == nil, message.mandatory { token = MessageToken() }
         }
 
@@ -69,7 +70,8 @@ final class RedisPublisher {
         isForced: Bool,
         awaitsReplica: Bool = true
     ) throws(BrokerError) -> [Int: BrokerError] {
-        var (router, failures) = (RedisRouter(link), [Int: BrokerError]())
+        var router = RedisRouter(link)
+        var failures = [Int: BrokerError]()
         var routes: [RedisRouter.Route?] = []
         for (index, item) in items.enumerated() {
             do throws(BrokerError) {
@@ -129,7 +131,8 @@ final class RedisPublisher {
     }
 
     private func add(_ item: Item, index: Int, to queue: String, isForced: Bool) {
-        let (message, broker) = (item.message, link.broker)
+        let message = item.message
+        let broker = link.broker
         let step = broker.step(of: KombuMessage.priority(of: message.properties), in: queue)
         let list = broker.keys.list(queue, step: step)
         guard item.delay <= .zero else { return delay(item, index: index, queue: queue, list: list, step: step) }
@@ -208,13 +211,15 @@ final class RedisPublisher {
         guard !hasReplica, MonotonicTime.now >= nextReplicaCheck else { return }
         link.append(RedisCommand("WAIT", 0, 0))
         link.append(RedisCommand("ROLE"))
-        let (current, role) = (try link.nextReply(), try link.nextReply())
+        let current = try link.nextReply()
+        let role = try link.nextReply()
         try noteReplicas(current.integer.map { $0 > 0 || role.replicaCount ?? 0 > 0 } ?? false)
     }
 
     /// A master also loses its replicas when one of them is promoted. What it has accepted since then is lost.
     private func noteReplicas(_ isAny: Bool) throws(BrokerError) {
-        (hasReplica, nextReplicaCheck) = (isAny, .now.advanced(by: .seconds(2)))
+        hasReplica = isAny
+        nextReplicaCheck = .now.advanced(by: .seconds(2))
         if !isAny, link.stream.isFormerMaster { throw .formerMaster(link.url) }
     }
 }

@@ -18,7 +18,9 @@ final class RedisQueues: QueueAccess {
         publisher: @escaping () throws(BrokerError) -> RedisPublisher,
         write: @escaping (ScriptCall, String) throws(BrokerError) -> Void
     ) {
-        (self.broker, self.publisher, self.write) = (broker, publisher, write)
+        self.broker = broker
+        self.publisher = publisher
+        self.write = write
     }
 
     convenience init(_ publisher: RedisPublisher) {
@@ -121,7 +123,8 @@ final class RedisQueues: QueueAccess {
     func delete(_ queue: String) throws(BrokerError) { _ = try call("delete", queue, "deleting") }
 
     func delayedCount() throws(BrokerError) -> Int {
-        let (link, attempt) = (try publisher().link, "counting delayed messages")
+        let link = try publisher().link
+        let attempt = "counting delayed messages"
         let names = try link.call(RedisCommand("HKEYS", broker.keys.queues), attempt).array?.compactMap(\.text) ?? []
         for name in names { link.append(RedisCommand("ZCARD", broker.keys.delayed(name))) }
         var count = 0
@@ -247,6 +250,7 @@ extension BrokerDelivery {
             properties: parts.properties,
             body: parts.body
         )
-        (self.receipt, senderTag) = (receipt, parts.tag)
+        self.receipt = receipt
+        senderTag = parts.tag
     }
 }

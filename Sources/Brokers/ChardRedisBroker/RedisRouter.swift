@@ -16,7 +16,8 @@ struct RedisRouter {
 
     mutating func route(exchange: String, key: String) throws(BrokerError) -> Route {
         guard !exchange.isEmpty else { return .queues([key]) }
-        let (keys, configuration) = (link.broker.keys, link.broker.configuration)
+        let keys = link.broker.keys
+        let configuration = link.broker.configuration
         // A broadcast queue is addressed by its own name. Celery's workers listen to the channel of its routing key.
         var broadcast: Route {
             let key = key == exchange ? configuration.catalogue[exchange]?.routingKey ?? key : key
@@ -43,7 +44,9 @@ struct RedisRouter {
         if let table = tables[exchange] { return table }
         link.append(RedisCommand("HGET", link.broker.keys.exchanges, exchange))
         link.append(RedisCommand("SMEMBERS", link.broker.keys.bindings(of: exchange)))
-        let (type, members, attempt) = (try link.nextReply(), try link.nextReply(), "reading exchange \(exchange)")
+        let type = try link.nextReply()
+        let members = try link.nextReply()
+        let attempt = "reading exchange \(exchange)"
         let table = (
             try link.checked(type, attempt).text, try link.checked(members, attempt).array?.compactMap(\.text) ?? []
         )

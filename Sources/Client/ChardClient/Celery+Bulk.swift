@@ -18,7 +18,10 @@ public struct TaskCall: Sendable {
         kwargs: CeleryMap = [:],
         _ options: SendOptions = SendOptions()
     ) {
-        (self.name, self.args, self.kwargs, self.options) = (name, args, kwargs, options)
+        self.name = name
+        self.args = args
+        self.kwargs = kwargs
+        self.options = options
     }
 }
 

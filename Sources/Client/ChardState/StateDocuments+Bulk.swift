@@ -25,7 +25,8 @@ extension StateDocuments {
     /// - Returns: The index of each name's first occurrence, and all other indices.
     private static func separateRepeats(in names: [String]) -> (firsts: [Int], repeats: [Int]) {
         var seen = Set<ExactName>(minimumCapacity: names.count)
-        var (firsts, repeats) = ([Int](), [Int]())
+        var firsts = [Int]()
+        var repeats = [Int]()
         for (index, name) in names.enumerated() {
             if seen.insert(ExactName(text: name)).inserted { firsts.append(index) } else { repeats.append(index) }
         }
@@ -140,7 +141,9 @@ extension StateDocuments {
         former: Set<Int>,
         from source: Source
     ) throws(StateError) -> [UInt8] {
-        var (commands, key, data) = ([UInt8](), [UInt8](), [UInt8]())
+        var commands = [UInt8]()
+        var key = [UInt8]()
+        var data = [UInt8]()
         for index in part {
             data.removeAll(keepingCapacity: true)
             try source(index, &data)

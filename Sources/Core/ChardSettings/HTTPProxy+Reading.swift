@@ -31,7 +31,8 @@ extension HTTPProxy {
         guard let value = reader.text(keys.url) else { return nil }
         do {
             var proxy = try HTTPProxy(value.text)
-            (proxy.tls, proxy.exceptions) = (block.settings, exceptions)
+            proxy.tls = block.settings
+            proxy.exceptions = exceptions
             if proxy.isTLS {
                 reader.noteConnection(block.settings)
             } else {

@@ -28,7 +28,8 @@ extension WorkerConfiguration {
     mutating func applyEnvironment(_ root: SettingsReader) {
         if broker.isRedis { broker.redis.keyPrefix = environment.redisPrefix(broker.redis.keyPrefix) }
         for index in broker.urls.indices {
-            let (host, prefix) = (broker.urls[index].virtualHost, broker.redis.keyPrefix)
+            let host = broker.urls[index].virtualHost
+            let prefix = broker.redis.keyPrefix
             // On Redis, the database and the prefix together separate apps as a virtual host does.
             broker.urls[index].virtualHost =
                 broker.isRedis ? (prefix.isEmpty ? host : "\(host)/\(prefix)") : environment.virtualHost(host)

@@ -77,7 +77,8 @@ package struct HeldCounts: Sendable {
         for pause in pauses where pause.isOfWholeQueue {
             guard let queue = pause.queue, queues[queue] == nil else { continue }
             let count = try await depth(queue)
-            (held[pause.id], queues[queue]) = ([queue: count], Counts(paused: count))
+            held[pause.id] = [queue: count]
+            queues[queue] = Counts(paused: count)
         }
         for (queue, lines) in Dictionary(grouping: lines, by: \.queue) {
             var counts = queues[queue] ?? Counts()
@@ -89,7 +90,8 @@ package struct HeldCounts: Sendable {
                 let count = depths[line.holdingQueue] ?? 0
                 if let task = line.task {
                     var own = Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
-                    (own.reason, own.reasonText) = (line.reason, line.reasonText)
+                    own.reason = line.reason
+                    own.reasonText = line.reasonText
                     // Such a line stays open for a while, or for good without Redis.
                     if count > 0 || own.reason == .slot { self.lines.append(own) }
                     if isNew { counts.add(count, in: line.holdingQueue, waitingFor: own.reason) }

@@ -26,7 +26,8 @@ struct AlertSubscription: Sendable, Hashable {
         audience.rules = rules.isEmpty ? Self.usualRules : rules
         audience.processes = (reader.values(keys.processes) ?? []).map { GlobPattern($0.text) }
         audience.projects = Set((reader.values(keys.projects) ?? []).map(\.text))
-        (webhook, slack) = (AlertSettings.Webhook(webhookOf: reader), AlertSettings.Webhook(slackOf: reader))
+        webhook = AlertSettings.Webhook(webhookOf: reader)
+        slack = AlertSettings.Webhook(slackOf: reader)
         email = (reader.values(keys.email) ?? []).map(\.text)
         if !email.allSatisfy(EmailSettings.isAddress) {
             reader.problem("must be email addresses such as ops@example.org", keys.email)

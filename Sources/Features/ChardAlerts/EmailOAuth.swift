@@ -25,7 +25,9 @@ struct EmailOAuth: Sendable, Hashable {
         }
         guard let url = required[0], let id = required[1], let secret = required[2] else { return nil }
         if !HostName.isSecure(url: url) { reader.problem("must start with https://", keys.tokenURL) }
-        (self.url, clientID, clientSecret) = (url, id, secret)
+        self.url = url
+        clientID = id
+        clientSecret = secret
         client = reader.httpClient(keys.tokenURL, url: url)
         scope = reader.text(keys.scope)?.text
         refreshToken = reader.text(keys.refreshToken)?.text

@@ -22,7 +22,8 @@ enum HoldGauge {
             if let queue = all[name], queue.ready == nil { uncounted = name }
             return Double(all[name]?.ready ?? 0)
         }
-        var (stopped, parked) = (0.0, 0.0)
+        var stopped = 0.0
+        var parked = 0.0
         for name in names {
             let rooms = (0..<HoldLimits.holdingQueues).lazy.map { ParkedMessage.holdingQueue($0, of: name) }.prefix {
                 all[$0] != nil

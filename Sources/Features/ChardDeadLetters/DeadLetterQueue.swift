@@ -24,7 +24,9 @@ package struct DeadLetterQueue: Sendable {
     private static let deliveryLimit = 2
 
     package init(_ name: String, _ configuration: WorkerConfiguration, redaction: Redaction) {
-        (self.name, self.configuration, self.redaction) = (name, configuration, redaction)
+        self.name = name
+        self.configuration = configuration
+        self.redaction = redaction
     }
 
     /// The matching messages from the head of the queue, redacted.
@@ -45,7 +47,10 @@ package struct DeadLetterQueue: Sendable {
                     (arguments.args.map(redaction.value), redaction.map(arguments.kwargs))
                 }
                 // Saves memory.
-                (shown.body, shown.openedBody, shown.propertyBytes, shown.properties) = ([], nil, [], nil)
+                shown.body = []
+                shown.openedBody = nil
+                shown.propertyBytes = []
+                shown.properties = nil
                 return shown
             }
             return (letters, max(0, there - seen))

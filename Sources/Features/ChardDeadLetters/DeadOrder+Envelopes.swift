@@ -13,9 +13,8 @@ extension DeadOrder {
         do {
             if case .requeue(_?) = deed {
                 var properties = try BasicProperties(decoding: message.properties)
-                (properties.contentType, properties.contentEncoding) = (
-                    ContentType.json.mime, ContentType.json.encoding
-                )
+                properties.contentType = ContentType.json.mime
+                properties.contentEncoding = ContentType.json.encoding
                 message.properties = try properties.encoded()
                 return try envelopes.seal(message)
             }

@@ -25,7 +25,10 @@ package struct Annotation: Sendable, Hashable {
     package var text: String
 
     package init(time: Double, kind: Kind, subject: String, text: String) {
-        (self.time, self.kind, self.subject, self.text) = (time, kind, subject, text)
+        self.time = time
+        self.kind = kind
+        self.subject = subject
+        self.text = text
     }
 }
 
@@ -104,11 +107,13 @@ extension Annotation {
     fileprivate var storedSubject: String { kind == .worker ? subject : "\(kind.rawValue):\(subject)" }
 
     fileprivate init(_ row: Row) {
-        (time, subject) = (row["time"], row["subject"])
+        time = row["time"]
+        subject = row["subject"]
         kind = Kind(rawValue: row["kind"]) ?? .worker
         text = Ciphertext.revealed(row["text"])
         for stored in [Kind.version, .firstVersion] where kind == .worker && subject.hasPrefix("\(stored.rawValue):") {
-            (kind, subject) = (stored, String(subject.dropFirst(stored.rawValue.count + 1)))
+            kind = stored
+            subject = String(subject.dropFirst(stored.rawValue.count + 1))
         }
         guard kind == .action else { return }
         let (who, action, details) = (

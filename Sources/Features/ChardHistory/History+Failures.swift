@@ -130,7 +130,9 @@ extension History {
             arguments: arguments + [from, maxGroups]
         )
         return rows.map { row in
-            let (isRetried, total, text): (Bool, Int, String?) = (row[2], row[3], row[7])
+            let isRetried: Bool = row[2]
+            let total: Int = row[3]
+            let text: String? = row[7]
             return FailureGroup(
                 name: row[0],
                 exception: row[1],

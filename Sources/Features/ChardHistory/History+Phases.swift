@@ -64,7 +64,8 @@ extension History {
             let open = try OpenTasks(rules, db, most: most)
             var activity = QueueActivity(isPartial: open.isPartial)
             func add(_ count: Int, _ phase: TaskPhase, _ queue: String?, _ worker: String?) {
-                let (table, key) = (queue == nil ? \QueueActivity.withoutQueue : \.counts, queue ?? worker ?? "")
+                let table = queue == nil ? \QueueActivity.withoutQueue : \.counts
+                let key = queue ?? worker ?? ""
                 let sum = max(0, (activity[keyPath: table][key]?[phase] ?? 0) + count)
                 activity[keyPath: table][key, default: [:]][phase] = sum
             }

@@ -55,7 +55,9 @@ extension History {
     /// - Parameter gapEnd: Tasks from before it also need a listed queue that has not moved past them.
     package func loseSight(outside queues: Queues, at time: Double, gapEnd: Double) async throws -> Int {
         let numbers = try await database.read { db in
-            var (room, heads, found) = (queues.sizes, [String: [String: Double]](), [Int64]())
+            var room = queues.sizes
+            var heads = [String: [String: Double]]()
+            var found = [Int64]()
             for (state, before) in [("PENDING", time), ("RECEIVED", time - 300)] {
                 let sql = """
                     SELECT number, coalesce(queue, ''), arrived, name FROM tasks INDEXED BY tasks_state_arrived
@@ -63,7 +65,8 @@ extension History {
                     """
                 let rows = try Row.fetchCursor(db, sql: sql, arguments: ["state": state, "now": before])
                 while found.count < 50_000, let row = try rows.next() {
-                    let (queue, sent): (String, Double) = (row[1], row[2])
+                    let queue: String = row[1]
+                    let sent: Double = row[2]
                     guard !queues.exempt.contains(row[3]), state == "PENDING" || queues.empty.contains(queue) else {
                         continue
                     }

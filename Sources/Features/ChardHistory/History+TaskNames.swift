@@ -26,12 +26,15 @@ package struct WorkerAttempts: Sendable, Hashable, Comparable {
     package var attempts: AttemptCounts
 
     package init(worker: String?, version: String?, attempts: AttemptCounts) {
-        (self.worker, self.version, self.attempts) = (worker, version, attempts)
+        self.worker = worker
+        self.version = version
+        self.attempts = attempts
     }
 
     /// The most errors first, then by name.
     package static func < (one: Self, other: Self) -> Bool {
-        let (errors, otherErrors) = (one.attempts.errors, other.attempts.errors)
+        let errors = one.attempts.errors
+        let otherErrors = other.attempts.errors
         return (otherErrors, one.worker ?? "", one.version ?? "") < (errors, other.worker ?? "", other.version ?? "")
     }
 }
@@ -131,7 +134,8 @@ extension History {
             SELECT \(columns.joined(separator: ", ")) FROM series
             WHERE step = ? AND kind = 1 AND key = ? AND time >= ? AND time < ?
             """
-        var (counts, measures) = ([Int](repeating: 0, count: SeriesBatch.columns.count), SeriesMeasures())
+        var counts = [Int](repeating: 0, count: SeriesBatch.columns.count)
+        var measures = SeriesMeasures()
         for span in SeriesSteps.spans(from: from, steps: [.minutes, .hours]) {
             let rows = try Row.fetchCursor(
                 db.cachedStatement(sql: sql),

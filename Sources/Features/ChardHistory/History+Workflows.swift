@@ -94,7 +94,8 @@ extension History {
         }
         if let head { row.states[head.record.countedState, default: 0] += 1 }
         row.tasks = row.states.values.reduce(0, +)
-        let (grouped, inChord): (Int, Int) = (shape["members"], shape["in_chord"])
+        let grouped: Int = shape["members"]
+        let inChord: Int = shape["in_chord"]
         (row.isChain, row.hasGroup, row.isChord) = (shape["is_chain"], grouped > 0, inChord > 0)
         (row.bodyName, row.isFollowed, row.missingMember) = (shape["body"], shape["is_followed"], shape["missing"])
         if shape["groups"] as Int == 1 { row.width = row.isChord ? inChord : grouped }

@@ -30,10 +30,14 @@ package struct OpenTasks {
             let rows = try Row.fetchCursor(db, sql: Self.sql(state, rules), arguments: [state, most])
             while let row = try rows.next() {
                 var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
-                (task.queue, task.eta, task.isOrphaned, task.retries) = (row[2], row[3], row[4], row[5])
+                task.queue = row[2]
+                task.eta = row[3]
+                task.isOrphaned = row[4]
+                task.retries = row[5]
                 task.lost = row[7]
                 let texts = TaskRow.Texts(args: row[8], kwargs: row[9]).revealed
-                (task.args, task.kwargs) = (texts.args, texts.kwargs)
+                task.args = texts.args
+                task.kwargs = texts.kwargs
                 let phase = rules.phase(of: task)
                 guard !phase.states.contains(state) else { continue }
                 entries.append(Entry(number: row[0], state: state, queue: task.queue, worker: row[6], phase: phase))

@@ -199,7 +199,9 @@ package struct AttemptCounts: Sendable, Hashable {
     package var retried = 0
 
     package init(succeeded: Int = 0, failed: Int = 0, retried: Int = 0) {
-        (self.succeeded, self.failed, self.retried) = (succeeded, failed, retried)
+        self.succeeded = succeeded
+        self.failed = failed
+        self.retried = retried
     }
 
     /// Nil for an event that is none of these outcomes.

@@ -25,7 +25,8 @@ struct SeriesMeasures {
 
 extension SeriesBucket {
     mutating func set(_ measures: SeriesMeasures) {
-        (runtime, waiting) = (measures.runtime.percentiles, measures.waiting.percentiles)
+        runtime = measures.runtime.percentiles
+        waiting = measures.waiting.percentiles
         (queueTime, queueTimeRuns) = (measures.queueTime.percentiles, measures.queueTime.total)
         usage = measures.usage
     }

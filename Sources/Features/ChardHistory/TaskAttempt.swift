@@ -27,9 +27,12 @@ package struct TaskAttempt: Sendable {
         var isReceivedAgain = false
         func close(_ outcome: Outcome, at time: Double, _ text: String? = nil) {
             guard var attempt = open else { return }
-            (attempt.outcome, attempt.ended, attempt.text) = (outcome, time, text == "None" ? nil : text)
+            attempt.outcome = outcome
+            attempt.ended = time
+            attempt.text = text == "None" ? nil : text
             attempts.append(attempt)
-            (open, isReceivedAgain) = (nil, false)
+            open = nil
+            isReceivedAgain = false
         }
         for moment in inOrder(moments, isComplete: omitted(task, moments) == 0) {
             let subject = String(moment.type.dropFirst("task-".count))

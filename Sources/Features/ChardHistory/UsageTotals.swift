@@ -42,9 +42,12 @@ package struct UsageTotals: Sendable, Hashable {
 
     /// - Parameter first: The index of the first of `columns`.
     init(_ row: Row, at first: Int) {
-        (cpuSum, cpuRuns) = (row[first], row[first + 1])
-        (growthSum, memoryRuns) = (row[first + 2], row[first + 3])
-        (highestPeak, kills) = (row[first + 4], row[first + 5])
+        cpuSum = row[first]
+        cpuRuns = row[first + 1]
+        growthSum = row[first + 2]
+        memoryRuns = row[first + 3]
+        highestPeak = row[first + 4]
+        kills = row[first + 5]
     }
 
     var values: [(any DatabaseValueConvertible)?] { [cpuSum, cpuRuns, growthSum, memoryRuns, highestPeak, kills] }

@@ -37,7 +37,11 @@ final class OutboxDrain {
     private var needsNewScan = false
 
     init(_ celery: Celery, _ table: OutboxTable, _ lock: RelayLock, _ status: RelayStatus, interval: Duration) {
-        (self.celery, self.table, self.lock, self.status, self.interval) = (celery, table, lock, status, interval)
+        self.celery = celery
+        self.table = table
+        self.lock = lock
+        self.status = status
+        self.interval = interval
         declarations = OutboxDeclarations(celery)
     }
 

@@ -21,9 +21,17 @@ struct OutboxRow: Sendable {
 
 extension OutboxRow {
     init(_ row: PostgresRow) throws {
-        (id, taskID, name) = (try row.int(0), try row.text(1), try row.text(2))
-        (args, kwargs, queue) = (try row.nullableBytes(3), try row.bytes(4), try row.nullableText(5))
-        (eta, expires, priority) = (try row.nullableDouble(6), try row.nullableDouble(7), try row.int(8))
-        (headers, created, lane) = (try row.bytes(9), try row.double(10), try row.text(11))
+        id = try row.int(0)
+        taskID = try row.text(1)
+        name = try row.text(2)
+        args = try row.nullableBytes(3)
+        kwargs = try row.bytes(4)
+        queue = try row.nullableText(5)
+        eta = try row.nullableDouble(6)
+        expires = try row.nullableDouble(7)
+        priority = try row.int(8)
+        headers = try row.bytes(9)
+        created = try row.double(10)
+        lane = try row.text(11)
     }
 }

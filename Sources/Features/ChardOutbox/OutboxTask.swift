@@ -29,19 +29,25 @@ struct OutboxTask: Sendable {
 
     /// - Parameter built: What the app of `-A` has built for the row's `appCall`.
     init(_ row: OutboxRow, _ celery: Celery, built: AppMessages? = nil) throws {
-        (self.row, self.built) = (row, built)
+        self.row = row
+        self.built = built
         let ttl = try Self.timeToLive(row)
         if let built {
-            (message, outgoing) = (celery.configuration.catalogue.addressed(built.messages[0]), nil)
+            message = celery.configuration.catalogue.addressed(built.messages[0])
+            outgoing = nil
             topology = built.isOwnQueue ? .configured(queue: built.queue) : built.topologies[0]
         } else if let args = row.args {
             let outgoing = try celery.outgoing(try Self.call(row, args: args, ttl: ttl))
-            (message, topology, self.outgoing) = (outgoing.message, .configured(queue: outgoing.queue), outgoing)
+            message = outgoing.message
+            topology = .configured(queue: outgoing.queue)
+            self.outgoing = outgoing
         } else {
             guard let recorded = try RecordedMessage(JSONParser.parse(row.kwargs), ttl: ttl, for: celery) else {
                 throw Invalid("args is NULL, but kwargs is not a message from chard_worker.outbox")
             }
-            (message, topology, outgoing) = (recorded.message, recorded.topology, nil)
+            message = recorded.message
+            topology = recorded.topology
+            outgoing = nil
         }
         guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
             throw Invalid("the name of the queue or exchange is longer than 255 bytes")

@@ -20,7 +20,8 @@ extension Reencryption {
 
     /// Goes through the table by its pages, which needs no index and holds no long transaction.
     private func scan(_ column: EncryptedColumn, _ pool: PostgresPool) async throws {
-        let (table, name) = (column.table, column.name)
+        let table = column.table
+        let name = column.name
         let size = "SELECT coalesce(pg_relation_size(to_regclass($1)), 0) / current_setting('block_size')::bigint"
         let pages = try await pool.query(size, [.text(table)]).first?.int(0) ?? 0
         let bytes = column.type == "bytea" ? name : "convert_to(\(name)::text, 'UTF8')"

@@ -22,7 +22,8 @@ package final class Reencryption {
 
     /// - Parameter keys: Nil to change nothing.
     package init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
-        (self.configuration, self.keys) = (configuration, keys)
+        self.configuration = configuration
+        self.keys = keys
     }
 
     /// - Returns: How many ciphertexts each key had, or nil if no store is configured.

@@ -49,7 +49,8 @@ extension SecurityAudit {
     }
 
     func redis() async -> [SecurityFinding] {
-        let (results, state) = (configuration.resultBackend.url, configuration.state.url)
+        let results = configuration.resultBackend.url
+        let state = configuration.state.url
         var findings: [SecurityFinding] = []
         if let results { findings += await redis("result_backend", results) }
         if let state, state != results { findings += await redis("state", state) }
@@ -86,7 +87,8 @@ extension SecurityAudit {
     func consul() async -> [SecurityFinding] {
         let settings = configuration.consul
         var anonymous = settings
-        (anonymous.token, anonymous.tokenFile) = (nil, nil)
+        anonymous.token = nil
+        anonymous.tokenFile = nil
         let changeSettings = ConsulPermission(.write, "key", settings.settingsPrefix)
         let excess = [
             (ConsulPermission(.write, "acl", ""), "manage ACLs"),

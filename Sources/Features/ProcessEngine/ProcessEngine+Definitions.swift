@@ -123,12 +123,14 @@ private struct Candidate {
     private var problems: (any Error)?
 
     init(_ yaml: String, file: String) throws {
-        (self.yaml, self.file) = (yaml, file)
+        self.yaml = yaml
+        self.file = file
         do {
             definition = try DefinitionFile.read(yaml, file: file)
         } catch {
             guard let earlier = try? DefinitionFile.read(yaml, file: file, language: .first) else { throw error }
-            (definition, problems) = (earlier, error)
+            definition = earlier
+            problems = error
         }
     }
 
@@ -148,7 +150,8 @@ private struct Candidate {
             if !rows.isEmpty { return (definition, true) }
         }
         if let row = try await connection.query(Self.select, key).first {
-            let (source, language) = (try row.text(0), try row.int(1))
+            let source = try row.text(0)
+            let language = try row.int(1)
             let known = try DefinitionStore.read(source, language: language, title: definition.title)
             // Earlier releases of the Python builder wrote the same f-string without a filter.
             let earlier = yaml.replacing(" | str }}", with: " }}").replacing(" | repr }}", with: " }}")

@@ -38,7 +38,8 @@ package final class ProcessEngine: Sendable {
 
     /// Connects on first use.
     package init(_ celery: Celery, _ url: PostgresURL, sendsMessages: Bool = false) {
-        (self.celery, self.sendsMessages) = (celery, sendsMessages)
+        self.celery = celery
+        self.sendsMessages = sendsMessages
         self.settings = celery.configuration.section(ProcessSettings.self)
         let settings = Self.byKey.merging(["enable_hashjoin": "off", "enable_mergejoin": "off"]) { $1 }
         let options = PostgresPoolOptions(size: RequestQueue.concurrency + 3, settings: settings)

@@ -44,9 +44,9 @@ package final class Fork: Sendable {
         var death = knownDeath.withLock { $0 }
         if let (used, limit) = memoryKill.withLock({ $0 }) {
             // The kernel's peak leaves out the subprocesses that were killed with it.
-            (death.isOutOfMemory, death.guardedLimit, death.peakMemory) = (
-                true, limit, max(used, death.peakMemory ?? 0)
-            )
+            death.isOutOfMemory = true
+            death.guardedLimit = limit
+            death.peakMemory = max(used, death.peakMemory ?? 0)
         }
         return death
     }
@@ -64,7 +64,8 @@ package final class Fork: Sendable {
             }
             let sent = Descriptors.send(frame[...], to: output.socket, waits: false) ?? frame.count
             guard sent < frame.count else { return false }
-            (output.bytes, output.sent) = (frame, sent)
+            output.bytes = frame
+            output.sent = sent
             return true
         }
         if isFirstRest { server.hasOutput() }

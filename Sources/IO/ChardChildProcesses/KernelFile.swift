@@ -9,7 +9,8 @@ package enum KernelFile {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return nil }
         defer { Descriptors.close(descriptor) }
-        var (bytes, buffer) = ([UInt8](), [UInt8](repeating: 0, count: 4096))
+        var bytes = [UInt8]()
+        var buffer = [UInt8](repeating: 0, count: 4096)
         while case .bytes(let count) = Descriptors.read(descriptor, into: &buffer) { bytes += buffer[..<count] }
         return String(decoding: bytes, as: UTF8.self)
     }

@@ -10,7 +10,9 @@ package struct ProcessDeath: Sendable, Hashable {
     package var isOfParent = false
 
     package init(peakMemory: Int? = nil, isOutOfMemory: Bool = false, isOfParent: Bool = false) {
-        (self.peakMemory, self.isOutOfMemory, self.isOfParent) = (peakMemory, isOutOfMemory, isOfParent)
+        self.peakMemory = peakMemory
+        self.isOutOfMemory = isOutOfMemory
+        self.isOfParent = isOfParent
     }
 
     /// A sentence for a log line or an exception, with a space before it. Empty if nothing is known.

@@ -17,7 +17,8 @@ package enum ProcessTree {
     }
 
     static func members(of roots: [Int32]) -> Set<Int32> {
-        var (pending, seen) = (roots, Set<Int32>())
+        var pending = roots
+        var seen = Set<Int32>()
         while let next = pending.popLast() {
             guard seen.insert(next).inserted else { continue }
             for thread in (try? FileManager.default.contentsOfDirectory(atPath: "/proc/\(next)/task")) ?? [] {

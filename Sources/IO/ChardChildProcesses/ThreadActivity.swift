@@ -11,7 +11,9 @@ package struct ThreadActivity: Sendable {
     private var masks: (waiting: UInt64, caught: UInt64) = (0, 0)
 
     package init(isRunnable: Bool, sleeps: Int, cpuTime: Duration) {
-        (self.isRunnable, self.sleeps, self.cpuTime) = (isRunnable, sleeps, cpuTime)
+        self.isRunnable = isRunnable
+        self.sleeps = sleeps
+        self.cpuTime = cpuTime
     }
 
     /// Nil if the thread is gone, or the kernel does not keep these figures.

@@ -56,7 +56,8 @@ struct StreamEncoder: ~Copyable {
         defer { chunk.deallocate() }
         return try bytes.withUnsafeBufferPointer { input throws(CompressionError) in
             var packed: [UInt8] = []
-            var (consumed, isDone) = (0, false)
+            var consumed = 0
+            var isDone = false
             while !isDone {
                 let step = try step(UnsafeBufferPointer(rebasing: input[consumed...]), chunk, isLast)
                 consumed += step.consumed

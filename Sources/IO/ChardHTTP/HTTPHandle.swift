@@ -26,7 +26,9 @@ final class HTTPHandle {
         let isProxied = transfer.call.socket == nil && transfer.call.proxy?.isUsed(for: url.server.host) == true
         proxy = isProxied ? transfer.call.proxy : nil
         guard let curl = CurlTransfer() else { throw .unreachable("out of memory") }
-        (self.curl, self.transfer, self.hold) = (curl, transfer, hold)
+        self.curl = curl
+        self.transfer = transfer
+        self.hold = hold
         try setOptions(transfer.call)
         let context = Unmanaged.passUnretained(self).toOpaque()
         chard_curl_on_answer(
@@ -61,7 +63,8 @@ final class HTTPHandle {
 
     /// Allows the request to start again. libcurl briefly caches the addresses for other requests too.
     func use(_ addresses: [String]) {
-        (needsAddresses, hasAddresses) = (false, true)
+        needsAddresses = false
+        hasAddresses = true
         // libcurl does not accept addresses with a zone ID.
         let usable = addresses.filter { !$0.contains("%") }.joined(separator: ",")
         if !usable.isEmpty { curl.set(CURLOPT_RESOLVE, ["+\(peer.host):\(peer.port):\(usable)"]) }

@@ -62,7 +62,8 @@ final class HTTPMulti: ReactorSource {
 
     private func close() {
         if let multi { curl_multi_cleanup(multi) }
-        (multi, due) = (nil, .distantFuture)
+        multi = nil
+        due = .distantFuture
     }
 
     // MARK: Orders

@@ -45,7 +45,8 @@ package struct HTTPProxy: Sendable, Hashable, CustomStringConvertible, CustomRef
         }
         isTLS = parts.scheme == "https"
         server = ServerAddress(host, parts.port ?? (isTLS ? 443 : 80))
-        (user, password) = (parts.user, parts.password)
+        user = parts.user
+        password = parts.password
     }
 
     /// The URL without user and password.

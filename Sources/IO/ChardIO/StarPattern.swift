@@ -7,7 +7,8 @@ package enum StarPattern {
     /// Backtracks to the last star only.
     package static func matches(_ text: [UInt8], _ pattern: [UInt8]) -> Bool {
         let star = UInt8(ascii: "*")
-        var (at, next) = (0, 0)
+        var at = 0
+        var next = 0
         var back: (text: Int, pattern: Int)?
         while at < text.count {
             if next < pattern.count, pattern[next] == star {

@@ -49,7 +49,8 @@ extension KubernetesClient {
 
     /// Creates or updates it. False if another client has done so since it was read.
     package func save(_ lease: KubernetesLease) async throws -> Bool {
-        let (name, isNew) = (lease.metadata.name, lease.metadata.resourceVersion == nil)
+        let name = lease.metadata.name
+        let isNew = lease.metadata.resourceVersion == nil
         return try await write(
             isNew ? "POST" : "PUT",
             path(Self.leases, "leases", isNew ? nil : name),

@@ -55,7 +55,8 @@ private struct PodList: Decodable {
 extension KubernetesPod {
     /// Nil for a pod that the Deployment does not count as a replica.
     fileprivate init?(_ item: PodList.Item, of deployment: String) {
-        let (metadata, phase) = (item.metadata, item.status?.phase ?? "Pending")
+        let metadata = item.metadata
+        let phase = item.status?.phase ?? "Pending"
         // Selectors can overlap, for example a canary's with the main Deployment's.
         let replicaSet = "\(deployment)-\(metadata.labels?["pod-template-hash"] ?? "")"
         guard metadata.ownerReferences?.contains(where: { $0.name == replicaSet }) == true,

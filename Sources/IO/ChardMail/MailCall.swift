@@ -39,8 +39,12 @@ package struct MailCall: Sendable {
         to: [String],
         message: [UInt8]
     ) {
-        (self.server, self.security, self.hello) = (server, security, hello)
-        (self.from, self.to, self.message) = (from, to, message)
+        self.server = server
+        self.security = security
+        self.hello = hello
+        self.from = from
+        self.to = to
+        self.message = message
     }
 
     /// A recipient that the server rejected.

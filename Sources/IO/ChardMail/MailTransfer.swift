@@ -37,7 +37,8 @@ final class MailTransfer: Sendable {
         private var sent = 0
 
         init(_ call: MailCall, isCancelled: @escaping () -> Bool) {
-            (self.call, self.isCancelled) = (call, isCancelled)
+            self.call = call
+            self.isCancelled = isCancelled
             dialogue = MailDialogue(to: call.to)
         }
 

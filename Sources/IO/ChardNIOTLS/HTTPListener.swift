@@ -18,7 +18,8 @@ package struct HTTPListener: Sendable {
     /// - Parameter name: The server's section in the settings.
     /// - Throws: `TLSError` if the certificate cannot be loaded.
     package init(address: String, port: Int, tls: TLSSettings?, name: String, logger: Logger) throws {
-        (self.address, self.port) = (address, port)
+        self.address = address
+        self.port = port
         certificate = try tls.map { try Certificate($0, name: name, logger: logger) }
     }
 

@@ -95,7 +95,8 @@ package final class RedisNamespace: Sendable {
             [RedisCommand("EXISTS", key: prefix + name), RedisCommand("EXISTS", key: formerPrefix + name)]
         }
         let replies = try await client.pipeline(lookups, timeout: timeout)
-        var (former, absent) = ([Int](), [Int]())
+        var former = [Int]()
+        var absent = [Int]()
         // If Redis rejects the current key, the caller's own command reports that.
         for index in names.indices where replies[2 * index].integer == 0 {
             guard let exists = try Self.answer(replies[2 * index + 1]) else { return found }

@@ -29,7 +29,9 @@ package final class RedisStream {
         attempt: Int,
         beside other: RedisStream?
     ) throws(RedisError) {
-        (self.url, endpoint, timeout) = (url, url.endpointDescription, options.responseTimeout)
+        self.url = url
+        endpoint = url.endpointDescription
+        timeout = options.responseTimeout
         let limit = options.connectTimeout
         do throws(LookupFailure) {
             let source = other.map { .known($0.address) } ?? url.location.source(attempt: attempt, limit: limit)

@@ -17,7 +17,8 @@ extension RedisURL {
         var settings = defaults
         // Another certificate does not match the default key.
         if query.contains(where: { ["ssl_certfile", "ssl_keyfile"].contains($0.name) }) {
-            (settings.certificatePath, settings.keyPath) = (nil, nil)
+            settings.certificatePath = nil
+            settings.keyPath = nil
         }
         // `ssl_cert_reqs=required` turns both checks back on.
         if !defaults.verifiesPeer, query.contains(where: { $0.name == "ssl_cert_reqs" }) {

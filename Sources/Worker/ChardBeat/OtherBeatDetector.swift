@@ -35,7 +35,8 @@ extension Beat {
     /// Warns of another beat, until it is cancelled. It asks the workers only after this beat has sent something.
     package func watchForOtherBeats() async {
         var detector = OtherBeatDetector()
-        var (samples, fence) = (0, Int?.none)
+        var samples = 0
+        var fence = Int?.none
         while (try? await clock.sleep(for: .seconds(samples < 6 ? 5 : 60))) != nil {
             guard condition.withLock({ !$0.sent.isEmpty }) else { continue }
             let (sent, current) = condition.withLock { condition in

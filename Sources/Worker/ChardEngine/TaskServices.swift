@@ -21,8 +21,10 @@ package final class TaskServices: EngineComponent {
     let runs: Runs
 
     init(_ runs: Runs, roster: Roster) {
-        (self.runs, self.roster) = (runs, roster)
-        (resources, context) = (runs.resources, runs.context)
+        self.runs = runs
+        self.roster = roster
+        resources = runs.resources
+        context = runs.context
         let settings = context.configuration.resultBackend
         rpc = settings.isRPC ? RPCResults(context.celery, settings) : nil
         results = context.celery.workerStore

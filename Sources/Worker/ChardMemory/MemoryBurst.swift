@@ -18,7 +18,8 @@ struct MemoryBurst {
     mutating func turn(of member: BurstMember, _ rule: Debounce, now: Int) -> BurstTurn {
         let turn = member.round == 0 ? join(member, rule, now: now) : comeBack(member, now: now)
         if let turn { return turn }
-        (last, isOver) = (member.name, true)
+        last = member.name
+        isOver = true
         return .run
     }
 
@@ -30,13 +31,18 @@ struct MemoryBurst {
         }
         previous = ran
         if isOver || first == nil {
-            (first, spare) = (now, nil)
+            first = now
+            spare = nil
         } else if let last, last != member.name {
-            (spare, sparePlace) = (last, source?.place ?? 0)
+            spare = last
+            sparePlace = source?.place ?? 0
         }
         if spare == nil || source?.channel != member.channel { sparePlace = 0 }
         due = min(now + rule.wait.milliseconds, rule.atMost.map { (first ?? now) + $0.milliseconds } ?? .max)
-        (last, isOver, skipped, source) = (member.name, false, nil, (member.channel, member.place))
+        last = member.name
+        isOver = false
+        skipped = nil
+        source = (member.channel, member.place)
         late = 0
         return due - now > 5 ? wait(due - now) : nil
     }

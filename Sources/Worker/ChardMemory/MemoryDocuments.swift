@@ -63,7 +63,9 @@ struct MemoryDocuments: DocumentStorage {
     func load(_ name: String, checking write: TaskWrite.Identity?) throws(StateError) -> LoadedDocument {
         let key = try key(name)
         return state.perform { contents in
-            let (entry, log, now) = (contents[key], contents.logs[key] ?? WriteLog(), contents.now)
+            let entry = contents[key]
+            let log = contents.logs[key] ?? WriteLog()
+            let now = contents.now
             return LoadedDocument(
                 document: entry.map { StateDocument(name: name, version: $0.version, data: $0.data) },
                 timeToLive: entry?.expiry.map { .microseconds($0 - now) },
@@ -82,7 +84,8 @@ struct MemoryDocuments: DocumentStorage {
         let key = try checkedKey(name, write.action)
         return state.perform { contents in
             var log = contents.logs[key] ?? WriteLog()
-            let (id, version) = (write.identity.id, contents[key]?.version ?? 0)
+            let id = write.identity.id
+            let version = contents[key]?.version ?? 0
             if write.fence != 0, write.fence < log.fence { return .stale(fence: log.fence) }
             if log.contains(write.identity) {
                 let isOtherWrite = write.condition == .absent && !log.entries.contains(id + "c")
@@ -156,7 +159,8 @@ struct MemoryDocuments: DocumentStorage {
         _ lifetime: Lifetime,
         to contents: inout MemoryState.Contents
     ) -> TaskWrite.Outcome {
-        let (stored, ttl) = (contents[key]?.version, lifetime.resolved(standard: standardTTL))
+        let stored = contents[key]?.version
+        let ttl = lifetime.resolved(standard: standardTTL)
         if let stored, condition != .any, condition != .version(stored) { return .refused(version: stored) }
         if case .version = condition, stored == nil { return .missing }
         if case .write(let data) = action {

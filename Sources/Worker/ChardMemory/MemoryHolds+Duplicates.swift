@@ -70,7 +70,8 @@ extension MemoryHolds {
     }
 
     private func swap(_ change: ClaimChange, from expected: Claim?) async throws -> ClaimSwap {
-        let (key, new) = (change.key, change.claim)
+        let key = change.key
+        let new = change.claim
         return try await swapClaim(key, from: expected, to: new, lifetime: change.lifetime, listedFor: change.listedFor)
     }
 

@@ -62,12 +62,14 @@ package struct MemoryHolds: HoldStore {
     // MARK: Slots
 
     package func take(_ request: SlotRequest) async throws -> SlotAcquisition {
-        let (line, queue) = (request.line, request.contender ?? request.queue)
+        let line = request.line
+        let queue = request.contender ?? request.queue
         return try await perform { state, now in
             guard let holdingQueues = state.holdingQueues[request.queue], holdingQueues.made != nil else {
                 return .unknown
             }
-            let (count, waiter) = (state.expire(line, now), state.waiters[line].flatMap { $0.until > now ? $0 : nil })
+            let count = state.expire(line, now)
+            let waiter = state.waiters[line].flatMap { $0.until > now ? $0 : nil }
             if state.slots[line]?[request.token] == nil {
                 if now < state.quietUntil { return .notNow }
                 if !request.isFirst, let holdingQueue = holdingQueues.byLine[line] { return .behind(holdingQueue) }
@@ -111,7 +113,8 @@ package struct MemoryHolds: HoldStore {
             if let holdingQueue = holdingQueues.byLine[line] { return holdingQueue }
             let made = holdingQueues.made ?? 0
             if holdingQueues.free.isEmpty, made < line.mostHoldingQueues {
-                (holdingQueues.free, holdingQueues.made) = ([made], made + 1)
+                holdingQueues.free = [made]
+                holdingQueues.made = made + 1
             }
             let holdingQueue =
                 holdingQueues.free.isEmpty ? holdingQueues.byLine.count % made : holdingQueues.free.removeFirst()
@@ -134,7 +137,8 @@ package struct MemoryHolds: HoldStore {
             guard now - (holdingQueues.came[line] ?? 0) >= HoldLimits.openAfterArrival.milliseconds,
                 holdingQueues.byLine[line] == holdingQueue
             else { return false }
-            (holdingQueues.came[line], holdingQueues.byLine[line]) = (nil, nil)
+            holdingQueues.came[line] = nil
+            holdingQueues.byLine[line] = nil
             if !holdingQueues.byLine.values.contains(holdingQueue) { holdingQueues.free.append(holdingQueue) }
             return true
         }

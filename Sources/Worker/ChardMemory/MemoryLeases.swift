@@ -46,7 +46,8 @@ struct MemoryLeases: LeaseLedger {
                 return .taken(fence: record.fence, starts: record.starts, isIDReused: record.isIDReused)
             }
             let digest = request.identity.digest
-            var (starts, resumes) = (0, false)
+            var starts = 0
+            var resumes = false
             switch request.origin {
             case .copy(let fence, let count):
                 resumes = stored == nil || [.moving, .queued].contains(record.phase) && fence >= record.fence

@@ -15,14 +15,16 @@ struct MemoryOnce: OnceLedger {
         subscript(step: OnceStep) -> Entry? {
             get { entries[place(step)]?.entry }
             set {
-                let (key, own) = (place(step), Self.key(step.owner, step))
+                let key = place(step)
+                let own = Self.key(step.owner, step)
                 let heir = if let stored = entries[key] { stored.heir } else { key == own ? nil : own }
                 entries[key] = newValue.map { ($0, heir) }
             }
         }
 
         private func place(_ step: OnceStep) -> [UInt8] {
-            let (own, shared) = (Self.key(step.owner, step), Self.key(StepOwner(), step))
+            let own = Self.key(step.owner, step)
+            let shared = Self.key(StepOwner(), step)
             guard entries[own] == nil else { return own }
             let heir = entries[shared]?.heir
             if heir == own { return shared }

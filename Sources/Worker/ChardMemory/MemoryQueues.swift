@@ -62,7 +62,8 @@ package struct MemoryQueues: Sendable {
     package mutating func advance(to now: Int64) {
         for var entry in delayed.filter({ $0.due <= now }).sorted(by: { ($0.due, $0.number) < ($1.due, $1.number) }) {
             published += 1
-            (entry.number, entry.isDue) = (published, true)
+            entry.number = published
+            entry.isDue = true
             ready.append(entry)
         }
         delayed.removeAll { $0.due <= now }
@@ -81,7 +82,8 @@ package struct MemoryQueues: Sendable {
     package mutating func passOn(_ entry: Entry) {
         var entry = entry
         published += 1
-        (entry.number, entry.isDue) = (published, false)
+        entry.number = published
+        entry.isDue = false
         ready.append(entry)
     }
 
@@ -97,7 +99,8 @@ package struct MemoryQueues: Sendable {
 
     package mutating func requeue(_ entry: Entry) {
         var entry = entry
-        (entry.isRedelivered, entry.isDue) = (true, false)
+        entry.isRedelivered = true
+        entry.isDue = false
         ready.insert(entry, at: ready.firstIndex { $0.number > entry.number } ?? ready.endIndex)
     }
 

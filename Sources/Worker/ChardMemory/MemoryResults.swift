@@ -39,7 +39,8 @@ package struct MemoryResults: WorkerStore {
                 if stored == .success { return }
                 if stored.isReady, let began = document.runBegan, storedAt[id] ?? 0 > began { return }
             }
-            (documents[id], storedAt[id]) = (document, WallClock.microseconds)
+            documents[id] = document
+            storedAt[id] = WallClock.microseconds
         }
 
         mutating func forget(_ id: String) {
@@ -105,7 +106,8 @@ package struct MemoryResults: WorkerStore {
     }
 
     private func poll(_ id: String, timeout: Duration, changed: (ResultMeta) -> Void) async throws -> ResultMeta {
-        var (last, waited) = (ResultMeta?.none, Duration.zero)
+        var last = ResultMeta?.none
+        var waited = Duration.zero
         while true {
             if let meta = try await meta(of: id) {
                 if meta.status != last?.status || meta.result != last?.result { changed(meta) }
@@ -200,7 +202,9 @@ package struct MemoryResults: WorkerStore {
             for group in groups { state.groups[group.id] = JSONWriter.bytes(["result": group.celeryValue]) }
             for (group, size) in chords {
                 var chord = state.chords[group] ?? State.Chord()
-                (chord.size, chord.owner, chord.isDone) = (size, nil, false)
+                chord.size = size
+                chord.owner = nil
+                chord.isDone = false
                 state.chords[group] = chord
             }
         }

@@ -48,7 +48,8 @@ package struct MemoryRouting: Sendable {
 
     /// The queues that get a copy.
     func targets(of message: BrokerMessage) throws(BrokerError) -> [String] {
-        let (key, attempt) = (message.routingKey, "publishing to \(message.routingKey)")
+        let key = message.routingKey
+        let attempt = "publishing to \(message.routingKey)"
         if assumesWorkers, message.mandatory { return [key] }
         let type = exchanges[message.exchange]
         guard type != nil || message.exchange.isEmpty || assumesWorkers else {

@@ -77,7 +77,8 @@ final class MemorySession: BrokerSession, BrokerConnection {
             }
             channel.lastTag += 1
             channel.unanswered[channel.lastTag] = (entry, "")
-            let (message, isRedelivered) = (entry.message, entry.isRedelivered)
+            let message = entry.message
+            let isRedelivered = entry.isRedelivered
             return .single(
                 message,
                 redelivered: isRedelivered,

@@ -93,7 +93,8 @@ private struct MemoryWeights: WeightStorage {
     let state: MemoryState
 
     func store(_ model: String, _ weights: [UInt8], ttl: Duration?) throws(StateError) -> ModelWeights.Info {
-        let (key, limit) = (try StateKind.model.key(model), StateOptions().maxModelBytes)
+        let key = try StateKind.model.key(model)
+        let limit = StateOptions().maxModelBytes
         guard weights.count <= limit else { throw .tooLarge(key: key, bytes: weights.count, limit: limit) }
         let version = state.perform { $0.write(.model, model, key: key, weights, ttl: ttl) }
         return ModelWeights.Info(model: model, version: version, bytes: weights.count)

@@ -14,17 +14,20 @@ struct MemoryThrottle: Sendable {
 
     mutating func pause(for time: Duration?, now: Int) {
         guard let time else {
-            (pausedUntil, refusedUntil) = (0, 0)
+            pausedUntil = 0
+            refusedUntil = 0
             return
         }
         pausedUntil = max(pausedUntil, now + time.milliseconds)
     }
 
     mutating func charge(_ request: ThrottleRequest, now: Int) -> ThrottleReply {
-        let (cost, reserved) = (request.cost ?? -1, room.until > now ? room.cost : 0)
+        let cost = request.cost ?? -1
+        let reserved = room.until > now ? room.cost : 0
         var wait = max(0, pausedUntil - now)
         for rate in request.rates {
-            let (period, step) = (rate.period.milliseconds, Self.step(of: rate))
+            let period = rate.period.milliseconds
+            let step = Self.step(of: rate)
             let life = period + min(step, ThrottleRequest.longestMargin.milliseconds)
             var log = logs[period] ?? []
             if let refund = request.refund, let index = log.firstIndex(where: { $0.time / step == refund.time / step })
@@ -37,7 +40,8 @@ struct MemoryThrottle: Sendable {
                 $0 + $1.cost
             }
             for entry in log where excess > 0 {
-                (excess, wait) = (excess - entry.cost, max(wait, entry.time + life - now))
+                excess = excess - entry.cost
+                wait = max(wait, entry.time + life - now)
             }
         }
         guard cost < 0 || wait == 0 else {
@@ -47,7 +51,8 @@ struct MemoryThrottle: Sendable {
         }
         if cost >= reserved { room = (0, 0) }
         for rate in request.rates where cost > 0 {
-            var (log, step) = (logs[rate.period.milliseconds] ?? [], Self.step(of: rate))
+            var log = logs[rate.period.milliseconds] ?? []
+            var step = Self.step(of: rate)
             let earlier = log.last.map { $0.time / step } == now / step ? log.removeLast().cost : 0
             logs[rate.period.milliseconds] = log + [ThrottleCharge(cost: earlier + cost, time: now)]
         }

@@ -67,7 +67,10 @@ package final class AppProcess: Sendable {
 
     /// - Parameter timeout: For a request that names none.
     package init(_ source: Source, for celery: Celery, clock: any EngineClock, timeout: Duration) {
-        (self.source, self.celery, self.clock, self.timeout) = (source, celery, clock, timeout)
+        self.source = source
+        self.celery = celery
+        self.clock = clock
+        self.timeout = timeout
     }
 
     /// Nil before `start` has returned.
@@ -112,7 +115,8 @@ package final class AppProcess: Sendable {
                 process.start(request, threadName: "chard-python", callbacks)
                 child = Child(process)
             }
-            (state.child, state.hasStarted) = (child, true)
+            state.child = child
+            state.hasStarted = true
             Self.running.withLock { $0.append(self) }
             return child
         }
@@ -212,7 +216,8 @@ package final class AppProcess: Sendable {
             case .ended(let status): "its process exited with \(status)"
             }
         let requests = state.withLock { state in
-            (state.child, state.problem) = (nil, reason)
+            state.child = nil
+            state.problem = reason
             Self.running.withLock { $0.removeAll { $0 === self } }
             return exchange(&state.requests, with: [:])
         }

@@ -18,7 +18,8 @@ package struct AppVersion: Sendable, Hashable {
 
     /// - Parameter code: What `python/chard_worker/_launcher/code_version.py` reports; nil without a Python app.
     package init(_ code: CeleryValue? = nil) {
-        (setting, fingerprint) = (code?["version"]?.stringValue, code?["fingerprint"]?.stringValue)
+        setting = code?["version"]?.stringValue
+        fingerprint = code?["fingerprint"]?.stringValue
     }
 
     package func resolved(in environment: [String: String]) -> String? {

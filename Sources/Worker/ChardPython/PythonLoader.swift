@@ -57,7 +57,8 @@ package final class PythonLoader: Sendable {
 
     /// Starts Python and waits until it has imported the app. Python prints its own errors.
     package static func start(_ program: PythonProgram, _ mode: PythonProgram.Mode) async throws -> PythonLoader {
-        let (exit, last) = (Shutdown(), End())
+        let exit = Shutdown()
+        let last = End()
         let (reports, report) = AsyncStream<Result<[UInt8], CeleryError>>.makeStream()
         let callbacks = ForkServer.Callbacks(
             onFrame: { report.yield(.success($0)) },

@@ -102,7 +102,9 @@ package final class SourceWatch: Sendable {
 
     private static func scan(_ roots: [String]) -> (files: Files, isComplete: Bool) {
         var files: Files = [:]
-        var (folders, seen, count) = (roots, Set<String>(), 0)
+        var folders = roots
+        var seen = Set<String>()
+        var count = 0
         for root in roots { files[root] = FileStamp(root) }
         // The app's own packages were added last, and are scanned first.
         while let folder = folders.popLast() {

@@ -37,8 +37,12 @@ package struct AuditRecord: Sendable, Hashable {
         isError: Bool = false
     ) {
         time = WallClock.seconds
-        (self.who, self.action, self.subject, self.details) = (who, action, subject, details)
-        (self.outcome, self.isError) = (outcome, isError)
+        self.who = who
+        self.action = action
+        self.subject = subject
+        self.details = details
+        self.outcome = outcome
+        self.isError = isError
     }
 
     /// Its ID in the Redis stream.

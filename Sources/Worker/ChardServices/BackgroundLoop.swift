@@ -36,7 +36,8 @@ package struct BackgroundLoop: Sendable {
         self.sharesWakeUps = sharesWakeUps
         self.stopsWork = stopsWork
         self.job = job
-        (troubles, clock) = (celery.troubles, celery.clock)
+        troubles = celery.troubles
+        clock = celery.clock
     }
 
     /// Runs several side by side.
@@ -47,9 +48,8 @@ package struct BackgroundLoop: Sendable {
     }
 
     package func run() async {
-        var (round, backoff) = (
-            0, Backoff(from: min(interval / 4, .milliseconds(250)), to: min(interval, Self.longestBackoff))
-        )
+        var round = 0
+        var backoff = Backoff(from: min(interval / 4, .milliseconds(250)), to: min(interval, Self.longestBackoff))
         while !Task.isCancelled {
             var pause: Duration?
             do {

@@ -14,7 +14,9 @@ package struct SettingsChanges: Sendable {
         guard let source = configuration.source, let text = source.text, let check = configuration.check,
             SettingsFile.isRegular(source.path)
         else { return nil }
-        (path, original, reloads) = (source.path, text, configuration.reloads)
+        path = source.path
+        original = text
+        reloads = configuration.reloads
         self.check = check
         self.logger = logger
     }

@@ -12,7 +12,8 @@ public final class RunningAttempt: Sendable {
 
     init(_ entry: MemoryQueues.Entry, _ worker: MemoryWorker) throws {
         let id = entry.task?.id ?? ""
-        (self.id, self.worker) = (id, worker)
+        self.id = id
+        self.worker = worker
         former = worker.servers.results { $0.progress[id]?.count ?? 0 }
         delivery = try worker.deliver(entry)
     }

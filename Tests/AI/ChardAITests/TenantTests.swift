@@ -15,7 +15,8 @@ import Testing
     let stores = TestStores()
 
     @Test func valuesComeBackExactlyAndCanBeFiltered() async throws {
-        let (first, second) = (Reading(), Reading(serial: 1_187_654_321_098_765_314))
+        let first = Reading()
+        let second = Reading(serial: 1_187_654_321_098_765_314)
         try await stores.run { try await $0.tenant(7).insert([first, second]) }
         #expect(try await stores.values(Reading.self) == [first, second])
         #expect(try await stores.values(Reading.self, of: 8).isEmpty)
@@ -84,7 +85,8 @@ import Testing
     }
 
     @Test func rowsArePagedAndDeleted() async throws {
-        let (tenant, agent) = (stores.tenant(7), UUID())
+        let tenant = stores.tenant(7)
+        let agent = UUID()
         try await tenant.insert([1, 2, 3], agent: agent)
         try await tenant.insert([4])
         let page = try await tenant.rows(of: Int.self, limit: 2)

@@ -32,7 +32,8 @@ private final class RestartingServer: ModelServer {
 
     init() async {
         var settings = BreakerSettings()
-        (settings.minimumCalls, settings.openFor) = (1, .seconds(3600))
+        settings.minimumCalls = 1
+        settings.openFor = .seconds(3600)
         let breaker = SharedBreaker(name: "b", store: nil, settings: settings, logger: Logger(label: "test"))
         member = PoolMember(number: 0, server: server, breaker: breaker)
         pool = InstancePool([member])

@@ -87,17 +87,21 @@ import Testing
     }
 
     @Test func concurrentStepsAreBothRecorded() async throws {
-        var (first, second) = (Conversation(), Conversation())
+        var first = Conversation()
+        var second = Conversation()
         try await say(user("a"), in: &first)
         try await say(user("b"), in: &second).step.apply(to: &first)
         #expect(first.messages.map(\.content) == ["a", "re a", "b", "re b"])
     }
 
     @Test func aStepIsNotRecordedInADeletedOrRestartedConversation() async throws {
-        var (old, deleted, restarted) = (Conversation(), Conversation(), Conversation())
+        var old = Conversation()
+        var deleted = Conversation()
+        var restarted = Conversation()
         try await say([ChatMessage(.system, "rules")] + user("secret"), in: &old)
         try await say(user("again"), in: &restarted)
-        let (step, before) = (try await say(user("b"), in: &old).step, restarted)
+        let step = try await say(user("b"), in: &old).step
+        let before = restarted
         let applied = [step.apply(to: &deleted), step.apply(to: &restarted)]
         #expect(applied == [false, false] && deleted == Conversation() && restarted == before)
     }

@@ -89,7 +89,8 @@ struct TenantSQLTests {
     @Test func anOptionalPropertyTakesItsJSONColumn() async throws {
         struct Order: Codable, Equatable { var shipTo: [String: String]? }
         try await with { stores in
-            let (address, none) = (["city": "Oslo"], [String: String]?.none)
+            let address = ["city": "Oslo"]
+            let none = [String: String]?.none
             let sql: Tenant.SQL = "SELECT * FROM (VALUES (\(json: address)::jsonb), (\(json: none))) v (ship_to)"
             let tenant = stores.tenant(7)
             #expect(

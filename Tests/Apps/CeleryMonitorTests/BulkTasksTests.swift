@@ -13,7 +13,8 @@ struct BulkTasksTests {
     private let many = (0..<BulkTasks.most + 5).map { "id-\($0)" }
 
     @Test func aSearchReachesEveryMatch() async throws {
-        let (site, now) = (try await OfflineMonitor(), Format.now)
+        let site = try await OfflineMonitor()
+        let now = Format.now
         try await site.hear(
             many.map { Fixture.event("failed", $0, at: now - 59, ["name": "n", "exception": "Timeout()"]) }
         )
@@ -40,7 +41,8 @@ struct BulkTasksTests {
     }
 
     @Test func aTaskThatIsRetriedDuringTheActionIsSkipped() async throws {
-        let (site, now) = (try await OfflineMonitor(), Format.now)
+        let site = try await OfflineMonitor()
+        let now = Format.now
         let fields: CeleryMap = ["name": "n", "args": "()", "kwargs": "{}"]
         try await site.hear([Fixture.event("failed", "a", at: now - 9, fields)])
         var action = try TasksRetry(ActionForm([("scope", "all"), ("confirm", "retry"), ("query", "state=failed")]))
@@ -53,9 +55,9 @@ struct BulkTasksTests {
 
     @Test(.timeLimit(.minutes(1))) func aLargeActionShowsItsProgressAndCanBeCancelled() async throws {
         let site = try await OfflineMonitor()
-        let (jobs, halfway, resumed) = (
-            site.monitor.bulk, AsyncStream.makeStream(of: Bool.self), AsyncStream.makeStream(of: Bool.self)
-        )
+        let jobs = site.monitor.bulk
+        let halfway = AsyncStream.makeStream(of: Bool.self)
+        let resumed = AsyncStream.makeStream(of: Bool.self)
         let reply = try await jobs.run("tasks-retry", "Retry", many, by: ann, site.monitor) { advance in
             halfway.continuation.yield(advance(500))
             _ = await resumed.stream.first { $0 }

@@ -93,10 +93,13 @@ struct DependencyTests {
     @Test func olderProblemsAreNotEffects() throws {
         let situation = FindingsTests.situation {
             $0.broker.queues.append(FindingsTests.queue("orders.dead") { $0.ready = 1 })
-            ($0.deadBefore, $0.deadGrown) = (["orders.dead": 0], ["orders.dead": Self.now - 200])
+            $0.deadBefore = ["orders.dead": 0]
+            $0.deadGrown = ["orders.dead": Self.now - 200]
         }
-        var (counts, task) = (RecentAttempts(), TaskRecord(id: "1", name: "boom", state: "FAILURE", timestamp: 0))
-        (task.worker, task.timestamp) = ("w@a", Self.now - 200)
+        var counts = RecentAttempts()
+        var task = TaskRecord(id: "1", name: "boom", state: "FAILURE", timestamp: 0)
+        task.worker = "w@a"
+        task.timestamp = Self.now - 200
         for _ in 1...37 { counts.add(try #require(Attempt(task))) }
         let findings =
             FailureRules(counts: counts, workers: [], usual: [:], now: Self.now).findings
@@ -121,7 +124,9 @@ struct DependencyTests {
         }
         #expect(FindingRules.lostWorkers(situation).map(\.severity) == [consumers == 1 ? .note : .warning])
         var inputs = AlertInputs(now: Self.now)
-        (inputs.workers, inputs.reports, inputs.broker) = (situation.workers, situation.reports, situation.broker)
+        inputs.workers = situation.workers
+        inputs.reports = situation.reports
+        inputs.broker = situation.broker
         #expect(WorkerLostRule.readings(inputs, WorkerLostRule.defaults)?.count == 1 - consumers)
     }
 
@@ -165,10 +170,12 @@ struct DependencyTests {
         queue: (inout QueuePicture) -> Void,
         finished: Int = 0
     ) -> Double {
-        var (standstill, seconds) = (StallDetector(), 0.0)
+        var standstill = StallDetector()
+        var seconds = 0.0
         for time in [0.0, 90] {
             let worker = FindingsTests.worker("w") {
-                ($0.software, $0.counts.succeeded) = (software, time > 0 ? finished : 0)
+                $0.software = software
+                $0.counts.succeeded = time > 0 ? finished : 0
             }
             var picture = FindingsTests.queue("q") { $0.consumers = 1 }
             queue(&picture)
@@ -200,7 +207,8 @@ struct DependencyTests {
     @Test(arguments: [(100, 0.1, true), (100, 3000, false), (3, 0.1, false)])
     func aLongTaskIsOverdueOnlyIfItIsUsuallyQuick(runs: Int, usual: Double, isOverdue: Bool) {
         var history = SeriesBucket(time: 0)
-        (history.succeeded, history.runtime) = (runs, Percentiles(p50: usual, p95: usual, p99: usual))
+        history.succeeded = runs
+        history.runtime = Percentiles(p50: usual, p95: usual, p99: usual)
         #expect(RunningTask(name: "t", elapsed: 600, history: history).isOverdue == isOverdue)
     }
 
@@ -214,9 +222,8 @@ struct DependencyTests {
             await Self.hang()
             return .ok()
         }
-        let (watch, scope) = (
-            DependencyWatch([dependency], changes: ChangeHub()), FailFastScope(limit: .milliseconds(750))
-        )
+        let watch = DependencyWatch([dependency], changes: ChangeHub())
+        let scope = FailFastScope(limit: .milliseconds(750))
         await FailFastScope.$current.withValue(scope) {
             await #expect(throws: DependencyUnavailable.self) { try await watch.ask(.redis) { await Self.hang() } }
             await #expect(throws: DependencyUnavailable.self) { try await watch.ask(.redis) { 1 } }

@@ -29,7 +29,8 @@ import Testing
         let ids = try await history.workflows(after: nil, limit: 9).rows.map(\.id)
         _ = try await discovery.search(from: history.possibleMembers(inWorkflows: ids), in: history) { id in
             var meta = ResultMeta(taskID: id, status: .success)
-            (meta.groupID, meta.children) = (grouped.contains(id) ? "g" : nil, children)
+            meta.groupID = grouped.contains(id) ? "g" : nil
+            meta.children = children
             return meta
         }
         return try await history.workflows(after: nil, limit: 9).rows.map { "\($0.shape), \($0.tasks) tasks" }
@@ -55,7 +56,8 @@ import Testing
     }
 
     @Test func aGroupBecomesAChordWhenItsBodyArrives() async throws {
-        let (history, discovery) = (try Fixture.history(), GroupDiscovery(restFactor: 0))
+        let history = try Fixture.history()
+        let discovery = GroupDiscovery(restFactor: 0)
         let events = task("first") + Self.members.flatMap { task($0, root: "first", parent: "first") }
         try await history.add(events, now: Fixture.now + 1)
         #expect(try await shapes(history, discovery) == ["group of 5, 6 tasks"])

@@ -133,7 +133,8 @@ struct LostTaskTests {
             ]
             try await history.add(events, now: time + 3)
         }
-        let (task, moments) = (try #require(try await history.task("a")), try await history.moments("a"))
+        let task = try #require(try await history.task("a"))
+        let moments = try await history.moments("a")
         let attempts = TaskAttempt.all(task, moments)
         #expect(!attempts.contains { $0.outcome == .lost })
         #expect(TaskAttempt.omitted(task, moments) + attempts.count == retries + 1)

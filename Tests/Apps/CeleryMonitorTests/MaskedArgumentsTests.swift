@@ -12,7 +12,9 @@ import Testing
 @Suite struct MaskedArgumentsTests {
     private func refusal(_ kwargs: String, moments: [TaskMoment] = []) -> String? {
         var task = TaskRecord(id: "a", timestamp: 1)
-        (task.name, task.args, task.kwargs) = ("n", "()", kwargs)
+        task.name = "n"
+        task.args = "()"
+        task.kwargs = kwargs
         do { _ = try TaskRepetition(task, stored: nil, moments: moments) } catch { return ActionRunner.text(error) }
         return nil
     }
@@ -29,7 +31,8 @@ import Testing
         let history = try Fixture.history()
         let mark: CeleryMap = ["type": .string(MaskedArguments.eventType), "uuid": "a"]
         try await history.add([Fixture.event("failed", "a"), mark, Fixture.event("failed", "b")], now: Fixture.now)
-        let (masked, plain) = (try await history.moments("a"), try await history.moments("b"))
+        let masked = try await history.moments("a")
+        let plain = try await history.moments("b")
         #expect(refusal("{'card': '4111'}", moments: masked)?.contains("kwargsrepr") == true)
         #expect(refusal("{'card': '4111'}", moments: plain) == nil)
     }

@@ -82,7 +82,8 @@ struct MonitorTimingTests {
         let reading = AlertReading(subject: "", value: 1, level: .bad, text: "", advice: "")
         for rule in AlertRules.all where !rule.isEvent {
             var states = AlertStates(resolveAfter: 30)
-            let (name, hold) = (rule.name, Self.holds[rule.name] ?? 0)
+            let name = rule.name
+            let hold = Self.holds[rule.name] ?? 0
             let times = (hold > 0 ? [0, hold - 0.001] : []) + [hold, hold + 86_400]
             let fired = times.filter { !states.step(rule, rule.defaults, [reading], now: $0).fired.isEmpty }
             #expect(fired == [hold], "\(name)")
@@ -186,7 +187,8 @@ struct MonitorTimingTests {
     func deadLettersAreRequeuedInBatchesAtTheirRate(rate: Double, size: Int, time: Int) async throws {
         let order = DeadOrder(queue: "q.dead", selection: .all, deed: .requeue(nil), rate: rate, who: "ann")
         let job = DeadJob(id: 1, order: order, deliveryLimit: nil, envelopes: nil, clock: clock)
-        let (begin, isDone) = (clock.now, Flag())
+        let begin = clock.now
+        let isDone = Flag()
         try await clock.advance(by: .milliseconds(100))
         clock.spawn {
             await job.keepRate(after: job.batchSize, since: begin)

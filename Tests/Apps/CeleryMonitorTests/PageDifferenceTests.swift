@@ -39,7 +39,8 @@ import Testing
             }.joined()
         }
         for _ in 0..<2000 {
-            let (old, new) = (page(), page())
+            let old = page()
+            let new = page()
             #expect(Self.applied(PageDifference(from: old, to: new), to: old) == new)
         }
     }

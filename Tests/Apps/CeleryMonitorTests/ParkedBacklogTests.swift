@@ -14,7 +14,8 @@ struct ParkedBacklogTests {
         }
         let held = await HeldCounts(pauses: [], lines: lines) { depths[$0] ?? 0 }
         var picture = BrokerPicture()
-        (picture.time, picture.isPartial) = (1, isPartial)
+        picture.time = 1
+        picture.isPartial = isPartial
         for (name, depth) in depths where name == "q" || !isPartial {
             picture.queues.append(QueuePicture(name, QueueStatus(messages: depth, consumers: 0), known: nil))
             picture.queues[picture.queues.count - 1].growth = -2

@@ -22,7 +22,10 @@ import Testing
         var server = RedisServerState()
         change(&server)
         var queue = QueueMetrics(name: "orders")
-        (queue.ready, queue.unacknowledged, queue.consumers, queue.finishRate) = (5, 0, chardConsumers, 0)
+        queue.ready = 5
+        queue.unacknowledged = 0
+        queue.consumers = chardConsumers
+        queue.finishRate = 0
         queue.uncounted = .init()
         queue.uncounted?.mostHeld = server.heldByOthers
         let celery = CeleryConsumers(

@@ -19,7 +19,8 @@ import Testing
                 return "Run \(runs)."
             }
         }
-        let (recent, counter) = (RecentRequests(), Counter())
+        let recent = RecentRequests()
+        let counter = Counter()
         @Sendable func click(_ key: String) async throws -> String {
             try await recent.once([key]) { await counter.run() }
         }
@@ -34,7 +35,8 @@ import Testing
     @Test func onlyOneOfTwoOperatorsGetsTheClaim() async throws {
         let history = try Fixture.history()
         try await history.add(Fixture.run("x", "n", at: Fixture.now), now: Fixture.now)
-        let (first, second) = (Repetition(newID: "a", who: "ann", time: 1), Repetition(newID: "b", who: "bo", time: 1))
+        let first = Repetition(newID: "a", who: "ann", time: 1)
+        let second = Repetition(newID: "b", who: "bo", time: 1)
         #expect(try await history.claim(first, of: "x", after: []))
         #expect(try await !history.claim(second, of: "x", after: []))
         #expect(try await history.claim(second, of: "x", after: [first]))

@@ -74,7 +74,9 @@ import Testing
         for number in 0..<10_000 {
             let isBad = number == 7777
             var task = TaskRecord(id: "t\(number)", name: "resize", state: isBad ? "FAILURE" : "SUCCESS", timestamp: 0)
-            (task.groupID, task.sent, task.started) = ("g", 0, Double(number))
+            task.groupID = "g"
+            task.sent = 0
+            task.started = Double(number)
             let end = Double(number) + (number == 42 ? 9 : 0.5)
             if isBad { task.failed = end } else { task.succeeded = end }
             outline.tasks.append(task)
@@ -92,18 +94,22 @@ import Testing
 
     @Test func eachOfThemCanBeReached() {
         var view = RunView()
-        (view.parent, view.page) = ("group-t0", .max)
+        view.parent = "group-t0"
+        view.page = .max
         let last = RunTimeline(Self.large, noun: "Task", view: view)
         #expect(last.rows.last?.rowKey == "t9999" && last.position == "9,951–10,000 of 10,000" && last.nextQuery == nil)
         view.filter = .failed
         #expect(RunTimeline(Self.large, noun: "Task", view: view).rows.map(\.rowKey) == ["t7777"])
-        (view.parent, view.filter, view.page) = (nil, .slowest, 1)
+        view.parent = nil
+        view.filter = .slowest
+        view.page = 1
         #expect(RunTimeline(Self.large, noun: "Task", view: view).rows.first?.rowKey == "t42")
     }
 
     /// Its tasks have all succeeded, but it may wait for an approval.
     @Test func aProcessIsNeverAFinishedChain() async throws {
-        let (key, step) = ("11111111-2222-4333-8444-555555555555", "11111111-2222-5333-8444-555555555555")
+        let key = "11111111-2222-4333-8444-555555555555"
+        let step = "11111111-2222-5333-8444-555555555555"
         let history = try Fixture.history()
         let received = Fixture.event("received", step, ["name": "reserve", "root_id": .string(key)])
         try await history.add([received, Fixture.event("succeeded", step)], now: Fixture.now)
@@ -115,7 +121,8 @@ import Testing
     @Test(arguments: [false, true]) func aChordWithAVanishedMemberIsBlockedUnlessItsBodyHasRun(
         hasRun: Bool
     ) async throws {
-        let (site, now) = (try await OfflineMonitor(), Format.now)
+        let site = try await OfflineMonitor()
+        let now = Format.now
         let member: CeleryMap = ["name": "part", "group_id": "g", "chord_id": "body", "chord_task": "sum"]
         try await site.hear([
             Fixture.event("succeeded", "a", at: now, member), Fixture.event("started", "b", at: now, member),

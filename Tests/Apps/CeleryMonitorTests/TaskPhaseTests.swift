@@ -92,7 +92,8 @@ import Testing
     ])
     func pausesByArgument(args: String, kwargs: String, isPaused: Bool) async {
         var task = TaskRecord(id: "x", name: "n", state: "RECEIVED", timestamp: 1)
-        (task.args, task.kwargs) = (args, kwargs)
+        task.args = args
+        task.kwargs = kwargs
         let rules = PhaseRules(await Self.held([Pause(arguments: ["customer": "42"])]), now: Self.now)
         #expect(rules.phase(of: task) == (isPaused ? .paused : .queued))
     }
@@ -102,7 +103,8 @@ import Testing
         ("STARTED", ["lost", "running", "unknown"]), ("lost", ["lost"]), ("unknown", ["unknown"]),
     ])
     func stateInTheAddress(state: String, ids: [String]) async throws {
-        let (search, rules) = (TaskSearch(query: "state=\(state)"), PhaseRules(now: Self.now))
+        let search = TaskSearch(query: "state=\(state)")
+        let rules = PhaseRules(now: Self.now)
         let filter = try search.filter(now: Self.now)
         let found = try await Self.history().tasks(filter, in: search.phase, rules, after: nil, limit: 99)
         #expect(found.page.tasks.map(\.id).sorted() == ids)
@@ -138,7 +140,8 @@ import Testing
 
     @Test func heldTasksRaiseAlerts() async throws {
         var inputs = AlertInputs(now: Self.now + 400)
-        (inputs.broker.time, inputs.broker.queues) = (Self.now, [QueuePicture(name: "q", type: "classic")])
+        inputs.broker.time = Self.now
+        inputs.broker.queues = [QueuePicture(name: "q", type: "classic")]
         inputs.held = await Self.held()
         let paused = try #require(OldestMessageRule.readings(inputs, OldestMessageRule.defaults)?.first)
         #expect(paused.level == .bad && paused.text.contains("5 paused tasks") && paused.advice.hasPrefix("resume"))

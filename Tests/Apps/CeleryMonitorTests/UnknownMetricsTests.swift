@@ -17,7 +17,9 @@ struct UnknownMetricsTests {
 
     private func picture(isPartial: Bool) -> BrokerPicture {
         var picture = BrokerPicture()
-        (picture.time, picture.problem, picture.isPartial) = (1, "unavailable", isPartial)
+        picture.time = 1
+        picture.problem = "unavailable"
+        picture.isPartial = isPartial
         picture.queues = [QueuePicture("mail", QueueStatus(messages: 0, consumers: 2), known: nil)]
         return picture
     }

@@ -73,7 +73,8 @@ import Testing
     }
 
     @Test func tenantTasksGetTheTenantAndOthersOnlyTheHeader() throws {
-        let (client, beside) = ("tasks: ['*'], tenant: 7", "tenant_tasks: [billing.*]")
+        let client = "tasks: ['*'], tenant: 7"
+        let beside = "tenant_tasks: [billing.*]"
         for task in ["data.processing.query", "billing.close"] {
             #expect(try send(TaskCall(task), as: client, beside: beside).kwargs == ["tenant_id": 7])
             #expect(throws: Problem.self) { try send(TaskCall(task, args: [8]), as: client, beside: beside) }
@@ -120,7 +121,8 @@ import Testing
 
     @Test func theInputOfAProcessIsChecked() throws {
         let policy = try AccessFixture.client("tenant: acme").policy
-        var (own, other): (CeleryValue, CeleryValue) = (["tenant_id": "acme"], ["tenant_id": "globex"])
+        var own: CeleryValue = ["tenant_id": "acme"]
+        var other: CeleryValue = ["tenant_id": "globex"]
         try policy.authorize(input: &own)
         #expect(throws: Problem.self) { try policy.authorize(input: &other) }
     }

@@ -83,7 +83,8 @@ struct GatewayTimingTests {
             try #require(time.count == 2)
             return time[0] * 1000 + time[1] / 1000
         }
-        let (ledger, key) = (TaskLedger(context, retention: .seconds(600)), IdempotencyKey("k", body: [:]))
+        let ledger = TaskLedger(context, retention: .seconds(600))
+        let key = IdempotencyKey("k", body: [:])
         let due = Timestamp(microsecondsSince1970: 0)
         let entry = TaskLedger.Entry(id: TaskID.make(), task: "t", environment: "", lifetime: .seconds(900), due: due)
         let before = try await now()

@@ -103,8 +103,10 @@ struct LimitsInRedisTests {
 
     @Test func aSweepReleasesEndedAndPurgedTasks() async throws {
         let bench = try Bench("max_in_flight: 5")
-        let (celery, now) = (bench.context.celery, Int(WallClock.microseconds / 1000))
-        let (results, key) = (try #require(celery.results), bench.context.prefix(of: "shop") + "flight")
+        let celery = bench.context.celery
+        let now = Int(WallClock.microseconds / 1000)
+        let results = try #require(celery.results)
+        let key = bench.context.prefix(of: "shop") + "flight"
         let sweeper = InFlightSweeper(
             bench.context.redis,
             key: key,
@@ -133,7 +135,8 @@ struct LimitsInRedisTests {
     @Test(arguments: [nil, IdempotencyKey("k", body: [:])], [true, false])
     func anAbandonedRequestLeavesNothingInEitherOrder(_ key: IdempotencyKey?, _ isLate: Bool) async throws {
         let bench = try Bench("quota: 1/d, max_in_flight: 1")
-        let (ledger, limits) = (TaskLedger(bench.context, retention: .seconds(600)), bench.client.limits.argument)
+        let ledger = TaskLedger(bench.context, retention: .seconds(600))
+        let limits = bench.client.limits.argument
         func admits(_ id: String) async throws -> Bool {
             let due = Timestamp(microsecondsSince1970: 0)
             let entry = TaskLedger.Entry(id: id, task: "t", environment: "", lifetime: .seconds(600), due: due)
@@ -153,9 +156,8 @@ struct LimitsInRedisTests {
     @Test func aWithdrawnAttemptIsDiscardedAndALaterOneRuns() async throws {
         let bench = try Bench("")
         let results = try #require(bench.context.celery.results)
-        let (first, second) = (
-            SendAttempt(number: 1, lifetime: .seconds(600)), SendAttempt(number: 2, lifetime: .seconds(600))
-        )
+        let first = SendAttempt(number: 1, lifetime: .seconds(600))
+        let second = SendAttempt(number: 2, lifetime: .seconds(600))
         #expect(try await first.withdraw("id", in: results))
         #expect(try await first.claim("id", in: results) == .duplicate)
         #expect(try await second.claim("id", in: results) == .first)

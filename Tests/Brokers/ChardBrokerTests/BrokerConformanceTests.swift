@@ -55,7 +55,8 @@ struct BrokerConformanceTests {
     @Test(arguments: BrokerUnderTest.available) func aMoveLosesNothing(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
             try await broker.fill("a", "b", "c")
-            let (source, target) = (broker.queue.name, broker.queue.deadLetterQueue)
+            let source = broker.queue.name
+            let target = broker.queue.deadLetterQueue
             let copies = [broker.message("b", to: source + ".missing"), broker.message("b", to: target)]
             let unroutable = try await broker.client.perform { (queues) throws(BrokerError) -> [Int: BrokerError] in
                 let taken = [try queues.take(from: source), try queues.take(from: source)]
@@ -77,7 +78,8 @@ struct BrokerConformanceTests {
     ) async throws {
         try await kind.use { broker in
             try await broker.fill("a", "b", "c")
-            let (reader, name) = (broker.client.reader(), broker.queue.name)
+            let reader = broker.client.reader()
+            let name = broker.queue.name
             let first = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
             let second = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
             #expect([first?.bodies, second?.bodies] == [["a"], ["b"]])
@@ -93,9 +95,11 @@ struct BrokerConformanceTests {
     @Test(arguments: BrokerUnderTest.available) func aDelayedMessageWaitsInTheBroker(kind: BrokerUnderTest) async throws
     {
         try await kind.use { broker in
-            let (session, delay) = (TestSession(broker.broker), Duration.milliseconds(1500))
+            let session = TestSession(broker.broker)
+            let delay = Duration.milliseconds(1500)
             try await session.consume(broker.queue)
-            let (start, wait) = (ContinuousClock.now, broker.broker.wait(for: delay))
+            let start = ContinuousClock.now
+            let wait = broker.broker.wait(for: delay)
             try await broker.client.publish(broker.message("later"), delay: delay, isFine: false)
             #expect(await session.next() == ["1:later"])
             // Brokers count in whole milliseconds.
@@ -129,7 +133,8 @@ struct BrokerConformanceTests {
     @Test(arguments: BrokerUnderTest.available)
     func aParkedTaskOutlastsAQueueThatStaysFull(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
-            var (full, replicated) = (broker.queue, broker.queue)
+            var full = broker.queue
+            var replicated = broker.queue
             full.arguments = ["x-max-length": .integer(0), "x-overflow": .string("reject-publish")]
             replicated.kind = .quorum
             try await broker.client.perform { [full] (queues) throws(BrokerError) in try queues.declare(full) }

@@ -33,10 +33,12 @@ enum BrokerUnderTest {
             var url = try #require(URLComponents(string: (self == .redis ? Self.redisURL : Self.url) ?? ""))
             let link = FaultyLink(to: try #require(url.port))
             defer { link.stop() }
-            (url.host, url.port) = ("127.0.0.1", link.port)
+            url.host = "127.0.0.1"
+            url.port = link.port
             var configuration = WorkerConfiguration()
             configuration.broker.urls = [try BrokerURL(try #require(url.string))]
-            (configuration.broker.redis.keyPrefix, configuration.broker.redis.lease) = (fixture.keyPrefix, lease)
+            configuration.broker.redis.keyPrefix = fixture.keyPrefix
+            configuration.broker.redis.lease = lease
             configuration.broker.redis.timeout = .seconds(60)
             let faulty = BrokerFixture(configuration.makeBroker(), queue: fixture.queue)
             defer { faulty.client.stop() }
@@ -84,7 +86,9 @@ struct BrokerFixture {
     let queue: QueueSettings
 
     init(_ broker: any Broker, queue: QueueSettings = QueueSettings(name: "chard-test-\(UUID().uuidString)")) {
-        (self.broker, self.queue, client) = (broker, queue, broker.silentClient(name: "chard test"))
+        self.broker = broker
+        self.queue = queue
+        client = broker.silentClient(name: "chard test")
     }
 
     var keyPrefix: String { (broker as? RedisBroker)?.keys.settings.keyPrefix ?? "" }

@@ -11,7 +11,8 @@ struct FaultConformanceTests {
     private static let channel = TestSession.channel
 
     private func task(_ body: String, _ broker: BrokerFixture, token: MessageToken? = nil) throws -> BrokerMessage {
-        var (message, properties) = (broker.message(body), BasicProperties())
+        var message = broker.message(body)
+        var properties = BasicProperties()
         properties.headers = ["task": "t", "id": .string(body)]
         message.properties = try properties.encoded()
         if let token { message.request(token) }
@@ -22,7 +23,8 @@ struct FaultConformanceTests {
     private func runs(_ broker: BrokerFixture) async throws -> [String] {
         let claims = !broker.broker.capabilities.contains(.deduplication)
         return try await broker.client.perform { [name = broker.queue.name] (queues) throws(BrokerError) in
-            var (bodies, holders) = ([String](), [String: MessageToken]())
+            var bodies = [String]()
+            var holders = [String: MessageToken]()
             while let batch = try queues.take(from: name) {
                 let headers = RawHeaders(ofProperties: Array(batch.bytes[batch.deliveries[0].properties]))
                 if claims, let token = MessageToken(text: headers.text(TaskMessage.tokenHeader)) {
@@ -100,7 +102,8 @@ struct FaultConformanceTests {
     func onlyARepeatIsADuplicate(kind: BrokerUnderTest, isFirstLate: Bool) async throws {
         try await kind.use { broker in
             try await broker.fill()
-            let (once, twice) = (MessageToken(), MessageToken())
+            let once = MessageToken()
+            let twice = MessageToken()
             var tokens = [
                 ("once", once), ("once", once.repeated), ("twice", twice), ("twice", MessageToken(name: twice.name)),
             ]

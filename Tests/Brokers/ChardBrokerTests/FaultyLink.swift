@@ -27,13 +27,15 @@ final class FaultyLink: Sendable {
 
     init(to target: Int) {
         let listener = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        var (bound, size) = (sockaddr_in(), socklen_t(MemoryLayout<sockaddr_in>.size))
+        var bound = sockaddr_in()
+        var size = socklen_t(MemoryLayout<sockaddr_in>.size)
         _ = Self.withAddress(0) { bind(listener, $0, $1) }
         listen(listener, 16)
         withUnsafeMutableBytes(of: &bound) {
             _ = getsockname(listener, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), &size)
         }
-        (self.listener, port) = (listener, Int(UInt16(bigEndian: bound.sin_port)))
+        self.listener = listener
+        port = Int(UInt16(bigEndian: bound.sin_port))
         Thread.detachNewThread { [self] in
             while case let client = accept(listener, nil, nil), client >= 0 { serve(client, target) }
             close(listener)
@@ -87,7 +89,8 @@ final class FaultyLink: Sendable {
     private static func withAddress(_ port: Int, _ call: (UnsafePointer<sockaddr>, socklen_t) -> Int32) -> Int32 {
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
-        (address.sin_port, address.sin_addr.s_addr) = (UInt16(port).bigEndian, INADDR_LOOPBACK.bigEndian)
+        address.sin_port = UInt16(port).bigEndian
+        address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian
         return withUnsafePointer(to: address) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { call($0, socklen_t(MemoryLayout<sockaddr_in>.size)) }
         }

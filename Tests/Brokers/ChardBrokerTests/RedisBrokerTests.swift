@@ -34,7 +34,8 @@ struct RedisBrokerTests {
     }
 
     private func message(_ body: String, priority: UInt8, _ broker: BrokerFixture) throws -> BrokerMessage {
-        var (message, properties) = (broker.message(body), BasicProperties())
+        var message = broker.message(body)
+        var properties = BasicProperties()
         properties.priority = priority
         message.properties = try properties.encoded()
         return message
@@ -123,7 +124,8 @@ struct RedisBrokerTests {
     @Test func onlyTheOldestConsumerOfAPartitionGetsMessages() async throws {
         try await use { broker, _ in
             let partition = PartitionSettings(exchange: broker.queue.name, count: 1).queue(0)
-            let (first, second) = (TestSession(broker.broker), TestSession(broker.broker))
+            let first = TestSession(broker.broker)
+            let second = TestSession(broker.broker)
             try await first.consume(partition, prefetch: 2)
             try await broker.client.publish(["a", "b", "c"].map { broker.message($0, to: partition.name) })
             #expect(await first.next(2) == ["1:a", "2:b"])
@@ -170,7 +172,8 @@ struct RedisBrokerTests {
 
     @Test func aLeaseIsRenewedWhileAReplyIsOnItsWay() async throws {
         try await BrokerUnderTest.redis.useLink(lease: .seconds(2)) { broker, faulty, link in
-            let (session, redis) = (TestSession(faulty.broker), try Server(broker))
+            let session = TestSession(faulty.broker)
+            let redis = try Server(broker)
             try await broker.fill("a")
             try await session.consume(broker.queue)
             #expect(await session.next() == ["1:a"])
@@ -188,7 +191,8 @@ struct RedisBrokerTests {
     @Test(arguments: [FaultyLink.Direction.requests, .replies], [false, true])
     func aTaskStartsOnlyWhenRedisHasConfirmedItsAcknowledgement(held: FaultyLink.Direction, ends: Bool) async throws {
         try await BrokerUnderTest.redis.useLink { broker, faulty, link in
-            let (session, redis) = (TestSession(faulty.broker), try Server(broker))
+            let session = TestSession(faulty.broker)
+            let redis = try Server(broker)
             try await broker.fill("a")
             try await session.consume(broker.queue)
             #expect(await session.next() == ["1:a"])
@@ -216,7 +220,8 @@ struct RedisBrokerTests {
 
     @Test func aQueueWithAKeyOfTheWrongTypeStopsNothingElse() async throws {
         try await use { broker, redis in
-            let (session, other) = (TestSession(broker.broker), QueueSettings(name: broker.queue.name + ".other"))
+            let session = TestSession(broker.broker)
+            let other = QueueSettings(name: broker.queue.name + ".other")
             try await session.consume(other)
             try await session.consume(broker.queue)
             try await redis("SET", redis.keys.list(other.name, step: 0), "text")
@@ -232,10 +237,12 @@ struct RedisBrokerTests {
     @Test func messagesInAnotherAppsHashAreNotLost() async throws {
         try await use { broker, redis in
             var configuration = try #require(broker.broker as? RedisBroker).configuration
-            (configuration.broker.redis.unackedKey, configuration.broker.redis.unackedIndexKey) = ("a:1", "b:2")
+            configuration.broker.redis.unackedKey = "a:1"
+            configuration.broker.redis.unackedIndexKey = "b:2"
             let other = BrokerFixture(RedisBroker(configuration))
             try await broker.fill("held")
-            let (reader, name) = (other.client.reader(), broker.queue.name)
+            let reader = other.client.reader()
+            let name = broker.queue.name
             _ = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
             let lease = try #require(try await redis("ZRANGE", redis.keys.leases, 0, 0).array?.first?.text)
             let script = try #require(broker.broker as? RedisBroker).scripts.lease
@@ -274,7 +281,8 @@ struct RedisBrokerTests {
         var configuration = WorkerConfiguration()
         configuration.broker.urls = [try BrokerURL(try #require(BrokerUnderTest.redisURL))]
         configuration.broker.redis.keyPrefix = TaskID.make() + "']] error('1\\2\n\0é*"
-        (configuration.broker.redis.separator, configuration.broker.redis.prioritySteps) = ("'", Array(0...9))
+        configuration.broker.redis.separator = "'"
+        configuration.broker.redis.prioritySteps = Array(0...9)
         let broker = BrokerFixture(RedisBroker(configuration))
         try await broker.fill()
         try await broker.client.publish([try message("late", priority: 8, broker), broker.message("soon")])

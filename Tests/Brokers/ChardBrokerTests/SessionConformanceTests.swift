@@ -26,7 +26,8 @@ struct SessionConformanceTests {
     func unacknowledgedDeliveriesReturnInOrder(kind: BrokerUnderTest, closesSession: Bool) async throws {
         try await kind.use { broker in
             try await broker.fill("a", "b", "c", "d")
-            let (first, second) = (TestSession(broker.broker), TestSession(broker.broker))
+            let first = TestSession(broker.broker)
+            let second = TestSession(broker.broker)
             try await first.consume(broker.queue, prefetch: 3)
             #expect(await first.next(3).count == 3)
             try await first.run { (connection) throws(BrokerError) in
@@ -62,7 +63,8 @@ struct SessionConformanceTests {
     @Test(arguments: BrokerUnderTest.available) func aDeletedQueueCancelsItsConsumer(kind: BrokerUnderTest) async throws
     {
         try await kind.use { broker in
-            let (session, name) = (TestSession(broker.broker), broker.queue.name)
+            let session = TestSession(broker.broker)
+            let name = broker.queue.name
             try await session.consume(broker.queue)
             try await broker.client.perform { (queues) throws(BrokerError) in try queues.delete(name) }
             #expect(await session.next() == ["cancelled"])
@@ -77,7 +79,8 @@ struct SessionConformanceTests {
 
     @Test(arguments: BrokerUnderTest.available) func aCommandReachesEveryNodeOnce(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
-            let (exchanges, sessions) = (Self.exchanges(broker), (0..<3).map { _ in TestSession(broker.broker) })
+            let exchanges = Self.exchanges(broker)
+            let sessions = (0..<3).map { _ in TestSession(broker.broker) }
             func subscribe(_ index: Int, as node: String) async throws {
                 try await sessions[index].run { (connection) throws(BrokerError) in
                     try connection.declare(exchanges.requestExchange, channel: Self.channel)
@@ -99,7 +102,8 @@ struct SessionConformanceTests {
 
     @Test(arguments: BrokerUnderTest.available) func eventsAreChosenByTheirKeys(kind: BrokerUnderTest) async throws {
         try await kind.use { broker in
-            let (exchanges, session) = (Self.exchanges(broker), TestSession(broker.broker))
+            let exchanges = Self.exchanges(broker)
+            let session = TestSession(broker.broker)
             let events = exchanges.events(
                 matching: ["worker.#", "worker.offline"],
                 tag: "test",

@@ -64,7 +64,9 @@ final class TestSession: Sendable {
         private let lines: AsyncStream<String>.Continuation
 
         init(_ session: any BrokerSession, _ inbox: Inbox, _ lines: AsyncStream<String>.Continuation) {
-            (self.session, self.inbox, self.lines) = (session, inbox, lines)
+            self.session = session
+            self.inbox = inbox
+            self.lines = lines
             session.delegate = self
         }
 

@@ -62,7 +62,8 @@ struct PublishingTests {
         let celery = Celery(configuration: configuration)
         defer { celery.close() }
         let message = BrokerMessage(exchange: "", routingKey: queues[0], properties: [], body: [])
-        var (publishing, parts) = (ChunkedPublisher(by: celery, timeout: .milliseconds(300)), 0)
+        var publishing = ChunkedPublisher(by: celery, timeout: .milliseconds(300))
+        var parts = 0
         await #expect(throws: AMQPError.self) {
             while parts < 100 {
                 try await publishing.add([message])

@@ -192,7 +192,8 @@ import Testing
             )
         }
         let requests = try rows("process_requests", "requests").map { $0.map("kwargs") }
-        var (starts, commands) = ([ProcessStart](), [ProcessCommand]())
+        var starts = [ProcessStart]()
+        var commands = [ProcessCommand]()
         for request in requests {
             switch try wish(request) {
             case .start(let start): starts.append(start)

@@ -88,7 +88,8 @@ struct AppSeparationTests {
     @Test(arguments: [false, true])
     func newValuesGetFormerKeysOnlyBesideAnEarlierWorker(isEarlier: Bool) async throws {
         try await RedisServerProcess.run { server async throws in
-            let (worker, client) = (RedisSubscriber(url: server.url), RedisClient(url: server.url))
+            let worker = RedisSubscriber(url: server.url)
+            let client = RedisClient(url: server.url)
             defer { worker.close() }
             var subscriptions = [try await worker.subscribe("north:chard-revoked")]
             if !isEarlier { subscriptions.append(try await worker.subscribe("north:chard-format-5")) }
@@ -103,10 +104,12 @@ struct AppSeparationTests {
         let rule = ["--user", "north", "on", ">secret", "~north:*", "resetchannels", "&north:*", "+@all"]
         try await RedisServerProcess.run(rule) { server async throws in
             var url = server.url
-            (url.user, url.password) = ("north", "secret")
+            url.user = "north"
+            url.password = "secret"
             let (north, client) = (app("north:", url), RedisClient(url: server.url))
             _ = try await client.send(RedisCommand("SET", key: "session:x:data", Self.oldDocument))
-            let (all, one) = (try await north.watch(.session, nil), try await north.watch(.session, "end"))
+            let all = try await north.watch(.session, nil)
+            let one = try await north.watch(.session, "end")
             try await fill(north)
             try await north.sessions.create("end", [])
             #expect(await names(in: all) == ["x"])
@@ -119,7 +122,8 @@ struct AppSeparationTests {
         let rule = ["--user", "north", "on", ">secret", "~session:*", "resetchannels", "&session:*", "+@all"]
         try await RedisServerProcess.run(rule) { server async throws in
             var url = server.url
-            (url.user, url.password) = ("north", "secret")
+            url.user = "north"
+            url.password = "secret"
             let north = app("north:", url)
             let watch = try await north.watch(.session, nil)
             for name in ["x", "end"] { try await north.sessions.create(name, []) }
@@ -131,7 +135,8 @@ struct AppSeparationTests {
         try await RedisServerProcess.run { server async throws in
             var other = server.url
             other.database = 1
-            let (north, client) = (app("n[o]rth:", server.url), RedisClient(url: server.url))
+            let north = app("n[o]rth:", server.url)
+            let client = RedisClient(url: server.url)
             let watch = try await north.watch(.session, nil)
             for store in [app("n[o]rth:", other), app("", server.url)] {
                 try await store.sessions.create("foreign", [])

@@ -56,8 +56,11 @@ struct TLSBlockTests {
             "broker: {url: 'amqps://h', tls: {certificate: none}}\nmanagement: {url: 'https://h'}",
             ["CHARD_MANAGEMENT_TLS_CA": "system"]
         )
-        var (broker, management) = (Self.inherited, Self.inherited)
-        (broker.certificatePath, broker.keyPath, management.authorityPath) = (nil, nil, nil)
+        var broker = Self.inherited
+        var management = Self.inherited
+        broker.certificatePath = nil
+        broker.keyPath = nil
+        management.authorityPath = nil
         #expect(found["broker"] == .some(broker) && found["management"] == .some(management))
     }
 

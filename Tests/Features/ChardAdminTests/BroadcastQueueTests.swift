@@ -17,7 +17,8 @@ struct BroadcastQueueTests {
     }()
 
     @Test func eachWorkerHasAQueueOfItsOwn() {
-        let (one, other) = (settings.ofOneWorker, settings.ofOneWorker)
+        let one = settings.ofOneWorker
+        let other = settings.ofOneWorker
         #expect(one.name.hasPrefix("bcast.") && one.name != other.name)
         #expect(one.exchange == "reload" && one.deadLetterQueue == "reload.dead" && one.title == "reload")
         #expect(one.isCalled("reload") && one.isCalled(one.name) && !one.isCalled(other.name))

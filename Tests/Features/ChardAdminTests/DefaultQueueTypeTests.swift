@@ -15,7 +15,8 @@ struct DefaultQueueTypeTests {
         var found = TopologyState()
         func queue(_ name: String, _ type: String, _ arguments: [String: JSONValue] = [:]) -> Queue {
             var queue = Queue(name: name)
-            (queue.type, queue.arguments) = (type, arguments)
+            queue.type = type
+            queue.arguments = arguments
             return queue
         }
         var transient = queue("transient", "classic")

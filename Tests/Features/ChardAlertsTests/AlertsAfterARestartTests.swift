@@ -27,7 +27,10 @@ import Testing
         inputs.broker.time = now
         inputs.broker.queues = ["q", "q.dead"].map { name in
             var queue = QueuePicture(name: name, type: "classic")
-            (queue.ready, queue.consumers, queue.oldest, queue.oldestIsAtLeast) = (3, 1, now, true)
+            queue.ready = 3
+            queue.consumers = 1
+            queue.oldest = now
+            queue.oldestIsAtLeast = true
             return queue
         }
         inputs.deadLetters = [:]
@@ -50,7 +53,8 @@ import Testing
 
     @Test func anAcknowledgedAlertStays() {
         for one in Self.cases {
-            let (rule, settings) = (one.rule, one.rule.defaults)
+            let rule = one.rule
+            let settings = one.rule.defaults
             var alert = Alert(
                 rule: rule.name,
                 subject: one.subject,
@@ -87,7 +91,8 @@ import Testing
             text: "",
             advice: ""
         )
-        let (inputs, settings) = (AlertInputs(now: 130, began: 100), ErrorRateRule.defaults)
+        let inputs = AlertInputs(now: 130, began: 100)
+        let settings = ErrorRateRule.defaults
         #expect(ErrorRateRule.mayEnd(alert, inputs, settings))
         alert.since = 99
         #expect(!ErrorRateRule.mayEnd(alert, inputs, settings))

@@ -18,13 +18,18 @@ struct CeleryWorkerMetricsTests {
 
     @Test func theirReportsCompleteTheMetrics() {
         var queue = QueueMetrics(name: "q")
-        (queue.consumers, queue.unacknowledged, queue.finishRate, queue.arrivalRate) = (1, 2, 5, 0)
+        queue.consumers = 1
+        queue.unacknowledged = 2
+        queue.finishRate = 5
+        queue.arrivalRate = 0
         var gauge = WorkerGauge()
-        let (first, second) = (read(&gauge, total: 100, at: 0), read(&gauge, total: 300, at: 10))
+        let first = read(&gauge, total: 100, at: 0)
+        let second = read(&gauge, total: 300, at: 10)
         #expect(queue.includingCeleryWorkers(among: second) == queue)
 
         var uncounted = QueueMetrics.Uncounted()
-        (uncounted.mostHeld, uncounted.growthRate) = (4, -15)
+        uncounted.mostHeld = 4
+        uncounted.growthRate = -15
         queue.uncounted = uncounted
         #expect(queue.includingCeleryWorkers(among: first).finishRate == nil)
         let all = queue.includingCeleryWorkers(among: second)

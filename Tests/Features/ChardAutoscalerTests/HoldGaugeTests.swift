@@ -14,11 +14,18 @@ struct HoldGaugeTests {
         var all: [String: QueueMetrics] = [:]
         for (name, depth) in depths {
             var queue = QueueMetrics(name: name)
-            (queue.ready, queue.arrivalRate, queue.finishRate, queue.consumers) = (depth, 0, 0, replicas)
+            queue.ready = depth
+            queue.arrivalRate = 0
+            queue.finishRate = 0
+            queue.consumers = replicas
             all[name] = queue
         }
-        var (sample, gauge) = (ServiceSample(replicas: replicas, running: replicas), QueueGauge())
-        (sample.cpu, sample.memory, sample.busy, sample.slots) = (1, 1, 0, 8)
+        var sample = ServiceSample(replicas: replicas, running: replicas)
+        var gauge = QueueGauge()
+        sample.cpu = 1
+        sample.memory = 1
+        sample.busy = 0
+        sample.slots = 8
         gauge.add(["q"].filter { !paused.contains($0) }, of: all, to: &sample, now: 0, time: 0)
         HoldGauge.add(["q"], of: all, paused: paused, backlogs: backlogs, to: &sample)
         return (sample, ScalingNeed(.init(name: "s", queues: ["q"], rules: ScalingRules()), sample))
@@ -51,7 +58,8 @@ struct HoldGaugeTests {
     }
 
     @Test func tasksParkedForFairnessAreBacklogButThrottledOnesAreNot() {
-        let (fair, throttled) = ("chard.waiting.q.0", "chard.waiting.q.1")
+        let fair = "chard.waiting.q.0"
+        let throttled = "chard.waiting.q.1"
         let depths = ["q": 2, fair: 700, throttled: 50_000]
         let sample = need(replicas: 1, paused: [], backlogs: [fair], depths).0
         #expect(sample.queueLength == 702 && sample.parked == 50_000)
@@ -60,7 +68,9 @@ struct HoldGaugeTests {
 
     @Test(arguments: [(1002.0, 1000.0), (0, -2)]) func parkingIsNoThroughput(acknowledged: Double, growth: Double) {
         var holding = QueueMetrics(name: "chard.waiting.q.0")
-        (holding.ready, holding.arrivalRate, holding.finishRate) = (700, growth + 2, 2)
+        holding.ready = 700
+        holding.arrivalRate = growth + 2
+        holding.finishRate = 2
         var sample = ServiceSample(replicas: 1, running: 1)
         sample.finishRate = acknowledged
         HoldGauge.add(["q"], of: [holding.name: holding], paused: [], backlogs: [holding.name], to: &sample)

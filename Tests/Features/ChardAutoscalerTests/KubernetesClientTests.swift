@@ -79,7 +79,8 @@ struct KubernetesClientTests {
     }
 
     @Test func aReleasedLeaseGoesToTheNextWithALargerFence() async throws {
-        let (first, second) = (try lock(), try lock())
+        let first = try lock()
+        let second = try lock()
         let held = try #require(try await take(first))
         #expect(try await take(second) == nil)
         #expect(try await first.renew(held)?.fence == held.fence)
@@ -93,7 +94,8 @@ struct KubernetesClientTests {
     }
 
     @Test func aSilentLeaderIsReplacedOnlyAfterItsLeaseWhateverItsClockSays() async throws {
-        let (first, second) = (try lock(ttl: .seconds(1)), try lock())
+        let first = try lock(ttl: .seconds(1))
+        let second = try lock()
         let held = try #require(try await take(first))
         api.state.withLock { $0.leases["chard-beat"]?.spec?.renewTime = "2001-01-01T00:00:00.000000Z" }
         while try await take(second) == nil { try await Task.sleep(for: .milliseconds(50)) }

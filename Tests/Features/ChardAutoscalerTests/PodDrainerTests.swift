@@ -103,7 +103,9 @@ struct PodDrainerTests {
     @Test func pendingPodsGoBeforeIdleWorkers() async throws {
         let fleet = Fleet(["a": 0])
         var pending = KubernetesPod(name: "z")
-        (pending.isPending, pending.isRunning, pending.isReady) = (true, false, false)
+        pending.isPending = true
+        pending.isRunning = false
+        pending.isReady = false
         fleet.api.state.withLock { ($0.replicas, $0.pods) = (2, $0.pods + [pending]) }
         var drainer = fleet.drainer
         _ = try await fleet.look(&drainer, wanted: 1)

@@ -8,7 +8,8 @@ struct QueueGaugeTests {
     private func sample(_ gauge: inout QueueGauge, waiting: Int, finished: Double, at now: Double) -> Double? {
         var queue = QueueMetrics(name: "q")
         queue.ready = waiting
-        (queue.arrivalRate, queue.finishRate) = (0, finished)
+        queue.arrivalRate = 0
+        queue.finishRate = finished
         var sample = ServiceSample(replicas: 1, running: 1)
         gauge.add(["q"], of: ["q": queue], to: &sample, now: now, time: 0)
         return sample.oldestMessage

@@ -21,7 +21,8 @@ struct DeadJobTests {
             await job.run(client) {}
             return (servers.broker { $0.purge("q") }.flatMap(\.message.body), job.progress.problem)
         }
-        let (first, second) = (await requeue(), await requeue())
+        let first = await requeue()
+        let second = await requeue()
         #expect(first.bodies == [1, 2] && first.problem?.contains("queue is full") == true)
         #expect(second.bodies == [3] && second.problem == nil)
         #expect(try await client.status(of: "q.dead")?.messages == 0)

@@ -37,7 +37,8 @@ struct DecisionTests {
     }
 
     @Test func theyStayWhereItIsTheSameOrNeedsNone() throws {
-        var (same, small) = (try stuck(2000), try stuck(2000))
+        var same = try stuck(2000)
+        var small = try stuck(2000)
         try same.handle(.retry(step: nil, input: ["n": 2000], by: "ann"))
         #expect(same.waiting == ["ship(2000)"])
         try small.handle(.retry(step: nil, input: ["n": 7], by: "ann"))

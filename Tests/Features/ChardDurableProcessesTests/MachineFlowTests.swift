@@ -175,7 +175,8 @@ struct MachineFlowTests {
     }
 
     @Test func aStuckProcessMovesToAFixedVersion() throws {
-        let (head, first) = ("on_failure: wait", "a: {task: a, undo: {task: undo}}\n")
+        let head = "on_failure: wait"
+        let first = "a: {task: a, undo: {task: undo}}\n"
         var process = try TrialProcess(first + "b: {task: typo, after: a}", head: head)
         try process.answer("a", 1)
         try process.answer("typo", error: "NotRegistered")

@@ -50,7 +50,8 @@ struct MachineItemTests {
         var tree = ItemStates(plain)
         for call in 1...200 {
             let index = Int.random(in: 0..<count, using: &random)
-            (plain[index].status, plain[index].call) = (random.one(in: 2) ? .running : .done, call)
+            plain[index].status = random.one(in: 2) ? .running : .done
+            plain[index].call = call
             tree[index] = plain[index]
         }
         let running = plain.indices.filter { plain[$0].status == .running }

@@ -177,7 +177,9 @@ struct ProcessMachineTests {
         try process.answer("a")
         try process.answer("b", error: "no")
         #expect(process.state.status == .stuck && process.others == [.alert("step b: no")] && process.state.due == nil)
-        var (skipped, resolved, cancelled) = (process, process, process)
+        var skipped = process
+        var resolved = process
+        var cancelled = process
         try process.handle(.retry(step: nil, input: ["n": 4], by: "ann"))
         try process.answer("b", 1)
         #expect(process.waiting == ["c(1, 4)"])

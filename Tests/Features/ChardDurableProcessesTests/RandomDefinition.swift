@@ -15,7 +15,8 @@ enum RandomDefinition {
             }
             if random.one(in: 4) {
                 steps.append(StepDefinition("last", .task(TaskDefinition("finally"))))
-                (steps[steps.count - 1].isFinally, steps[steps.count - 1].within) = (true, 100_000)
+                steps[steps.count - 1].isFinally = true
+                steps[steps.count - 1].within = 100_000
             }
             let linked = DefinitionCheck.linked(steps)
             var definition = ProcessDefinition(name, SemanticVersion(1, 0, 0), steps: linked)
@@ -46,7 +47,8 @@ enum RandomDefinition {
         case 10: steps = [StepDefinition(name, .signal(name))]
         default:
             steps = [StepDefinition("\(name)a", .approval(role: nil)), StepDefinition("\(name)b", .pause(50_000))]
-            (steps[0].after, steps[1].after) = (after, after)
+            steps[0].after = after
+            steps[1].after = after
             return steps + [StepDefinition(name, .first(steps.map(\.name)))]
         }
         steps[0].after = after
@@ -87,7 +89,8 @@ enum RandomDefinition {
             let list = try Template(.array(random.one(in: 3) ? ["{{input.n}}0"] + items : items))
             step.each = .init(list, atOnce: random.one(in: 2) ? 2 : nil)
         }
-        (step.retries, step.within) = (Int.random(in: 0...2, using: &random), isProcess ? 150_000 : 100_000)
+        step.retries = Int.random(in: 0...2, using: &random)
+        step.within = isProcess ? 150_000 : 100_000
         return step
     }
 }

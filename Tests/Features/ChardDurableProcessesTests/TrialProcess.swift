@@ -50,7 +50,8 @@ struct TrialProcess {
         try body(&other)
         #expect(other.effects.map(\.withoutArtifacts) == machine.effects && other.output == machine.state.output)
         twin = other.state
-        (state, definition) = (machine.state, machine.definition)
+        state = machine.state
+        definition = machine.definition
         events += machine.events.map { ($0, now) }
         for effect in machine.effects {
             switch effect {

@@ -93,10 +93,12 @@ struct ArgumentSearchTests {
         for (text, base, isMatch) in cases {
             let filter = try Self.filter(text, base)
             let ids = try await history.database.read { db in
-                var (ids, next) = ([String](), String?.none)
+                var ids = [String]()
+                var next = String?.none
                 repeat {
                     let page = try TaskSelect(filter, db, few: few).page(after: next, limit: 7)
-                    (ids, next) = (ids + page.tasks.map(\.id), page.next)
+                    ids = ids + page.tasks.map(\.id)
+                    next = page.next
                 } while next != nil
                 return ids
             }

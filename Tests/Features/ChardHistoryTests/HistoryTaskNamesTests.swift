@@ -59,7 +59,8 @@ struct HistoryTaskNamesTests {
             try await history.add(attempt("\(age)", "failed", age: age, ["exception": "E()"]), now: now - age + 3)
         }
         while try await history.prune(now: now) {}
-        let (from, count) = (range.start(now: now), ages.count { $0 < range.length })
+        let from = range.start(now: now)
+        let count = ages.count { $0 < range.length }
         #expect(try await history.taskNameTotals(of: range, now: now).map(\.bucket.failed) == [count])
         #expect(try await history.attemptsByWorker(ofName: "n", from: from).map(\.attempts.failed) == [count])
         #expect(try await history.failures(ofName: "n", from: from).map(\.count) == [count])

@@ -16,7 +16,10 @@ struct HistoryWaitingTests {
         var fields: CeleryMap
 
         init(_ type: String, _ time: Double, drift: Double = 0, _ fields: CeleryMap = [:]) {
-            (self.type, self.time, self.drift, self.fields) = (type, time, drift, fields)
+            self.type = type
+            self.time = time
+            self.drift = drift
+            self.fields = fields
         }
     }
 
@@ -53,7 +56,8 @@ struct HistoryWaitingTests {
 
     @Test func eachAttemptNeedsItsOwnSending() async throws {
         let (sent, received, started) = (Step("sent", 0), Step("received", 1), Step("started", 2))
-        let (retry, again) = (Step("sent", 2.5, ["retries": 1]), Step("received", 60, ["retries": 1]))
+        let retry = Step("sent", 2.5, ["retries": 1])
+        let again = Step("received", 60, ["retries": 1])
         #expect(try await waited(sent, received, started, retry, again, Step("started", 61)) == (58.5, 2))
         #expect(try await waited(sent, received, started, again, Step("started", 61)) == (nil, 1))
         // The retry's event overtakes the start of the first attempt.

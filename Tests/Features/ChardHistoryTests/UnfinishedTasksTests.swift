@@ -85,7 +85,8 @@ struct UnfinishedTasksTests {
             now: now
         )
         var queues = History.Queues()
-        (queues.sizes, queues.exempt) = (["q": 0], ["b"])
+        queues.sizes = ["q": 0]
+        queues.exempt = ["b"]
         #expect(try await history.loseSight(outside: queues, at: now + 20, gapEnd: 0) == 1)
         #expect(try await history.task("a")?.isOrphaned == true)
     }
@@ -94,7 +95,8 @@ struct UnfinishedTasksTests {
         let history = try Fixture.history()
         try await history.add([Fixture.event("failed", "a", ["name": "boom", "exception": "E()"])], now: now)
         var next = TaskRecord(id: "b", name: nil, state: "FAILURE", timestamp: now)
-        (next.failed, next.exception) = (now, "E()")
+        next.failed = now
+        next.exception = "E()"
         #expect(try await history.origin(ofFailure: next)?.id == "a")
         next.failed = now + 60
         #expect(try await history.origin(ofFailure: next) == nil)

@@ -28,7 +28,8 @@ struct EnginePartsTests {
         #expect(startsLoop == [true, false, true, false])
         let second = pending.next(after: []) ?? []
         #expect(second.map(\.id) == ["c", "b"])
-        let (blocked, third) = (pending.next(after: second), pending.next(after: first))
+        let blocked = pending.next(after: second)
+        let third = pending.next(after: first)
         #expect(blocked == nil && third?.map(\.id) == ["a"])
     }
 

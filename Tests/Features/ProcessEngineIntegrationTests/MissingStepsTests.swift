@@ -27,7 +27,8 @@ import Testing
     }
 
     @Test func aStepThatCouldBeElsewhereIsAwaitedForADay() {
-        let (doubtful, day) = (Self.doubtful, Self.day)
+        let doubtful = Self.doubtful
+        let day = Self.day
         #expect(verdicts([0: doubtful, 1: doubtful, day - 1: doubtful, day: doubtful]) == [day])
     }
 

@@ -32,7 +32,8 @@ struct StreamCompressorTests {
     @Test(arguments: StreamCompressor.Coding.allCases, [true, false])
     func eachPartCanBeReadAtOnce(_ coding: StreamCompressor.Coding, isQuick: Bool) throws {
         let compressor = try StreamCompressor(coding, isQuick: isQuick)
-        var (packed, original) = ([UInt8](), [UInt8]())
+        var packed = [UInt8]()
+        var original = [UInt8]()
         for part in [Array("event: main\n".utf8), [], Self.page(1), [7]] {
             packed += try compressor.compress(part)
             original += part

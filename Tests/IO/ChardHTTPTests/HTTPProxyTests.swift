@@ -52,7 +52,8 @@ struct HTTPProxyTests {
     }
 
     @Test func aReplacedCAAppliesToTheNextConnection() async throws {
-        let (ours, other) = (try TestCertificates(), try TestCertificates())
+        let ours = try TestCertificates()
+        let other = try TestCertificates()
         let server = try await HTTPTestServer(tls: ours.server()) { _ in
             HTTPTestServer.Reply("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", closes: true)
         }

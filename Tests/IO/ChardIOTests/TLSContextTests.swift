@@ -11,7 +11,8 @@ struct TLSContextTests {
     init() throws { certificates = try TestCertificates() }
 
     @Test func aKeyThatBelongsToAnother() throws {
-        let (one, other) = (try certificates.issue(), try certificates.issue())
+        let one = try certificates.issue()
+        let other = try certificates.issue()
         #expect(throws: TLSError("\(other.key): the key does not match the certificate")) {
             try TLSContext(certificatePath: one.certificate, keyPath: other.key)
         }

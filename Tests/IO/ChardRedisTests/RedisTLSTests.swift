@@ -120,7 +120,8 @@ struct RedisTLSTests {
             )
             let own = try certificates.issue()
             var settings = settings
-            (settings.certificatePath, settings.keyPath) = (own.certificate, own.key)
+            settings.certificatePath = own.certificate
+            settings.keyPath = own.key
             try await RedisUnderTest.client(url(of: server, settings)) { client async throws in
                 #expect(try await client.send(RedisCommand("PING")).text == "PONG")
             }

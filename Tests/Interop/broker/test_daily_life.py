@@ -79,7 +79,8 @@ def test_chains_and_chords_go_through_several_queues(start: Start, client: Calla
 def test_tasks_for_later_and_retries_do_not_come_early(start: Start, client: Callable[..., Celery]) -> None:
     """Both wait in the broker, because their delays are too long to be held in the worker."""
     start()
-    app, begun = client(), time.monotonic()
+    app = client()
+    begun = time.monotonic()
     later = app.send_task("examples.add", (1, 2), queue="processing", countdown=4)
     again = app.send_task("examples.retry", (1, 3), queue="processing")
     assert again.get(timeout=WAIT) == 2 and time.monotonic() - begun >= 3
@@ -88,13 +89,15 @@ def test_tasks_for_later_and_retries_do_not_come_early(start: Start, client: Cal
 
 def test_revoked_tasks_do_not_run(start: Start, client: Callable[..., Celery], tmp_path: Path) -> None:
     """A delayed task and a running one."""
-    process, app = start(), client()
+    process = start()
+    app = client()
     running = app.send_task("examples.sleep", (600,), queue="training")
     process.wait_for_log(loglines.received(running.id))
 
     def revoked_in_time() -> tuple[AsyncResult, Path] | None:
         """On a stalled machine, the task can be due before the worker has the revocation."""
-        file, due = tmp_path / uuid.uuid4().hex, time.monotonic() + 4
+        file = tmp_path / uuid.uuid4().hex
+        due = time.monotonic() + 4
         later = app.send_task("examples.append", (str(file), "ran"), queue="processing", countdown=4)
         assert app.control.revoke([later.id, running.id], terminate=True, reply=True, limit=1, timeout=WAIT)
         return (later, file) if time.monotonic() < due else None
@@ -114,7 +117,8 @@ def test_results_come_back_by_rpc(start: Start, client: Callable[..., Celery]) -
 
 
 def test_another_worker_finishes_what_a_killed_one_began(start: Start, client: Callable[..., Celery]) -> None:
-    killed, app = start(), client()
+    killed = start()
+    app = client()
     running = [app.send_task("examples.abortable", (600,), queue=queue)
                for queue in ("inference", "processing", "training")]
     for result in running:
@@ -133,7 +137,8 @@ def test_another_worker_finishes_what_a_killed_one_began(start: Start, client: C
 @pytest.mark.usefixtures("alone")
 def test_the_broker_is_restarted(start: Start, client: Callable[..., Celery], services: Services, alone) -> None:
     """Running, delayed and later tasks all succeed."""
-    process, app = start(), client()
+    process = start()
+    app = client()
     running = app.send_task("examples.sleep", (3,), queue="training")
     later = app.send_task("examples.add", (1, 2), queue="processing", countdown=5)
     for result in (running, later):
@@ -165,7 +170,9 @@ def test_rows_of_a_tenant_are_kept(worker: Start, queue: str, make_app: Callable
     shards = {"partition_width": 10, "servers": {"a": {"url": url, "tenants": "0..99999"}}}
     worker({queue: QUEUES["processing"]}, program=[CHARD, "worker"], top={"shards": shards})
     chard("shards", "migrate", "--config", tmp_path / "queues-1.yaml")
-    app, tenant, agent = make_app(queue), 4711, str(uuid.uuid4())
+    app = make_app(queue)
+    tenant = 4711
+    agent = str(uuid.uuid4())
     rows = [{"agent_id": agent, "data": {"number": number}} for number in range(3)]
     for task, arguments in (("ingest", {"rows": rows}), ("query", {"agent_id": agent})):
         answer = app.send_task(f"data.processing.{task}", kwargs={"tenant_id": tenant, **arguments}).get(timeout=WAIT)
@@ -176,7 +183,8 @@ def test_what_plain_clients_declare_is_replicated(vhost: str, queue: str, make_a
                                                   management: Management, chard: Callable[..., tuple[str, str]],
                                                   tmp_path: Path) -> None:
     """The Swarm stack's settings, which need RabbitMQ 3.12 or later."""
-    file, name = tmp_path / "quorum.yaml", urllib.parse.unquote(vhost.rsplit("/", 1)[1])
+    file = tmp_path / "quorum.yaml"
+    name = urllib.parse.unquote(vhost.rsplit("/", 1)[1])
     settings = {"management": {"default_queue_type": "quorum"}, "queues": {queue: {"replication": "quorum"}}}
     file.write_text(yaml.safe_dump(settings), "utf-8")
     version = tuple(map(int, management.call("GET", "/overview")["rabbitmq_version"].split(".")[:2]))

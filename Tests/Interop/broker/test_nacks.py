@@ -17,7 +17,9 @@ class Limited:
     """The quorum queue `orders`, which rejects messages between `fill` and `free`."""
 
     def __init__(self, url, management):
-        self.url, self.management, self.bare = url, management, Bare(url)
+        self.url = url
+        self.management = management
+        self.bare = Bare(url)
         self.bare.declare("orders", **{"x-queue-type": "quorum"})
 
     def _limit(self, definition):

@@ -166,10 +166,13 @@ def test_a_bad_row_affects_only_itself(outbox, bare, queue):
 
 
 def test_a_full_queue_holds_only_its_own_rows(outbox, bare, new_queue):
-    full, free, port = new_queue(), new_queue(), own_port()
+    full = new_queue()
+    free = new_queue()
+    port = own_port()
     bare.declare(full, **{"x-max-length": 400, "x-overflow": "reject-publish"})
     relay = outbox.relay(CHARD_HEALTH_PORT=str(port))
-    held, others = outbox.enqueue(1600, queue=full), outbox.enqueue(5, queue=free)
+    held = outbox.enqueue(1600, queue=full)
+    others = outbox.enqueue(5, queue=free)
     outbox.drain(left=1200)
     assert ids_in(bare, free) == others
     relay.wait_for_log(f"rows for queue {full} wait in the outbox")
@@ -232,7 +235,8 @@ def test_relays_work_behind_transaction_pooling(outbox, bare, queue):
 
 
 def test_an_outbox_of_the_last_release_is_upgraded_while_it_is_used(database, bare, queue, chard):
-    outbox, options = database, json.dumps({"queue": queue})
+    outbox = database
+    options = json.dumps({"queue": queue})
     outbox.connection.execute(RELEASED_SQL)
     # A view depends on the function's signature, and a prepared statement on its types.
     outbox.connection.execute("CREATE VIEW caller AS SELECT chard.enqueue('t')")
@@ -264,8 +268,11 @@ def test_nothing_is_lost_and_nothing_rolled_back_is_sent(outbox: Outbox, bare: B
                                                          proxy: Callable[[str], object]) -> None:
     """During transactions, the relay is killed, and its connections to the database and the broker are cut."""
     bare.declare(queue)
-    between, options = proxy(broker_url), json.dumps({"queue": queue})
-    committed, rolled_back, stop = set(), set(), threading.Event()
+    between = proxy(broker_url)
+    options = json.dumps({"queue": queue})
+    committed = set()
+    rolled_back = set()
+    stop = threading.Event()
 
     def write(seed: int) -> None:
         chance = random.Random(seed)

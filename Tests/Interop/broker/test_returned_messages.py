@@ -25,7 +25,8 @@ def test_leased_tasks_that_wait_are_not_used_up(worker: Callable[..., WorkerProc
     bare.declare(queue, **LIMIT)
     worker({queue: catalogue.queue(["examples.*"], type="quorum", concurrency=1, prefetch=8)},
            top={"tasks": {"examples.sleep": {"leased": True}}})
-    app, ids = make_app(queue), [bare.send_task(queue, "examples.sleep", (0.02,)) for _ in range(60)]
+    app = make_app(queue)
+    ids = [bare.send_task(queue, "examples.sleep", (0.02,)) for _ in range(60)]
     assert [app.AsyncResult(task_id).get(timeout=WAIT) for task_id in ids] == [0.02] * 60
 
 
@@ -75,7 +76,9 @@ def test_a_task_that_kills_its_worker_ends_without_redis_too(worker: Callable[..
 def test_every_call_under_a_chosen_id_runs(worker: Callable[..., WorkerProcess], queue: str, bare: Bare,
                                            make_app: Callable[..., Celery], tmp_path: Path, first: str) -> None:
     """The result of an earlier call with the same ID does not affect a message that was only redelivered."""
-    file, task_id, app = tmp_path / "lines", f"sync-{queue}", make_app(queue)
+    file = tmp_path / "lines"
+    task_id = f"sync-{queue}"
+    app = make_app(queue)
     process = worker(queue, concurrency=1)
     bare.send_task(queue, "examples.append", (str(file), "1") if first == "succeeds" else (), task_id=task_id)
     app.AsyncResult(task_id).get(timeout=WAIT, propagate=False)

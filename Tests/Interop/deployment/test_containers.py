@@ -63,7 +63,8 @@ def test_pid_1_reaps_orphans_and_forwards_signals(worker, queue, make_app, tmp_p
 
 
 def test_an_invalid_file_changes_nothing_and_a_valid_one_waits_for_running_tasks(worker, queue, make_app, tmp_path):
-    config, app = tmp_path / "queues.yaml", make_app(queue)
+    config = tmp_path / "queues.yaml"
+    app = make_app(queue)
     settings = {
         "reload": True,
         "health": {"port": 0},
@@ -93,7 +94,8 @@ def test_an_invalid_file_changes_nothing_and_a_valid_one_waits_for_running_tasks
 
 
 def test_a_worker_takes_tasks_only_after_its_startup_task_and_not_while_drained(worker, queue, make_app, tmp_path):
-    config, app = tmp_path / "queues.yaml", make_app(queue)
+    config = tmp_path / "queues.yaml"
+    app = make_app(queue)
     replace(
         config,
         {
@@ -169,7 +171,8 @@ def test_a_python_app_in_a_pod(proj):
 
 
 def test_a_drained_worker_hands_over_its_partitions_and_keeps_its_broadcasts(worker, vhost, make_app, tmp_path):
-    config, app = tmp_path / "queues.yaml", make_app(broker=vhost)
+    config = tmp_path / "queues.yaml"
+    app = make_app(broker=vhost)
     replace(
         config,
         {"queues": {"all": {"exchange_type": "fanout"}}, "partitions": {"count": 2, "key_prefix": f"{tmp_path.name}:"}},

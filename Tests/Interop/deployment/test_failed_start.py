@@ -27,8 +27,10 @@ def test_a_node_without_a_pid_file_is_ended(tmp_path: Path, monkeypatch: pytest.
 
     rabbit = Rabbit(SimpleNamespace(name="test", folder=tmp_path, ports={}), "rabbit")
     rabbit.epmd = SimpleNamespace(pid=1)
-    rabbit.sbin, rabbit.account = lambda: tmp_path, lambda: Account("no-such-user", tmp_path)
-    rabbit.configure, rabbit.environment = lambda _: None, lambda: {"PATH": os.environ["PATH"]}
+    rabbit.sbin = lambda: tmp_path
+    rabbit.account = lambda: Account("no-such-user", tmp_path)
+    rabbit.configure = lambda _: None
+    rabbit.environment = lambda: {"PATH": os.environ["PATH"]}
     rabbit.wait_until_ready = time_out
     with pytest.raises(Failure):
         rabbit.start()

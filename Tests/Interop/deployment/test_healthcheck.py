@@ -15,7 +15,8 @@ class Container:
     """A shell stands in for the container's init, and its child for a program that never becomes ready."""
 
     def __init__(self, folder: Path) -> None:
-        self.ready, self.seen = folder / "ready", folder / "ready.servers"
+        self.ready = folder / "ready"
+        self.seen = folder / "ready.servers"
         self.server = socket.create_server(("127.0.0.1", own_port()))
         command = ["sh", "-c", "sh -c 'echo started; read line'; exit $?"]
         pipe = subprocess.PIPE

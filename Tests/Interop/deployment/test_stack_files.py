@@ -119,7 +119,8 @@ def test_keys_of_the_wrong_length_and_shared_tokens_are_rejected(folder):
 
 
 def test_only_what_is_missing_expiring_or_renamed_is_replaced(folder):
-    secrets, before = folder / "deploy" / "secrets", stack_file(folder)["secrets"]
+    secrets = folder / "deploy" / "secrets"
+    before = stack_file(folder)["secrets"]
     (secrets / "redis_beat").unlink()
     (secrets / "public_names").write_text("tasks.example.org 192.0.2.7\n")
     expiring = certificate(secrets, "beat", "-CA", "ca.crt", "-CAkey", "ca.key", "-addext", "keyUsage=digitalSignature")
@@ -318,7 +319,8 @@ def test_each_added_shard_has_its_own_nodes_certificate_and_port(folder):
         assert not after["secrets"][f"postgres_{name}.pem"]["name"].endswith("00000000")
         for number in "123":
             node = f"postgres-{name}{number}"
-            service, model = after["services"][node], after["services"][f"postgres{number}"]
+            service = after["services"][node]
+            model = after["services"][f"postgres{number}"]
             assert service["deploy"] == model["deploy"] and service["secrets"][1]["source"] == f"postgres_{name}.pem"
             assert service["volumes"][0].startswith(f"{node}:") and node in after["volumes"]
             assert f"server {node} {node}:5432" in proxy
@@ -361,7 +363,8 @@ def test_a_server_does_not_start_with_a_certificate_that_others_reject(folder):
         assert bool(done.returncode) == bool(done.stderr)
         return done.stderr
 
-    good, foreign = (secrets / "rabbitmq.pem").read_text(), certificate(secrets, "rabbitmq")
+    good = (secrets / "rabbitmq.pem").read_text()
+    foreign = certificate(secrets, "rabbitmq")
     assert "is not valid on this node" in check(foreign)
     assert "lacks its key" in check(good.partition("-----BEGIN PRIVATE")[0])
     assert not check(good)

@@ -98,7 +98,8 @@ def test_a_retry_starts_within_a_second_of_its_countdown(proj):
 def test_tasks_for_a_deleted_queue_make_no_countdown_late(worker, vhost, make_app):
     """RabbitMQ stops a delay queue when it has 32 messages that it cannot deliver."""
     queues = {"good": catalogue.queue(["examples.*"]), "gone": catalogue.queue()}
-    process, app = worker(queues, broker=vhost), make_app("good", broker=vhost)
+    process = worker(queues, broker=vhost)
+    app = make_app("good", broker=vhost)
     with contextlib.closing(Bare(vhost)) as bare:
         for _ in range(40):
             bare.send_task("gone", "examples.retry", (1, 4.5))
@@ -132,7 +133,8 @@ def test_time_limits_pass_on_time(proj, pool):
     worker = start(proj, "-P", pool)
     result = ended(proj.send("endless"))
     assert isinstance(result.result, TimeLimitExceeded)
-    [[started]], [[soft]] = proj.notes("started"), proj.notes("soft")
+    [[started]] = proj.notes("started")
+    [[soft]] = proj.notes("soft")
     assert -HEAD_START < soft - started - 1 < MARGIN
     # The solo pool kills the main process, and can store the result only when the app has been imported again.
     hard = logged_at(worker, "main process exited")[0] if pool == "solo" else result.date_done.timestamp()
@@ -141,7 +143,8 @@ def test_time_limits_pass_on_time(proj, pool):
 
 def test_a_hard_limit_passes_on_time_beside_a_blocked_thread(worker, queue, make_app):
     """No other message arrives that could wake another thread."""
-    process, app = worker({queue: catalogue.queue(time_limit=1)}), make_app(queue)
+    process = worker({queue: catalogue.queue(time_limit=1)})
+    app = make_app(queue)
     result = ended(app.send_task("examples.block", (20,)))
     assert isinstance(result.result, TimeLimitExceeded)
     [received] = logged_at(process, f"[{result.id}] received")

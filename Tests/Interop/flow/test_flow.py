@@ -41,7 +41,8 @@ def ended(file: Path) -> int:
 
 def most_at_once(file: Path) -> Counter[str]:
     """The peak number of concurrent visits of an agent."""
-    now, most = Counter[str](), Counter[str]()
+    now = Counter[str]()
+    most = Counter[str]()
     for kind, agent, *_ in visits(file):
         now[agent] += 1 if kind == "begin" else -1
         most[agent] = max(most[agent], now[agent])
@@ -53,7 +54,10 @@ def begun_one_by_one(file: Path, first: int, let_in: int) -> int:
 
     Before them, only a limited number that were already admitted may have overlapped.
     """
-    lines, running, alone, beside = [line[0] for line in visits(file)], 0, 0, 0
+    lines = [line[0] for line in visits(file)]
+    running = 0
+    alone = 0
+    beside = 0
     for index, kind in enumerate(lines):
         running += 1 if kind == "begin" else -1
         if index < first or kind != "begin":
@@ -104,7 +108,8 @@ def bare(vhost: str) -> Iterator[Bare]:
 def test_a_limit_holds_over_workers_and_is_fair_between_keys(
         worker: Workers, queue: str, make_app: NewApp, bare: Bare, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, agents__visit={"concurrency": {"limit": 2, "key": "agent_id"}})
-    app, file = make_app(queue), tmp_path / "visits"
+    app = make_app(queue)
+    file = tmp_path / "visits"
     bare.declare(queue)
     visit(app, file, "big", range(60), 0.1)
     visit(app, file, "small", range(4), 0.1)
@@ -124,7 +129,8 @@ def test_those_who_wait_keep_their_order_among_other_messages(
     limit = {"agents.visit": {"concurrency": 1}}
     one_only = {queue: catalogue.queue(["*"], concurrency=1, prefetch=1)}
     holder = worker(config=catalogue.write(tmp_path / "holder.yaml", one_only, tasks=limit))
-    app, file = make_app(queue), tmp_path / "visits"
+    app = make_app(queue)
+    file = tmp_path / "visits"
     holding = app.send_task("agents.visit", ("a", 0, str(file), 3600))
     eventually(lambda: visits(file), WAIT, what="the one that holds the slot")
     # Each of these takes a different path, and none may block later tasks from the holding queue.
@@ -149,7 +155,8 @@ def test_those_who_wait_keep_their_order_among_other_messages(
 
 def test_slots_of_a_dead_worker_come_back(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, examples__sleep={"concurrency": 1}, examples__add={"concurrency": 1})
-    first, app = worker(config=rules), make_app(queue)
+    first = worker(config=rules)
+    app = make_app(queue)
     sleeping = app.send_task("examples.sleep", (3600,))
     first.wait_for_log("examples.sleep")
     waiting = [app.send_task("examples.sleep", (0.01,)) for _ in range(5)]
@@ -164,7 +171,8 @@ def test_slots_of_a_dead_worker_come_back(worker: Workers, queue: str, make_app:
 
 def test_who_waits_for_too_long_is_told(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, examples__sleep={"concurrency": 1})
-    first, app = worker(config=rules), make_app(queue)
+    first = worker(config=rules)
+    app = make_app(queue)
     # Counted from before the other task, so that it has passed when the slot is free.
     expires = datetime.now(UTC) + timedelta(seconds=2)
     running = app.send_task("examples.sleep", (3,))
@@ -178,7 +186,10 @@ def test_who_waits_for_too_long_is_told(worker: Workers, queue: str, make_app: N
 def test_a_limit_is_changed_while_tasks_wait(
         worker: Workers, queue: str, make_app: NewApp, chard: Command, tmp_path: Path) -> None:
     rules = config(tmp_path, queue)
-    process, app, file, words = worker(config=rules), make_app(queue), tmp_path / "visits", ("--config", rules)
+    process = worker(config=rules)
+    app = make_app(queue)
+    file = tmp_path / "visits"
+    words = ("--config", rules)
     chard("flow", "set", "agents.*", "concurrency: 1", *words)
     process.wait_for_log("rules set for: agents.*")
     assert "agents.*" in chard("flow", *words)[0]
@@ -204,7 +215,8 @@ def test_a_redis_that_forgets_who_runs_and_who_waits(
     rules = config(tmp_path, queue, agents__visit={"concurrency": {"limit": 2, "key": "agent_id"}})
     worker(config=rules)
     worker(config=rules)
-    app, file = make_app(queue), tmp_path / "visits"
+    app = make_app(queue)
+    file = tmp_path / "visits"
     visit(app, file, "a", range(20), 0.5)
     eventually(lambda: ended(file) >= 4, WAIT, what="some of them")
     redis.delete(*redis.keys(f"*{place}*"))
@@ -217,7 +229,10 @@ def test_a_redis_that_forgets_who_runs_and_who_waits(
 def test_a_kind_of_task_and_a_customer_are_paused(
         worker: Workers, queue: str, make_app: NewApp, chard: Command, tmp_path: Path) -> None:
     rules = config(tmp_path, queue)
-    first, app, file, words = worker(config=rules), make_app(queue), tmp_path / "visits", ("--config", rules)
+    first = worker(config=rules)
+    app = make_app(queue)
+    file = tmp_path / "visits"
+    words = ("--config", rules)
     kind = chard("pause", "--task", "examples.app*", "--reason", "the disk is full", *words)[0].strip()
     customer = chard("pause", "--where", "agent_id=7", *words)[0].strip()
     assert "the disk is full" in chard("resume", *words)[0]
@@ -249,7 +264,9 @@ def test_a_kind_of_task_and_a_customer_are_paused(
 def test_a_queue_is_paused_for_a_while(
         worker: Workers, queue: str, make_app: NewApp, chard: Command, tmp_path: Path) -> None:
     rules = config(tmp_path, queue)
-    first, app, words = worker(config=rules), make_app(queue), ("--config", rules)
+    first = worker(config=rules)
+    app = make_app(queue)
+    words = ("--config", rules)
     chard("pause", "--queue", queue, "--for", "8s", *words)
     first.wait_for_log(f"queue {queue} is paused")
     later = worker(config=rules)                                # a new worker sees it too
@@ -275,7 +292,8 @@ def test_equal_tasks_run_once_and_all_get_the_result(
     rules = config(tmp_path, queue, agents__visit={"unique": {"key": ["agent_id"]}})
     worker(config=rules)
     worker(config=rules)
-    app, file = make_app(queue), tmp_path / "visits"
+    app = make_app(queue)
+    file = tmp_path / "visits"
 
     def send(agent: str, number: int) -> AsyncResult:
         return app.send_task("agents.visit", (agent, number, str(file), 0.5))       # by position
@@ -289,7 +307,9 @@ def test_equal_tasks_run_once_and_all_get_the_result(
 def test_equal_tasks_whose_first_fails_or_is_killed(
         worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, agents__visit={"unique": True}, examples__fail={"unique": True})
-    first, app, file = worker(config=rules), make_app(queue), tmp_path / "visits"
+    first = worker(config=rules)
+    app = make_app(queue)
+    file = tmp_path / "visits"
     failing = [app.send_task("examples.fail", ("no",)) for _ in range(4)]
     for one in failing:
         with pytest.raises(Exception, match="no"):
@@ -305,7 +325,8 @@ def test_equal_tasks_whose_first_fails_or_is_killed(
 def test_the_last_of_a_burst_runs(worker: Workers, queue: str, make_app: NewApp, tmp_path: Path) -> None:
     rules = config(tmp_path, queue, agents__visit={"debounce": {"key": "agent_id", "wait": "700ms"}},
                    examples__echo={"debounce": {"wait": "2s", "at_most": "2s"}})
-    app, file = make_app(queue), tmp_path / "visits"
+    app = make_app(queue)
+    file = tmp_path / "visits"
     # Before the worker starts, because a burst may have gaps on a busy machine.
     # A worker handles several at once, and the last one must still win.
     sent = [app.send_task("agents.visit", ("a", number, str(file), 0)) for number in range(60)]
@@ -313,7 +334,8 @@ def test_the_last_of_a_burst_runs(worker: Workers, queue: str, make_app: NewApp,
     worker(config=rules)
     assert [one.get(timeout=WAIT) for one in sent] == [59] * 60 and other.get(timeout=WAIT) == 5
     assert ended(file) == 2
-    begin, endless = time.monotonic(), []
+    begin = time.monotonic()
+    endless = []
 
     def has_run() -> bool:
         """The burst goes on until `at_most` has let a task run, and one more task begins the next burst."""
@@ -348,7 +370,8 @@ def test_a_redis_that_is_away_lets_nobody_pass(
     rules = config(tmp_path, queue, agents__visit={"concurrency": {"limit": 2, "key": "agent_id"}})
     worker(config=rules)
     worker(config=rules)
-    app, file = make_app(queue), tmp_path / "visits"
+    app = make_app(queue)
+    file = tmp_path / "visits"
     visit(app, file, "a", range(30), 0.2)
     eventually(lambda: ended(file) >= 4, WAIT, what="some of them")
     services("stop", "redis")

@@ -39,8 +39,13 @@ class Site:
     """A virtual host with the queue `q`, command tasks, workers, a Celery client and the command line."""
 
     def __init__(self, folder, vhost, workers, command, app):
-        self.folder, self.vhost, self.workers, self.command, self.app = folder, vhost, workers, command, app
-        self.config, self.bare = folder / "flow.yaml", Bare(vhost)
+        self.folder = folder
+        self.vhost = vhost
+        self.workers = workers
+        self.command = command
+        self.app = app
+        self.config = folder / "flow.yaml"
+        self.bare = Bare(vhost)
 
     def configure(self, queues=None, top=None, **rules):
         """Defines a command task for each of `rules`, and the task `plain`, which has no rules."""
@@ -447,7 +452,8 @@ def test_graceful_shutdowns_do_not_count_against_max_deliveries(site):
 @pytest.fixture
 def database(services, worker):
     """A new database: its owner's name and URL. The owner is not a superuser, so permissions apply."""
-    admin, name = services.store("postgres1"), f"timers_{uuid.uuid4().hex[:8]}"
+    admin = services.store("postgres1")
+    name = f"timers_{uuid.uuid4().hex[:8]}"
     execute(admin, f"CREATE ROLE {name} LOGIN")
     with new_database(admin, f"OWNER {name}") as url:
         yield name, re.sub("//.*@", f"//{name}@", url)

@@ -31,7 +31,8 @@ def test_nothing_is_parked_from_a_queue_whose_policy_sets_a_maximum_length(proj,
 
 @pytest.mark.parametrize("exists", [False, True])
 def test_a_new_holding_queue_has_the_consumer_timeout_and_an_existing_one_stays_usable(proj, management, exists):
-    vhost, names = proj.broker.rsplit("/", 1)[1], ("chard.waiting.celery.0", "chard.turn.celery")
+    vhost = proj.broker.rsplit("/", 1)[1]
+    names = ("chard.waiting.celery.0", "chard.turn.celery")
 
     def park_and_run(arguments):
         queues = f"from kombu import Queue\napp.conf.task_queues = [Queue('celery', queue_arguments={arguments})]"

@@ -30,7 +30,8 @@ class Site:
     """The shared servers. Each environment's Redis user has only the permissions that the manual lists."""
 
     def __init__(self, services, management, folder, stack):
-        self.folder, self.host = folder, f"test-{uuid.uuid4().hex[:10]}"
+        self.folder = folder
+        self.host = f"test-{uuid.uuid4().hex[:10]}"
         self.broker = services.broker_at(self.host)
         self.backend = f"{services.backend.rsplit('/', 1)[0]}/{DATABASE}"
         self.redis = stack.enter_context(redis_client.Redis.from_url(self.backend, decode_responses=True))
@@ -39,7 +40,10 @@ class Site:
         stack.callback(self.redis.flushdb)
         self.config = catalogue.write(folder / "queues.yaml", {"celery": {"concurrency": 4}}, **SETTINGS)
         self.command = Command(self.broker, self.backend, folder, services.management)
-        self.workers, self.clients, self.before, self.applied = Workers(folder, self.broker, self.backend), {}, {}, {}
+        self.workers = Workers(folder, self.broker, self.backend)
+        self.clients = {}
+        self.before = {}
+        self.applied = {}
         for name in NAMES:
             stack.callback(management.drop_vhost, f"{self.host}.{name}")
             stack.callback(self.redis.acl_deluser, name)
@@ -81,7 +85,8 @@ def test_check_reports_a_missing_virtual_host_and_apply_creates_it(site):
 
 
 def test_a_new_virtual_host_gets_the_permissions_of_the_configured_one(vhost, chard, management):
-    host, user = vhost.rsplit("/", 1)[1], quoted(management.user)
+    host = vhost.rsplit("/", 1)[1]
+    user = quoted(management.user)
     management.call("PUT", f"/permissions/{host}/{user}", {"configure": "^.*", "write": ".*$", "read": "^.*$"})
     try:
         chard("topology", "apply", broker=vhost, env={"CHARD_ENVIRONMENT": "qa"})
@@ -106,7 +111,8 @@ def test_every_database_is_renamed(chard, tmp_path):
 def test_every_key_belongs_to_one_environment(site):
     """Both environments use the same task IDs, idempotency keys, agents and sessions."""
     for name, app in site.clients.items():
-        orders, visits = str(site.folder / "orders"), str(site.folder / "visits")
+        orders = str(site.folder / "orders")
+        visits = str(site.folder / "visits")
         site.chard(name, "session", "create", "visitor", f'{{"in": "{name}"}}')
         results = [
             app.send_task("examples.add", (len(name), 0), task_id="same"),

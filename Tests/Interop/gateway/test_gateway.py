@@ -33,7 +33,9 @@ class Site:
     """A virtual host with a worker for the queue `work`. No worker consumes the queues `idle.*`."""
 
     def __init__(self, folder, broker, backend):
-        self.folder, self.broker, self.backend = folder, broker, backend
+        self.folder = folder
+        self.broker = broker
+        self.backend = backend
         self.prefix = f"gw{uuid.uuid4().hex[:8]}:"
         self.workers = Workers(folder, broker, backend)
         self.redis = redis_client.Redis.from_url(backend, decode_responses=True, socket_timeout=30)
@@ -183,7 +185,8 @@ def test_the_message_carries_the_request_and_its_trace(gateway, site, idle):
 def test_pages_list_each_of_the_clients_tasks_once(gateway):
     sent = [task["id"] for task in send(gateway, {"tasks": [ADD] * 7}, 200, key=OTHER, headers=WAIT)["tasks"]]
     newest = send(gateway, ADD, key=OTHER)["id"]
-    listed, query = [], "limit=3"
+    listed = []
+    query = "limit=3"
     while query:
         page = gateway.call("GET", f"/v1/tasks?{query}", key=OTHER).json
         listed += page["items"]
@@ -235,7 +238,8 @@ def test_an_unbroken_stream_gets_the_text_that_the_result_has_replaced(gateway, 
 
 @pytest.mark.parametrize("end", ["REVOKED", "FAILURE"])
 def test_a_reported_end_never_changes(gateway, site, idle, end):
-    body, key = {**ADD, "queue": idle}, new_key()
+    body = {**ADD, "queue": idle}
+    key = new_key()
     id = send(gateway, body, headers=key)["id"]
     path = f"/v1/tasks/{id}"
     if end == "FAILURE":
@@ -254,7 +258,8 @@ def test_a_reported_end_never_changes(gateway, site, idle, end):
 
 
 def test_a_task_that_reached_a_worker_is_not_published_again(gateway, site, idle):
-    body, key = {"tasks": [{**ADD, "queue": idle}] * 2}, new_key()
+    body = {"tasks": [{**ADD, "queue": idle}] * 2}
+    key = new_key()
     ran, waiting = (task["id"] for task in send(gateway, body, headers=key)["tasks"])
     site.forget_confirm(ran)
     site.store(ran, "SUCCESS", 5)
@@ -263,7 +268,8 @@ def test_a_task_that_reached_a_worker_is_not_published_again(gateway, site, idle
 
 
 def test_a_python_task_that_was_published_twice_runs_once(gateway, site, idle, tmp_path):
-    body, key = {"task": "examples.noted", "queue": idle}, new_key()
+    body = {"task": "examples.noted", "queue": idle}
+    key = new_key()
     with contextlib.closing(PythonApp(tmp_path, site.broker, site.backend, CHARD, clean_environment())) as app:
         app.write("""
             @app.task(name="examples.noted", bind=True)
@@ -279,7 +285,8 @@ def test_a_python_task_that_was_published_twice_runs_once(gateway, site, idle, t
 
 
 def test_a_session_honours_its_conditions(gateway):
-    path, body = f"/v1/sessions/shop:{uuid.uuid4().hex}", {"value": 1}
+    path = f"/v1/sessions/shop:{uuid.uuid4().hex}"
+    body = {"value": 1}
     def status(method, name, tag):
         return gateway.call(method, path, body if method == "PUT" else None, headers={name: tag}).status
     assert [status("PUT", "If-Match", "*"), status("PUT", "If-None-Match", "*")] == [412, 200]
@@ -307,7 +314,8 @@ def test_a_purge_releases_only_the_tasks_of_its_environment(site, management, id
 
 
 def test_one_key_makes_one_task_on_two_replicas(gateway, site, idle):
-    body, key = {**ADD, "queue": idle}, new_key()
+    body = {**ADD, "queue": idle}
+    key = new_key()
     with site.gateway() as second, ThreadPoolExecutor(8) as pool:
         replicas = [gateway, second] * 4
         responses = list(pool.map(lambda replica: replica.call("POST", "/v1/tasks", body, headers=key), replicas))
@@ -341,7 +349,9 @@ def test_a_late_worker_runs_a_republished_task_once_and_a_cancelled_one_never(ga
 
 
 def test_a_broker_outage_gives_503_and_the_key_works_afterwards(site, idle):
-    proxy, body, key = FaultProxy(site.broker), {**ADD, "queue": idle}, new_key()
+    proxy = FaultProxy(site.broker)
+    body = {**ADD, "queue": idle}
+    key = new_key()
     with contextlib.closing(proxy), site.gateway(proxy.url, timeout="1s", check_task_names=False) as gateway:
         proxy.refuse()
         response = gateway.call("POST", "/v1/tasks", body, headers=key)
@@ -434,7 +444,9 @@ def test_a_retention_that_outlasts_the_results_is_rejected(site):
 
 @pytest.mark.parametrize("servers", ["redis-cluster", "redis-sentinel"])
 def test_several_redis_servers(site, services, servers, idle):
-    backend, body, key = services.url(servers), {"tasks": [{**ADD, "queue": idle}] * 20}, {**new_key(), **WAIT}
+    backend = services.url(servers)
+    body = {"tasks": [{**ADD, "queue": idle}] * 20}
+    key = {**new_key(), **WAIT}
     site.workers(idle, backend=backend, top={"result_backend": {"key_prefix": site.prefix}})
     with site.gateway(backend=backend) as gateway:
         tasks = send(gateway, body, 200, headers=key)["tasks"]
@@ -449,7 +461,8 @@ def test_several_redis_servers(site, services, servers, idle):
 def test_a_blocked_broker_gives_503_until_it_is_unblocked(site, services, alone, idle):
     def longest_wait():
         with site.gateway(timeout="2s") as gateway:
-            body, waits = {**ADD, "queue": idle}, []
+            body = {**ADD, "queue": idle}
+            waits = []
             insist(gateway, body)
             with services.alarm("memory"):
                 def is_blocked():
@@ -482,7 +495,8 @@ def insist(gateway, body):
 
 
 def test_a_redis_freeze_leaves_no_unsent_task(site, idle):
-    proxy, body = FaultProxy(site.backend), {**ADD, "queue": idle}
+    proxy = FaultProxy(site.backend)
+    body = {**ADD, "queue": idle}
     clients = {"frozen": {"token": digest(KEY), "tasks": ["examples.*"], "queues": ["idle.*"], "max_in_flight": 9}}
     keys = f"{site.prefix}chard:gateway:{{frozen}}:"
     with contextlib.closing(proxy), site.gateway(backend=proxy.url, timeout="1s", clients=clients) as gateway:
@@ -513,7 +527,9 @@ def test_cancel_does_not_wait_for_a_frozen_broker(site, idle):
 
 @pytest.mark.parametrize("has_key", [True, False])
 def test_the_request_that_meets_an_outage_fails_over(site, management, idle, has_key):
-    name, proxy, body = f"qa{uuid.uuid4().hex[:8]}", FaultProxy(site.broker), {**ADD, "queue": idle}
+    name = f"qa{uuid.uuid4().hex[:8]}"
+    proxy = FaultProxy(site.broker)
+    body = {**ADD, "queue": idle}
     key = new_key() if has_key else {}
     with contextlib.closing(proxy), site.environment(management, name), site.gateway(
             timeout="3s", check_task_names=False, environments={name: {"broker": proxy.url}},
@@ -533,7 +549,9 @@ def test_the_request_that_meets_an_outage_fails_over(site, management, idle, has
 
 @pytest.mark.limit(300)
 def test_every_key_runs_once_while_replicas_are_killed(site, tmp_path, tell):
-    runs, is_over, accepted = tmp_path / "runs", threading.Event(), {}
+    runs = tmp_path / "runs"
+    is_over = threading.Event()
+    accepted = {}
     ports = [own_port(), own_port()]
     with contextlib.ExitStack() as stack:
         replicas = [stack.enter_context(site.gateway(port=port, timeout="1s")) for port in ports]

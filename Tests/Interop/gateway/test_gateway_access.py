@@ -32,8 +32,10 @@ def key_of(client):
 @pytest.fixture(scope="module")
 def site(services, tmp_path_factory):
     """A worker consumes `work`, and none consumes the queues `idle.*`."""
-    folder, vhost = tmp_path_factory.mktemp("access"), services.vhost
-    broker, backend_url = services.broker, services.backend
+    folder = tmp_path_factory.mktemp("access")
+    vhost = services.vhost
+    broker = services.broker
+    backend_url = services.backend
     top = {"result_backend": {"key_prefix": f"{vhost}:"}}
     clients = {name: {"token": digest(key_of(name)), "tasks": ["examples.*"], "queues": ["idle.*"], **more}
                for name, more in CLIENTS.items()}
@@ -41,7 +43,8 @@ def site(services, tmp_path_factory):
         "clients": clients, "timeout": "30s", "proxies": ["127.0.0.1"],
         "jwt": {"secrets": [SECRET], "issuer": "tests", "audience": "gateway"}}}
     env = {"CELERY_BROKER_URL": broker, "CELERY_RESULT_BACKEND": backend_url}
-    workers, command = Workers(folder, broker, backend_url), Command(broker, backend_url, folder)
+    workers = Workers(folder, broker, backend_url)
+    command = Command(broker, backend_url, folder)
     try:
         workers("work", top=top, options=["--without-mingle"])
         with running_gateway(folder, settings, env) as one, running_gateway(folder, settings, env) as two:
@@ -142,7 +145,8 @@ def test_the_rate_is_shared_by_the_replicas(site):
 
 
 def test_a_repeated_request_needs_no_quota(site):
-    day, again = time.time() // 86400, {"Idempotency-Key": "order-7"}
+    day = time.time() // 86400
+    again = {"Idempotency-Key": "order-7"}
     responses = [send(site, "frugal", ADD, replica, headers)
                  for replica, headers in [(0, again), (1, again), (1, None), (0, again), (0, None)]]
     assert all(response.status < 300 for response in responses[:4]), responses
@@ -152,7 +156,8 @@ def test_a_repeated_request_needs_no_quota(site):
 def test_tasks_in_flight_are_released_however_they_end(site):
     idle = {**ADD, "queue": "idle.flight"}
     first = send(site, "narrow", idle).json["id"]
-    failing, expiring = {**ADD, "args": ["x"]}, {**ADD, "countdown": 0.2, "expires": 0.1}
+    failing = {**ADD, "args": ["x"]}
+    expiring = {**ADD, "countdown": 0.2, "expires": 0.1}
     for number, body in enumerate([ADD, failing, expiring]):
         assert send(site, "narrow", body, number % 2, WAIT).status == 200, body
     assert send(site, "narrow", idle, 1).status == 202

@@ -37,7 +37,8 @@ class Front:
     """Starts gateways for the app `proj`, and calls the latest."""
 
     def __init__(self, proj):
-        self.proj, self.started = proj, []
+        self.proj = proj
+        self.started = []
 
     def start(self, has_app=True, settings=None, **client):
         proj = self.proj
@@ -252,7 +253,9 @@ def test_a_cancel_reaches_retries_and_replacements_but_not_other_tasks(proj, fro
     )
     front.start()
     first = proj.start("-c", "2", "-Q", "celery")
-    retried, replaced, plain = front.send("again"), front.send("split"), front.send("step", "plain", queue="later")
+    retried = front.send("again")
+    replaced = front.send("split")
+    plain = front.send("step", "plain", queue="later")
     [[_, pid]] = proj.noted("held")
     eventually(lambda: proj.bare.ready("later") == 4 and front.get(retried).json["state"] == "RETRY", what="a retry")
     assert [front.cancel(task).json["state"] for task in (retried, replaced, plain)] == ["REVOKED"] * 3

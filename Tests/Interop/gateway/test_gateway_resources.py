@@ -155,7 +155,8 @@ def test_a_bad_start_is_rejected(gateway, change, status):
 def test_a_session_is_created_changed_and_deleted(gateway, site):
     id = f"shop:ä/{uuid.uuid4().hex} ?%"
     created = gateway.call("POST", "/v1/sessions", {"id": id, "value": {"cart": [1, 2.5, None]}, "ttl": 600})
-    path, first = created.headers["Location"], expect(created, 201)
+    path = created.headers["Location"]
+    first = expect(created, 201)
     expect(gateway.call("POST", "/v1/sessions", {"id": id, "value": 1}), 409)
     assert expect(gateway.call("GET", path), 200) == first
     assert "2.5" in site.chard("session", "read", id, "--config", gateway.config)[0]
@@ -185,7 +186,8 @@ def test_a_session_is_created_changed_and_deleted(gateway, site):
 
 def test_a_webhook_is_signed_and_retried(gateway, site):
     hook, url = site.hook((500, ""), (429, ""), (204, ""))
-    body, key = {**ECHO, "webhook": f"{url}?order=7"}, {**new_key(), **WAIT}
+    body = {**ECHO, "webhook": f"{url}?order=7"}
+    key = {**new_key(), **WAIT}
     task = expect(gateway.call("POST", "/v1/tasks", body, headers=key), 200)
     path = f"/v1/tasks/{task['id']}"
     delivered = {"url": body["webhook"], "state": "delivered", "attempts": 3, "error": None}
@@ -213,7 +215,8 @@ def test_every_end_is_reported(gateway, site):
 
 def test_only_allowed_destinations_are_called(gateway, site):
     with contextlib.closing(Endpoint()) as stranger:
-        outside, private = stranger.on("/hooks", (200, "")), site.receiver.on("/private", (200, ""))
+        outside = stranger.on("/hooks", (200, ""))
+        private = site.receiver.on("/private", (200, ""))
         for url, status in ((outside, 403), (private, 403), (f"{site.receiver.url}/hooks/../private", 422),
                             (outside.replace("//", f"//{site.receiver.url[7:]}@"), 422)):
             expect(gateway.call("POST", "/v1/tasks", {**ECHO, "webhook": url}), status)
@@ -282,7 +285,8 @@ def test_check_and_the_monitor_see_the_replicas(gateway, site, new_monitor):
 
 @pytest.mark.skipif(consuls.program() is None, reason="Consul is not installed")
 def test_replicas_register_and_outlast_the_process_database(site, services):
-    consul, service = consuls.Consul(services.url("consul")), f"gateway-{uuid.uuid4().hex[:8]}"
+    consul = consuls.Consul(services.url("consul"))
+    service = f"gateway-{uuid.uuid4().hex[:8]}"
     top = {"consul": {"url": consul.url, "service": service, "check_interval": "1s"},
            "processes": {"url": f"postgres://chard@127.0.0.1:{own_port()}/none"}}
     clients = {"lone": site.clients()["shop"]}

@@ -105,7 +105,8 @@ def test_schemathesis_finds_nothing(site, tmp_path, tell):
     (tmp_path / "schemathesis.toml").write_text(f"[checks.negative_data_rejection]\nexpected-statuses = {rejections}\n")
     # Random requests cannot make anything connect elsewhere: the only task is an echo, and the only destination of
     # webhooks is the address of the test's receiver.
-    url, shop = site.hook()[1], site.clients()["shop"]
+    url = site.hook()[1]
+    shop = site.clients()["shop"]
     clients = {
         "fuzz": {"token": shop["token"], "tasks": ["ai.inference.echo"], "processes": ["open"], "sessions": ["*"],
                  "tenant": "*", "approve": ["*"], "webhooks": {"allow": [url], "secret": SECRETS[0]}},

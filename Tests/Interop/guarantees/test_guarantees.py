@@ -82,7 +82,8 @@ def test_a_send_that_the_broker_nacks_is_an_error(chard, queue, bare, full):
 @pytest.mark.both_brokers
 def test_a_task_whose_result_is_not_stored_runs_again(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
     """Its side effect happens twice, which is the price of never losing it."""
-    front, file = proxy(backend_url), tmp_path / "lines"
+    front = proxy(backend_url)
+    file = tmp_path / "lines"
     process = worker(queue, backend=front.url)
     front.hold_what_the_client_sends()
     task_id = bare.send_task(queue, "examples.append", (str(file), "ran"))
@@ -141,9 +142,11 @@ def test_a_message_whose_dead_letter_is_not_confirmed_is_not_lost(worker, queue,
 
 
 def test_a_chain_whose_next_task_is_not_confirmed_is_not_lost(worker, new_queue, bare, full):
-    queue, target = new_queue(), new_queue()
+    queue = new_queue()
+    target = new_queue()
     bare.declare(target)
-    process, step = worker(queue), signature("examples.add", [3, 4], target)
+    process = worker(queue)
+    step = signature("examples.add", [3, 4], target)
     with full(target):
         bare.send_task(queue, "examples.add", (1, 2), embed={"chain": [step]})
         process.wait_for_log(NACK)
@@ -153,9 +156,11 @@ def test_a_chain_whose_next_task_is_not_confirmed_is_not_lost(worker, new_queue,
 
 
 def test_a_chord_whose_body_is_not_confirmed_is_not_lost(worker, new_queue, bare, full, make_app):
-    queue, target = new_queue(), new_queue()
+    queue = new_queue()
+    target = new_queue()
     bare.declare(target)
-    process, app = worker(queue, concurrency=1, prefetch=1), make_app(queue)
+    process = worker(queue, concurrency=1, prefetch=1)
+    app = make_app(queue)
     with full(target):
         parts = [app.signature("examples.add", (number, 1)) for number in range(3)]
         body = chord(parts, app=app)(app.signature("examples.echo", queue=target))
@@ -167,7 +172,9 @@ def test_a_chord_whose_body_is_not_confirmed_is_not_lost(worker, new_queue, bare
 
 def test_delayed_tasks_wait_in_the_broker_and_survive_a_kill(worker, queue, vhost, full):
     """One is in its delay queue. The last one is in the worker, because the delay queue has nacked it."""
-    process, level, sent = worker(queue, broker=vhost), "chard.delay.level.11", []
+    process = worker(queue, broker=vhost)
+    level = "chard.delay.level.11"
+    sent = []
     eta = (datetime.now(UTC) + timedelta(hours=1)).isoformat()
     with contextlib.closing(Bare(vhost)) as bare:
 
@@ -203,8 +210,12 @@ def test_a_committed_step_is_sent_by_another_worker(processes, worker, queue, ba
 @pytest.mark.both_brokers
 def test_the_next_task_of_a_chain_runs_once_although_it_is_sent_twice(
         worker, new_queue, bare, proxy, backend_url, make_app, tmp_path):
-    queue, target, front, file = new_queue(), new_queue(), proxy(backend_url), tmp_path / "lines"
-    first, second = worker(queue, backend=front.url), worker(target)
+    queue = new_queue()
+    target = new_queue()
+    front = proxy(backend_url)
+    file = tmp_path / "lines"
+    first = worker(queue, backend=front.url)
+    second = worker(target)
     step = signature("examples.append", [str(file), "ran"], target)
     front.hold_what_the_client_sends()
     task_id = bare.send_task(queue, "examples.add", (1, 2), embed={"chain": [step]})
@@ -220,8 +231,11 @@ def test_the_next_task_of_a_chain_runs_once_although_it_is_sent_twice(
 
 @pytest.mark.both_brokers
 def test_a_chord_counts_each_part_once_and_sends_its_body_once(worker, new_queue, bare, make_app):
-    queue, aside, target = new_queue(), new_queue(), new_queue()
-    process, app = worker(queue, concurrency=1), make_app(aside)
+    queue = new_queue()
+    aside = new_queue()
+    target = new_queue()
+    process = worker(queue, concurrency=1)
+    app = make_app(aside)
     bare.declare(target)
     parts = [app.signature("examples.add", (number, 1)) for number in range(3)]
     chord(parts, app=app)(app.signature("examples.echo", queue=target))
@@ -235,7 +249,8 @@ def test_a_chord_counts_each_part_once_and_sends_its_body_once(worker, new_queue
 
 @pytest.mark.both_brokers
 def test_no_once_step_starts_while_redis_is_unavailable(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
-    front, file = proxy(backend_url), tmp_path / "charged"
+    front = proxy(backend_url)
+    file = tmp_path / "charged"
     process = worker(queue, backend=front.url)
     front.refuse()
     task_id = bare.send_task(queue, "examples.charge", (str(file), "order-1", 0))
@@ -248,7 +263,8 @@ def test_no_once_step_starts_while_redis_is_unavailable(worker, queue, bare, pro
 
 
 def test_a_once_step_runs_if_its_start_is_cut_off(worker, queue, bare, proxy, backend_url, make_app, tmp_path):
-    front, file = proxy(backend_url), tmp_path / "charged"
+    front = proxy(backend_url)
+    file = tmp_path / "charged"
     process = worker(queue, backend=front.url)
     app = make_app(queue)
     redis = app.backend.client
@@ -269,7 +285,8 @@ def test_a_once_step_runs_if_its_start_is_cut_off(worker, queue, bare, proxy, ba
 # --- connections ------------------------------------------------------------------------------------------------------
 
 def test_consumers_and_their_prefetch_limits_return_after_a_cut(worker, new_queue, bare, proxy, broker_url):
-    queues, front = [new_queue(), new_queue()], proxy(broker_url)
+    queues = [new_queue(), new_queue()]
+    front = proxy(broker_url)
     settings = {queue: {"concurrency": 1, "prefetch": 3} for queue in queues}
     process = worker(settings, broker=front.url)
     front.cut()
@@ -323,7 +340,10 @@ class Busy:
     """A worker with one task that runs until `finish`, and five prefetched ones. Each start leaves a line."""
 
     def __init__(self, worker, queue, bare, folder):
-        self.queue, self.bare, self.file, self.gate = queue, bare, folder / "lines", folder / "gate"
+        self.queue = queue
+        self.bare = bare
+        self.file = folder / "lines"
+        self.gate = folder / "gate"
         script = 'echo held >>"$0"; until [ -e "$1" ]; do sleep 0.05; done'
         tasks = {"examples.held": {"command": ["sh", "-c", script, str(self.file), str(self.gate)]}}
         self.process = worker(queue, concurrency=1, prefetch=10, top={"tasks": tasks})

@@ -19,7 +19,9 @@ STOP_TIMEOUT = 30
 @contextlib.contextmanager
 def connecting(url):
     """Opens and closes connections as fast as possible, as many health checks would."""
-    address, done, connected = (urlsplit(url).hostname, urlsplit(url).port), threading.Event(), []
+    address = (urlsplit(url).hostname, urlsplit(url).port)
+    done = threading.Event()
+    connected = []
 
     def connect():
         while not done.is_set():
@@ -70,7 +72,8 @@ def test_the_monitor_stops_while_its_servers_hang(new_monitor, proxy, services, 
 
 
 def test_beat_stops_while_its_servers_hang(beats, proxy, broker_url, backend_url, hanging_consul):  # noqa: F811
-    broker, redis = proxy(broker_url), proxy(backend_url)
+    broker = proxy(broker_url)
+    redis = proxy(backend_url)
     beats.environment = {**beats.environment, "CHARD_CONSUL_URL": hanging_consul, "CHARD_HEALTH_PORT": "0"}
     beat = beats.configure({"often": {"schedule": "1s"}}).start(broker=broker.url, backend=redis.url)
     beat.wait_for_log(LEADING)

@@ -33,7 +33,8 @@ class Hand:
     """Counts clicks. Typing is free, but focusing a field counts unless the page has focused it."""
 
     def __init__(self, browser: Browser) -> None:
-        self.browser, self.clicks = browser, 0
+        self.browser = browser
+        self.clicks = 0
 
     def click(self, selector: str) -> None:
         self.clicks += 1
@@ -301,7 +302,8 @@ class TestFlower:
         assert all(float(browser.text(f".load-average-value:nth-child({n})")) >= 0 for n in (1, 2, 3))
         assert browser.text("#workers-online") == "1" and int(browser.text("#workers-succeeded")) >= 1
 
-        succeeded, failed = flower.send("examples.echo", "<b>&"), flower.send("examples.fail", "<i>")
+        succeeded = flower.send("examples.echo", "<b>&")
+        failed = flower.send("examples.fail", "<i>")
         flower.wait_state(succeeded, "SUCCESS")
         flower.wait_state(failed, "FAILURE")
         assert browser.open(f"{flower.url}/tasks") == "Tasks · Flower"

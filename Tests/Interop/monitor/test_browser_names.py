@@ -104,7 +104,8 @@ def test_every_page_shows_whole_names(house, browser, look):
 
 @pytest.mark.parametrize("look", LOOKS)
 def test_a_chart_shows_whole_names_in_its_legend_and_tooltip(house, browser, look):
-    chart, deepest = ".chart:has(figcaption:has-text('Queue depth'))", UNCONSUMED[-1]
+    chart = ".chart:has(figcaption:has-text('Queue depth'))"
+    deepest = UNCONSUMED[-1]
     browser.look(**LOOKS[look])
     browser.open(house.url + "/")
     browser.wait_text(f"{chart} .legend", deepest)

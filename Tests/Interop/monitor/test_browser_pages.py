@@ -144,12 +144,14 @@ class TestTaskPages:
             return browser.evaluate("document.querySelector('table.data tbody tr').offsetHeight")
 
         browser.open(house.url + "/tasks")
-        light, low = background(), height()
+        light = background()
+        low = height()
         browser.click("[data-theme-toggle]")
         assert background() == light
         browser.click("[data-theme-toggle]")
         browser.click("[data-rows-toggle]")
-        dark, high = background(), height()
+        dark = background()
+        high = height()
         assert dark != light
         assert high > low + 5 and "high" in browser.text("[data-rows-toggle]")
         browser.open(house.url + "/tasks")
@@ -172,7 +174,8 @@ class TestTaskPages:
         assert browser.evaluate(heads) == ["Task", "State", "Arguments"]
 
     def test_times_are_shown_and_searched_in_the_readers_zone(self, house, browser):
-        task_id, zone = house.seen(house.send("add", 3, 4), "SUCCESS"), "Australia/Adelaide"
+        task_id = house.seen(house.send("add", 3, 4), "SUCCESS")
+        zone = "Australia/Adelaide"
         browser.look(zone=zone)
         browser.open(f"{house.url}/tasks/{task_id}")
         browser.wait_text("[data-clock-toggle]", zone)
@@ -185,7 +188,8 @@ class TestTaskPages:
         browser.open(f"{house.url}/tasks")
         browser.click("#more-fields > summary")
         # A browser leaves out seconds that are 0.
-        now, hour = datetime.now(ZoneInfo(zone)).replace(second=30), timedelta(hours=1)
+        now = datetime.now(ZoneInfo(zone)).replace(second=30)
+        hour = timedelta(hours=1)
         browser.fill("input[name=from]", f"{now - hour:%Y-%m-%dT%H:%M:%S}")
         browser.fill("input[name=to]", f"{now + hour:%Y-%m-%dT%H:%M:%S}")
         browser.click("button:text-is('Apply filters')")
@@ -436,7 +440,8 @@ class TestProcessPages:
     pages = ["/processes", "/approvals", "/processes/{order}?step=reserve", "/processes/{stuck}", "/process-versions"]
 
     def test_they_are_accessible_and_approvals_work_on_a_phone(self, house, new_monitor, browser):
-        order, stuck = sites.start_order(house), "order 7/<b>ä?#%41"
+        order = sites.start_order(house)
+        stuck = "order 7/<b>ä?#%41"
         sites.publish(house, {**sites.ORDER, "version": "1.1.0", "output": "{{reserve.result}}"})
         sites.start_double_success(house, stuck)
         stuck = quote(stuck, safe="")
@@ -479,7 +484,8 @@ class TestServicesPage:
 
 
 class TestShardsPage:
-    site, site_fixtures = sites.with_stores, ["sections"]
+    site = sites.with_stores
+    site_fixtures = ["sections"]
     pages = ["/shards"]
 
     def test_it_is_accessible(self, house, browser):

@@ -24,7 +24,8 @@ def fail(monitor, process, app, queue, count, text="not a number"):
 
 def test_a_retry_that_a_restart_interrupts_sends_each_task_once(new_monitor, services, proxy, worker, queue, make_app,
                                                                 bare):
-    front, queues = proxy(services.broker), {queue: catalogue.queue(["examples.*"])}
+    front = proxy(services.broker)
+    queues = {queue: catalogue.queue(["examples.*"])}
     monitor = new_monitor(broker=front.url, queues=queues)
     query = fail(monitor, worker(queue, options=["-E"]), make_app(queue, task_send_sent_event=True), queue, COUNT)
     front.change(latency=0.1)

@@ -28,7 +28,8 @@ def charge(customer_id: int, memo="", password=None):
 
 
 def test_tasks_are_sent_found_exported_and_retried(redis_proj, redis_broker):
-    proj, keys = redis_proj, redis_proj.folder / "keys"
+    proj = redis_proj
+    keys = redis_proj.folder / "keys"
     keys.write_bytes(subprocess.check_output(["openssl", "rand", "-base64", "32"]))
     keys.chmod(0o600)
     proj.write(APP, task_routes={"charge": {"queue": "billing"}})
@@ -41,7 +42,8 @@ def test_tasks_are_sent_found_exported_and_retried(redis_proj, redis_broker):
     proj.workers.append(process)
     celery = proj.start("-Q", "plain", "-P", "solo", "-E", command=CELERY, wait=False, PYTHONPATH=PACKAGE)
     proj.start("-Q", "billing", "-c", "3", "-E")
-    monitor, page = Client(process.wait_for_log(LISTENING, 60)[0][1]), Reader()
+    monitor = Client(process.wait_for_log(LISTENING, 60)[0][1])
+    page = Reader()
     monitor.wait_for_events()
     celery.wait_ready()
     monitor.get("/brokers/eu/queues")

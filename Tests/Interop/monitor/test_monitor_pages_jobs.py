@@ -52,11 +52,13 @@ def test_live_pages_cost_what_changes(house: House, coding: str) -> None:
 
         def event(name: bytes) -> int:
             """The size of the next update."""
-            size, text = 0, b""
+            size = 0
+            text = b""
             while b"event: " + name not in text or not text.endswith(b"\n\n"):
                 part = stream.read1(1 << 16)
                 assert part, "the stream has ended"
-                size, text = size + len(part), text + unpack.decompress(part)
+                size = size + len(part)
+                text = text + unpack.decompress(part)
             return size
 
         first = event(b"main")

@@ -261,7 +261,8 @@ def test_nothing_shows_a_secret(house):
             *(f"/api/task/{kind}/{one}" for kind in ("info", "result") for one in ended),
             *(f"/tasks/{one}" for one in ended),
             *(f"/api/v1/processes/{one}" for one in processes)]
-    seen, leaks = set(todo), []
+    seen = set(todo)
+    leaks = []
     while todo:
         path = todo.pop(0)
         text = viewer.get(path, None).text

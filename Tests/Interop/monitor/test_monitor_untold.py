@@ -97,7 +97,8 @@ def test_tasks_without_a_final_event_do_not_stay_unfinished(house: House) -> Non
         house.monitor.eventually(f"/tasks?state={phase}", lambda answer: task_id in answer.text, WAIT, phase)
     # An idle worker's heartbeat would already show that it does not run the ignored task.
     running = house.seen(house.send("sleep", 60), "STARTED")
-    ignored, scheduled = house.send("ignore"), house.send("add", 1, 2, countdown=900)
+    ignored = house.send("ignore")
+    scheduled = house.send("add", 1, 2, countdown=900)
     listed(scheduled, "scheduled")
     house.app.control.revoke(scheduled)
     listed(scheduled, "revoked")

@@ -70,7 +70,8 @@ def test_without_rights_on_queues_for_delays_tasks_wait_at_the_worker(worker: St
 def test_a_new_password_in_its_file_is_taken(worker: Start, queue: str, make_app: MakeApp, management: Management,
                                              user: Callable[[str], str], tmp_path: Path) -> None:
     """The worker is connected with the old password when it is changed."""
-    url, file = user(".*"), tmp_path / "url"
+    url = user(".*")
+    file = tmp_path / "url"
     name = re.sub(".*//(.*?):.*", r"\1", url)
     file.write_text(url + "\n")
     process = worker(queue, broker=False, env={"CELERY_BROKER_URL_FILE": str(file)})
@@ -89,7 +90,8 @@ def test_a_new_password_in_its_file_is_taken(worker: Start, queue: str, make_app
 
 def test_redis_that_takes_no_results(worker: Start, queue: str, make_app: MakeApp, redis: Redis) -> None:
     process = worker(queue, top={"health": {"port": 0}})
-    app, before = make_app(queue), redis.config_get("maxmemory*")
+    app = make_app(queue)
+    before = redis.config_get("maxmemory*")
     redis.config_set("maxmemory-policy", "noeviction")
     redis.config_set("maxmemory", "1")
     try:
@@ -201,7 +203,8 @@ def test_others_take_a_new_password_as_well(program: str, lost: str, ends: float
                                             backend_url: str, tmp_path: Path, management: Management,
                                             user: Callable[[str], str]) -> None:
     """Whichever connection reconnects. `ends` is the seconds until a TERM, which hits the old program's last steps."""
-    url, file = user(".*"), tmp_path / "url"
+    url = user(".*")
+    file = tmp_path / "url"
     name = re.sub(".*//(.*?):.*", r"\1", url)
     file.write_text(url)
     beat = {"key_prefix": f"{queue}:", "entries": {"echo": {"task": "examples.echo", "queue": queue, "schedule": 1}}}

@@ -185,7 +185,8 @@ def test_versions_stay_as_they_are(processes: Processes, worker: Workers, queue:
 
 def test_what_is_wrong_is_said_in_a_line(processes: Processes, chard: Command) -> None:
     assert "has no process definitions yet" in processes("list", status=1)
-    file, head = processes.folder / "bad.yaml", "process: bad\nversion: 1.0.0\nsteps:\n"
+    file = processes.folder / "bad.yaml"
+    head = "process: bad\nversion: 1.0.0\nsteps:\n"
     file.write_text(head + "  a: {task: t, after: b}\n  b: {task: t, args: [{{a.result}}]}\n")
     said = processes("publish", file, status=1).splitlines()
     assert said[0].startswith("error: ") and ":5: YAML reads braces as a map" in said[-1]
@@ -268,7 +269,8 @@ def test_a_worker_drives_what_it_runs_itself(processes: Processes, worker: Worke
         "c": {**echo, "args": [1, 2, 3], "after": "b", "when": "{{input.n}} > 5"},
     }, input={"n": "int"}, output="{{b.result}}")
     worker(queue, program=[CHARD, "worker"], env=processes.environment)
-    fine, wrong = processes.start("own", n=5), processes.start("own", n=6)
+    fine = processes.start("own", n=5)
+    wrong = processes.start("own", n=6)
     assert processes.ended(fine) == "completed" and processes.show(fine)["state"]["output"] == 5
     assert processes.ended(wrong) == "failed"
     assert "step c: TypeError" in processes.show(wrong)["reason"]
@@ -338,7 +340,8 @@ def test_what_an_earlier_version_has_stored_goes_on(processes: Processes, worker
     stored = (ROOT / "Tests" / "Interop" / "data" / "processes-1.sql").read_text("utf-8").replace("QUEUE", queue)
     with psycopg.connect(processes.url) as connection:
         connection.execute(stored)
-    old, open_one = "b0dd1f59-71b6-485d-b9b1-f598bed2fcda", "3fd5e4e8-de07-49e7-8b5a-5c2dd71914f2"
+    old = "b0dd1f59-71b6-485d-b9b1-f598bed2fcda"
+    open_one = "3fd5e4e8-de07-49e7-8b5a-5c2dd71914f2"
     assert {row["id"] for row in processes.json("list", "order")} == {old, open_one}
     worker(queue, program=[CHARD, "worker"], env=processes.environment)
     processes("signal", open_one, "paid", '"later"')
@@ -422,7 +425,8 @@ def test_large_values_are_kept_once(processes: Processes, worker: Workers, queue
         sizes = "SELECT max(length(state::text)), (SELECT max(length(events::text)) FROM chard.process_events)"
         assert max(connection.execute(sizes + " FROM chard.processes").fetchone()) < 5000
         noted = "FROM noted WHERE message::text LIKE '%\"artifacts\": {%' AND length(message::text) < 5000"
-        app, sent = make_app(), [row[0]["options"]["task_id"] for row in connection.execute(f"SELECT message {noted}")]
+        app = make_app()
+        sent = [row[0]["options"]["task_id"] for row in connection.execute(f"SELECT message {noted}")]
         assert len(sent) == 2, "the step that gets the whole, of both"
         for ident in sent:
             app.backend.forget(ident)
@@ -441,8 +445,10 @@ def test_what_ended_long_ago_is_cleared_away(processes: Processes) -> None:
     processes.publish("part", {"a": {"wait": "1ms"}})
     processes.publish("whole", {"a": {"process": "part"}, "b": {"wait": {"signal": "go"}, "after": "a"}})
     driver = processes.driver()
-    done, open_one = processes.start("whole"), processes.start("whole")
-    single, wrong = processes.start("part"), processes.start("whole")
+    done = processes.start("whole")
+    open_one = processes.start("whole")
+    single = processes.start("part")
+    wrong = processes.start("whole")
     for process in (done, open_one, wrong):
         processes.reaches(process, "b")
     processes("signal", done, "go")
@@ -478,10 +484,12 @@ def test_nothing_is_cleared_that_others_begin_to_use(processes: Processes, worke
     worker(queue)
     processes.driver()
     processes.driver()
-    data, app = "x" * 100_000, make_app()
+    data = "x" * 100_000
+    app = make_app()
     lost = """SELECT count(*) FROM chard.process_artifact_uses u
               WHERE NOT EXISTS (SELECT 1 FROM chard.process_artifacts a WHERE a.id = u.artifact)"""
-    started, cleared = [], 0
+    started = []
+    cleared = 0
     with psycopg.connect(processes.url, autocommit=True) as connection:
         for _ in range(20):
             started += [app.send_task("chard.process.start", ["same", {"data": data}], queue="chard.process")

@@ -46,7 +46,8 @@ def test_chains_and_chords_continue_with_the_output(site: Site) -> None:
 
 @pytest.mark.faults
 def test_a_canvas_outlives_its_worker_and_continues_once(site: Site, drivers: list[WorkerProcess]) -> None:
-    process, last = unique("held"), str(uuid.uuid4())
+    process = unique("held")
+    last = str(uuid.uuid4())
 
     def send() -> None:
         link = note(site, process, "linked").set(task_id=last)

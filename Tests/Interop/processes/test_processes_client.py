@@ -232,7 +232,8 @@ def test_the_result_follows_an_operators_retry(processes: Processes, shop: Pytho
 
 def test_nothing_is_left_in_redis_and_the_output_outlives_it(processes: Processes, shop: PythonApp, redis) -> None:
     pattern = shop.client.backend.get_key_for_task("*").decode()
-    before, channels = set(redis.keys(pattern)), set(redis.pubsub_channels(pattern))
+    before = set(redis.keys(pattern))
+    channels = set(redis.pubsub_channels(pattern))
     run = processes.start("review")
     with pytest.raises(ResultTimeout):
         run.result(0.05)

@@ -138,7 +138,8 @@ def test_show_names_tasks_and_subprocesses(processes: Processes, worker: Workers
     processes.start("whole", "--id", "whole-1")
     eventually(lambda: len(processes.json("list", "--parent", "whole-1")) == 2
                and processes.show("whole-1")["steps"]["bad"]["status"] == "failed", 20, what="parts and a failure")
-    steps, text = processes.show("whole-1")["steps"], processes("show", "whole-1")
+    steps = processes.show("whole-1")["steps"]
+    text = processes("show", "whole-1")
     children = [one["id"] for one in steps["parts"]["attempts"]]
     assert [processes.show(child)["parent"] for child in children] == ["whole-1"] * 2
     for word in (*children, steps["bad"]["attempts"][0]["id"], queue, steps["bad"]["error_type"].split(".")[-1]):

@@ -68,7 +68,8 @@ def test_an_expression_has_pythons_value(round, tmp_path):
     expressions = Expressions(random.Random(SEED * 100 + round))
     process = Process("random", "1.0.0", input=dict.fromkeys(expressions.inputs, "any?"))
     values = {name: process.input[name] for name in expressions.inputs}
-    expected, built = {}, {}
+    expected = {}
+    built = {}
     while len(expected) < 400:
         source = expressions.pick([expressions.any, expressions.condition, expressions.text])(4)
         try:
@@ -81,7 +82,8 @@ def test_an_expression_has_pythons_value(round, tmp_path):
         except TypeError as error:
             assert "is a placeholder" in str(error), source
             continue
-        expected[source], built[source] = as_json(value), expression
+        expected[source] = as_json(value)
+        built[source] = expression
     process.wait("a", 1)
     process.output(list(built.values()))
     (tmp_path / "random.yaml").write_text(process.yaml())

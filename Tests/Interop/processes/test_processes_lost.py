@@ -63,7 +63,8 @@ def test_only_lost_steps_end(site: Site, proj: PythonApp) -> None:
     waiting = {name: start(name) for name in WAITING}
     proj.noted("held", 2)
     proj.noted("retrying")
-    purged, orphan = start("purged"), start("orphan")
+    purged = start("purged")
+    orphan = start("orphan")
     eventually(lambda: proj.bare.ready("purged") == 1, what="the step's message")
     assert proj.run("purge", "-f", "-Q", "purged").returncode == 0
     proj.client.control.add_consumer("purged", destination=[worker.name])

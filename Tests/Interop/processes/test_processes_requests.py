@@ -66,7 +66,8 @@ def test_a_signal_that_the_start_could_not_see_counts(site: Site) -> None:
 
 
 def test_early_requests_are_kept_and_count_once(site: Site, drivers: list[WorkerProcess]) -> None:
-    process, signal = unique("early"), str(uuid.uuid4())
+    process = unique("early")
+    signal = str(uuid.uuid4())
     for name, task_id in (("paid", signal), ("paid", signal), ("payed", None)):
         site.send("signal", process, name, 1, task_id=task_id)
     eventually(lambda: kept(site, process) == 2, what="kept signals")
@@ -84,7 +85,8 @@ def test_early_requests_are_kept_and_count_once(site: Site, drivers: list[Worker
 
 
 def test_an_early_cancel_sends_no_step_and_counts_once(site: Site) -> None:
-    process, cancel = unique("cancelled"), str(uuid.uuid4())
+    process = unique("cancelled")
+    cancel = str(uuid.uuid4())
     site.send("cancel", process, "too slow", task_id=cancel)
     eventually(lambda: kept(site, process), what="a kept cancel")
     with pytest.raises(Exception, match="cancelled by a client: too slow"):
@@ -147,7 +149,8 @@ def test_signal_with_start_is_atomic(site: Site) -> None:
 
 def test_a_row_that_lost_its_start_can_be_started_again(site: Site) -> None:
     """Release a8a5932 left such rows when a signal overtook the start."""
-    repaired, queued = str(uuid.uuid4()), str(uuid.uuid4())
+    repaired = str(uuid.uuid4())
+    queued = str(uuid.uuid4())
     state = '{"status": "queued", "started": 0, "input": {}, "signals": {"paid": [8]}, "steps": {}}'
     for process, project in ((repaired, None), (queued, "lost")):
         site.sql("""INSERT INTO chard.process_events
@@ -161,7 +164,8 @@ def test_a_row_that_lost_its_start_can_be_started_again(site: Site) -> None:
 
 
 def test_subprocesses_have_a_depth_limit_and_are_cancelled_together(site: Site) -> None:
-    endless, tree = site.send("start", "endless").id, site.send("start", "tree").id
+    endless = site.send("start", "endless").id
+    tree = site.send("start", "tree").id
     assert site.ended(endless) == "failed" and site.request("state", endless)["error_type"] == "DepthLimit"
     assert site.sql("SELECT count(*) FROM chard.processes WHERE name = 'endless'") == [(11,)]
     family = "SELECT status FROM chard.processes WHERE name IN ('tree', 'branch', 'twice') AND label IS NULL"
@@ -189,7 +193,8 @@ def test_check_names_a_missing_permission(site: Site) -> None:
 
 def test_a_retry_waits_for_the_quota(site: Site) -> None:
     site.chard("process", "limit", "small", 1)
-    first, second = unique("first"), unique("second")
+    first = unique("first")
+    second = unique("second")
     for process in (first, second):
         site.request("start", process, name="twice", project="small")
     site.request("cancel", first)

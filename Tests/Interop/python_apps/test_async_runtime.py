@@ -45,7 +45,8 @@ def test_the_same_suite_passes_wherever_the_tasks_run(redis_proj, services, runn
         worker.process.terminate()
         assert worker.wait() == 0 and "never awaited" not in worker.log()
     with redis.Redis.from_url(redis_proj.broker) as store:
-        opened, closed = store.lrange("opened", 0, -1), store.lrange("closed", 0, -1)
+        opened = store.lrange("opened", 0, -1)
+        closed = store.lrange("closed", 0, -1)
     assert sorted(opened) == sorted(closed) != []
     assert runner == "fixture" or len(opened) == len(set(opened)), "once in each process, or in each test"
 
@@ -349,7 +350,8 @@ def test_a_slot_stays_taken_until_the_work_of_a_stopped_task_has_ended(proj):
 
 def test_a_child_with_a_thread_that_never_ends_is_replaced_after_its_other_tasks(proj):
     worker = proj.write(LEAVES_WORK).start("-c", "1")
-    neighbour, hanging = proj.send("neighbour", "gate"), proj.send("export", "never")
+    neighbour = proj.send("neighbour", "gate")
+    hanging = proj.send("export", "never")
     [[child]] = proj.noted("neighbour")
     proj.noted("began")
     hanging.revoke(terminate=True)

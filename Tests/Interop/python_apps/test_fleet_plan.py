@@ -220,14 +220,16 @@ def test_a_busy_worker_may_keep_only_its_prefetch_window_from_an_idle_one(count,
 @pytest.mark.parametrize(("queue", "rule"), [(0, "late"), (1, None)])
 def test_only_the_order_within_a_queue_makes_a_task_late(queue, rule):
     history = history_of(Batch(0, "countdown", 1, countdown=2), Batch(1, "backlog", 1, length=30, queues=(queue,)))
-    control, chard = [run("0.0", 2), run("1.0", 3, 33)], [run("1.0", 1, 31), run("0.0", 31)]
+    control = [run("0.0", 2), run("1.0", 3, 33)]
+    chard = [run("1.0", 1, 31), run("0.0", 31)]
     assert broken(history, control, chard) == {rule} - {None}
 
 
 @pytest.mark.parametrize(("rate", "rule"), [(1, None), (None, "late")])
 def test_a_rate_limit_allows_another_order(rate, rule):
     history = history_of(Batch(0, "backlog", 30, limited=True), rate_limit=rate)
-    control, chard = [run(f"0.{n}", n) for n in range(30)], [run(f"0.{n}", 29 - n) for n in range(30)]
+    control = [run(f"0.{n}", n) for n in range(30)]
+    chard = [run(f"0.{n}", 29 - n) for n in range(30)]
     assert broken(history, control, chard) == {rule} - {None}
 
 
@@ -282,7 +284,8 @@ def test_an_expired_task_does_not_run():
 
 @pytest.mark.parametrize(("survivors", "rule"), [(1, None), (2, "purged")])
 def test_only_the_prefetch_window_survives_a_purge(survivors, rule):
-    history, purged = history_of(Batch(0, "backlog", 5), replace(ONE, number=1)), event("purged", 1.5)
+    history = history_of(Batch(0, "backlog", 5), replace(ONE, number=1))
+    purged = event("purged", 1.5)
     assert broken(history, [purged], [purged, *(run(f"0.{n}", 10) for n in range(survivors))]) == {rule} - {None}
 
 

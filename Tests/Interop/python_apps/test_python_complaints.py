@@ -17,7 +17,8 @@ pytestmark = pytest.mark.chard
 def test_4185_a_frozen_child_does_not_hang_the_worker(proj):
     proj.write().start("-c", "1")
     os.kill(proj.call("pid"), signal.SIGSTOP)
-    limited, following = proj.send("add", 1, 1, time_limit=0.5), proj.send("add", 2, 2)
+    limited = proj.send("add", 1, 1, time_limit=0.5)
+    following = proj.send("add", 2, 2)
     assert type(ended(limited).result).__name__ == "TimeLimitExceeded"
     assert following.get(timeout=WAIT) == 4
 
@@ -128,7 +129,8 @@ def test_6500_two_long_tasks_start_together_on_two_workers(proj):
 def test_4843_reconnecting_leaks_nothing(proj, proxy):
     """The Python processes have no consumer to rebuild."""
     through = proxy(proj.broker)
-    direct, proj.broker = proj.broker, through.url
+    direct = proj.broker
+    proj.broker = through.url
     proj.write()
     proj.client.conf.broker_url = direct
     worker = proj.start("-c", "1")

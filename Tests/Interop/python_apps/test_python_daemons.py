@@ -31,7 +31,8 @@ SOURCE = """
 
 def test_a_unit_starts_restarts_and_stops_a_node(proj: PythonApp) -> None:
     proj.write(SOURCE)
-    folder, pids = proj.folder, []
+    folder = proj.folder
+    pids = []
 
     def chard(*words: str) -> str:
         variables = proj.environment | {"CELERY_APP": "proj", "CELERY_WORKER_CONCURRENCY": "1"}

@@ -48,7 +48,8 @@ class Editor:
 
     def __init__(self, port, **attach):
         self.socket = eventually(lambda: self.connect(port), what="the debugger's port")
-        self.input, self.count = self.socket.makefile("rb"), 0
+        self.input = self.socket.makefile("rb")
+        self.count = 0
         self.send("initialize", adapterID="test")
         self.expect(command="initialize")
         self.send("attach", **attach)

@@ -37,14 +37,16 @@ def statement(self, database, account, currency="EUR"):
     ids=["compressed", "pickle and msgpack"],
 )
 def test_only_the_same_owner_and_value_share_a_result(proj, conf):
-    worker, account = proj.write(STATEMENT, **conf).start("-P", "threads", "-c", "6"), uuid.uuid4()
+    worker = proj.write(STATEMENT, **conf).start("-P", "threads", "-c", "6")
+    account = uuid.uuid4()
 
     def send(account, tenant, client="shop"):
         return proj.send("statement", account, "USD", headers={"tenant_id": tenant, "chard_client": client})
 
     first = send(account, 7)
     proj.noted("statement")
-    duplicate, others = send(str(account), 7), [send(account, 8), send(account, 7, "app"), send(uuid.uuid4(), 7)]
+    duplicate = send(str(account), 7)
+    others = [send(account, 8), send(account, 7, "app"), send(uuid.uuid4(), 7)]
     worker.wait_for_log(f"[{duplicate.id}] is not run")
     proj.noted("statement", 4)
     proj.open()

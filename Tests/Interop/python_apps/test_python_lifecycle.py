@@ -345,7 +345,8 @@ def test_hup_follows_celerys_order(proj):
             getattr(signals, name).connect(lambda name=name, **_: note("life", name, {0!r}), weak=False)
     """
     worker = proj.write(source.format("old")).start("-c", "2")
-    old, running = descendants(worker.pid), proj.send("held")
+    old = descendants(worker.pid)
+    running = proj.send("held")
     proj.noted("held")
     proj.write(source.format("new"))
     worker.signal(signal.SIGHUP)
@@ -405,7 +406,9 @@ def test_a_task_that_handles_its_signal_decides_when_it_ends(proj):
             gate(name)
             return "saved"
     """).start("-c", "4")
-    slow, limited, killed = proj.send("saves", "slow"), proj.send("saves", "a", time_limit=8), proj.send("saves", "b")
+    slow = proj.send("saves", "slow")
+    limited = proj.send("saves", "a", time_limit=8)
+    killed = proj.send("saves", "b")
     proj.noted("began", 3)
     proj.client.control.revoke([slow.id, limited.id, killed.id], terminate=True)
     proj.noted("handled", 3)

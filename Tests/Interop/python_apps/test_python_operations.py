@@ -179,7 +179,8 @@ def test_every_process_dies_with_the_worker(proj):
 def test_term_to_every_process_is_a_warm_shutdown(proj):
     """As systemd and `pkill` send it."""
     worker = proj.write().start("-c", "1")
-    running, waiting = proj.send("held"), proj.send("add", 1, 2)
+    running = proj.send("held")
+    waiting = proj.send("add", 1, 2)
     proj.noted("held")
     for pid in worker.pid, *descendants(worker.pid):
         os.kill(pid, signal.SIGTERM)

@@ -53,7 +53,8 @@ def redis_login(redis, backend_url):
     ],
 )
 def test_the_worker_restarts_with_the_new_password(proj, request, variable, login):
-    set_password, file = request.getfixturevalue(login), proj.folder / "secret"
+    set_password = request.getfixturevalue(login)
+    file = proj.folder / "secret"
     file.write_text(set_password("first-secret"))
     worker = proj.write(APP).start("-c", "1", **{variable: str(file)})
 

@@ -35,7 +35,10 @@ class Deployment:
     """An app with its own folder, virtual host, database and Sentry server."""
 
     def __init__(self, stack, app, folder, broker, database, redis):
-        self.stack, self.app, self.folder, self.database = stack, APPS / app, folder, database
+        self.stack = stack
+        self.app = APPS / app
+        self.folder = folder
+        self.database = database
         self.sentry = stack.enter_context(contextlib.closing(Endpoint()))
         # A slow server, so that events are still queued when the worker shuts down.
         # It closes each connection: a forked child would share an open one with its parent, and mix their requests.
@@ -234,7 +237,8 @@ def test_beat_uses_the_scheduler_of_django_celery_beat(django):
     assert alike(django, lambda site: site.periodic["result"]) == "42"
     assert re.search(r"running Celery's own beat.*DatabaseScheduler", django[1].beat.log())
     # This app has no Redis, which is not the reason to report.
-    site, words = django[1], [CHARD, "-A", "mysite", "beat", "pause", "once"]
+    site = django[1]
+    words = [CHARD, "-A", "mysite", "beat", "pause", "once"]
     pause = subprocess.run(words, cwd=site.folder, env=site.environment, capture_output=True, text=True, timeout=120)
     assert pause.returncode == 1 and "DatabaseScheduler" in pause.stderr
 
@@ -261,7 +265,8 @@ def test_sentry_errors_have_the_details_and_tags_of_their_own_task(django):
     # Chard logs an unknown task itself, not through Python's logging, so Sentry gets no event for it.
     errors = alike(django, lambda site: without(sentry_errors(site), "KeyError"))
     assert sorted(errors) == ["WorkerLostError", "decline-bob", "decline-cy"]
-    [bob], [cy] = errors["decline-bob"], errors["decline-cy"]
+    [bob] = errors["decline-bob"]
+    [cy] = errors["decline-cy"]
     assert bob["job"] == {"task_name": "orders.tasks.decline", "args": ["bob"], "kwargs": {}}
     assert (bob["customers"], cy["customers"]) == (["bob"], ["cy"])
 
@@ -339,7 +344,8 @@ def asynchronous(request, deploy, migrated):
 
 
 def test_async_tasks_use_the_async_orm_and_keep_their_own_context(asynchronous):
-    site, names = asynchronous, ["ada", "bob", "eve"]
+    site = asynchronous
+    names = ["ada", "bob", "eve"]
     for name in names:
         site.send("place_async", f"async-{name}", name, "batch")
     ada, bob, eve = (site.finished("task_id = %s", f"async-{name}") for name in names)

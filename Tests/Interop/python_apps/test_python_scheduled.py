@@ -28,7 +28,8 @@ def test_reminders_are_listed_once_after_a_deploy_until_they_are_purged(proj):
     before = scheduled(proj, old)
     assert [entry["request"]["id"] for entry in before] == ids
 
-    first, second = proj.start("-c", "1"), proj.start("-c", "1")
+    first = proj.start("-c", "1")
+    second = proj.start("-c", "1")
     assert orders(scheduled(proj, old, first, second)) == [0, 1, 2]
     old.kill()
     after = scheduled(proj, first, second)

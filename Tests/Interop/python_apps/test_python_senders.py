@@ -42,7 +42,8 @@ def take(proj: PythonApp, sender: str) -> dict[str, Any]:
     with proj.client.connection_for_read() as connection:
         queue = proj.client.amqp.queues["region-eu"].bind(connection.default_channel)
         message = eventually(lambda: queue.get(no_ack=True), 60, what=f"the message of {sender}")
-    headers, properties = message.headers, message.properties
+    headers = message.headers
+    properties = message.properties
     assert sender in headers["argsrepr"]
     return {
         **{name: headers.get(name) for name in SAME_HEADERS},
@@ -80,7 +81,8 @@ def test_every_sender_applies_the_options_of_the_task(proj: PythonApp, services:
         proj.configure(monitor={"history": ":memory:"}, beat={"entries": {"hourly": entry}})
         proj.environment |= dict.fromkeys(["CHARD_PROCESSES_URL", "CHARD_RELAY_URL"], outbox.url)
         proj.environment["FLOWER_UNAUTHENTICATED_API"] = "true"
-        relay, monitor = spawn(proj, "relay"), spawn(proj, "monitor", "--port", "0")
+        relay = spawn(proj, "relay")
+        monitor = spawn(proj, "monitor", "--port", "0")
         driver = proj.start("-Q", "chard.process", "-c", "1", "-E")
 
         # A step must store its end, so it has no TTL, and does not ignore its result.

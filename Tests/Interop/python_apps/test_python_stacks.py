@@ -127,7 +127,8 @@ def test_async_tasks_and_hard_time_limits(proj):
 
 
 def test_the_command_and_the_monitor_with_encryption_and_a_celery_worker(redis_proj, tmp_path):
-    proj, keys = redis_proj, str(tmp_path / "keys")
+    proj = redis_proj
+    keys = str(tmp_path / "keys")
     assert proj.write().run("encryption", "add-key", "--key-file", keys).returncode == 0
     proj.write(f"{BLOCKING}\nfrom chard_worker import encryption\nencryption.setup(app, {keys!r})")
     proj.configure(control={"allow": ["inspect"]}).environment["PYTHONPATH"] = str(ROOT / "python")

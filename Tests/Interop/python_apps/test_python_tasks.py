@@ -224,7 +224,8 @@ def test_ignore_reject_and_progress(proj):
         """,
         task_acks_late=True,
     ).start("-c", "1")
-    ignored, rejected = proj.send("ignored"), proj.send("rejected")
+    ignored = proj.send("ignored")
+    rejected = proj.send("rejected")
     properties, _ = proj.bare.take("celery.dead")
     assert (properties.headers["id"], properties.headers["x-chard-reason"]) == (rejected.id, "rejected")
     assert len(proj.notes("rejected")) == 2
@@ -357,7 +358,9 @@ def quiet(): pass
     ).start("-c", "1", "-E")
     monitor = EventMonitor(proj.client)
     try:
-        quiet, talk, fails = proj.send("quiet"), proj.send("talk"), proj.send("watched", "raise")
+        quiet = proj.send("quiet")
+        talk = proj.send("talk")
+        fails = proj.send("watched", "raise")
         events = monitor.wait(talk.id, "task-succeeded")
         assert [event["type"] for event in events if event["type"] != "log-line"] == [
             "task-received",

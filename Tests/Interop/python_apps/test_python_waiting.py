@@ -118,7 +118,8 @@ def test_celery_finishes_what_the_last_worker_had_parked(proj, backend, end):
 @pytest.mark.parametrize("end", ["cancel_consumer", "shutdown"])
 def test_a_worker_on_a_slow_link_does_not_take_itself_for_another_worker(proj, proxy, end):
     link = proxy(proj.broker)
-    direct, proj.broker = proj.broker, link.url
+    direct = proj.broker
+    proj.broker = link.url
     proj.write(TASKS)
     proj.client.conf.broker_url = direct
     worker = proj.start("-c", "2", "-Q", "celery,busy", RATE="1/h", PARKS="1")

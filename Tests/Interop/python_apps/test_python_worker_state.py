@@ -91,7 +91,8 @@ def test_should_stop_ends_the_worker_before_the_next_task(proj, pool):
         def last():
             state.should_stop = 7
     """)
-    last, _ = proj.send("last"), proj.send("add", 1, 2)
+    last = proj.send("last")
+    _ = proj.send("add", 1, 2)
     assert proj.start("-P", pool, "-c", "1", wait=False).wait() == 7
     assert last.state == "SUCCESS" and proj.bare.ready("celery") == 1
 

@@ -32,7 +32,9 @@ class Runner:
     """`run` returns the task's result, the name of its exception, or "crashed"."""
 
     def __init__(self, folder):
-        self.folder, self.name, self.ids = folder, str(uuid4()), []
+        self.folder = folder
+        self.name = str(uuid4())
+        self.ids = []
 
     def notes(self, kind, ids=None):
         files = [self.folder / f"{id}.notes" for id in ids or dict.fromkeys(self.ids)]
@@ -69,7 +71,8 @@ class InMemory(Runner):
 class OnWorkers(Runner):
     def __init__(self, site, queues):
         super().__init__(site.folder)
-        self.site, self.queues = site, itertools.cycle(queues)
+        self.site = site
+        self.queues = itertools.cycle(queues)
 
     def send(self, **more):
         (task, args, kwargs, headers), self.queue = self.last, next(self.queues)
@@ -111,7 +114,8 @@ def site(tmp_path_factory):
         variables = {"CONTRACT_URL": server.url, "PYTHONPATH": f"{ROOT / 'python'}:{APPS}"}
         site = PythonApp(folder, server.url, server.url, CHARD, clean_environment() | variables)
         ends.callback(site.close)
-        site.redis, site.client = server.client, Celery(broker=server.url, set_as_current=False)
+        site.redis = server.client
+        site.client = Celery(broker=server.url, set_as_current=False)
         site.client.conf.broker_transport_options = {"global_keyprefix": "staging:"}
         words = "-A", "steps_app", "worker", "--without-gossip", "-c", "2"
         site.start("-Q", "celery", command=[PYTHON, "-m", "celery", *words], wait=False)
@@ -209,7 +213,8 @@ def test_a_checkpoint_outlives_a_failure_and_is_deleted_at_a_success(on):
 
 @pytest.mark.parametrize("queue", ["celery", "chard"])
 def test_a_checkpoint_waits_for_a_broken_connection_and_a_full_redis(site, queue):
-    on, redis = OnWorkers(site, [queue]), site.redis
+    on = OnWorkers(site, [queue])
+    redis = site.redis
     on.deliver = lambda _: on.send()
     on.run("save_progress", on.name)
     eventually(lambda: on.effects, what="the task's start")
@@ -241,7 +246,8 @@ def test_a_checkpoint_waits_for_a_broken_connection_and_a_full_redis(site, queue
 
 @pytest.mark.parametrize("queues", [("celery", "chard"), ("chard", "celery")], ids="-".join)
 def test_a_worker_waits_for_the_step_that_the_other_is_running(site, queues):
-    on, key = OnWorkers(site, queues), PREFIX + "chard-once-{}"
+    on = OnWorkers(site, queues)
+    key = PREFIX + "chard-once-{}"
     on.deliver = lambda _: on.send()
     on.run("pay_slowly", on.name)
     eventually(lambda: on.effects, what="the step's start")
@@ -255,7 +261,8 @@ def test_a_worker_waits_for_the_step_that_the_other_is_running(site, queues):
 
 
 def test_an_operator_resolves_a_step_that_celery_has_left_in_doubt(site):
-    on, headers = OnWorkers(site, ["celery"]), {"tenant_id": 7}
+    on = OnWorkers(site, ["celery"])
+    headers = {"tenant_id": 7}
     assert on.run("pay", on.name, 1, error="TimeoutError", headers=headers) == "TimeoutError"
     assert json.loads(site.redis.get(f"{PREFIX}chard-once.owner.{on.ids[0]}")) == headers
     (site.folder / "proj.py").write_text("from steps_app import app")

@@ -71,7 +71,9 @@ def test_check_names_missing_permissions(redis_chard: Command, redis_broker: Pri
 
 def test_every_command_works_with_the_smallest_rule(redis_worker: Workers, redis_broker: PrivateRedis,
                                                     new_redis: Callable[..., PrivateRedis], tmp_path: Path) -> None:
-    config, secret, backend = tmp_path / "queues.yaml", tmp_path / "broker-url", new_redis().url
+    config = tmp_path / "queues.yaml"
+    secret = tmp_path / "broker-url"
+    backend = new_redis().url
     config.write_text(QUEUES)
     secret.write_text(add_user(redis_broker, f"{RULE} {ONLY_COMMANDS}"))
     chard = Command(secret.read_text(), backend, tmp_path)

@@ -73,7 +73,8 @@ def test_flow_control_leases_and_the_startup_task(redis_proj: PythonApp) -> None
     worker = proj.start("-c", "4", "--prefetch-multiplier", "1")
     assert "Task pid[" in worker.log()
 
-    first, original = proj.send("limited", "a", 0), proj.send("single", "a", 5)
+    first = proj.send("limited", "a", 0)
+    original = proj.send("single", "a", 5)
     proj.noted("limited")
     proj.noted("single")
     parked = [proj.send("limited", "a", number, priority=priority) for number, priority in [(3, 9), (1, 0), (2, 3)]]
@@ -110,7 +111,8 @@ def test_a_revocation_catches_a_task_that_is_delayed_for_longer(
 @pytest.mark.faults
 def test_a_partition_keeps_its_order_over_a_kill_and_a_handover(
         redis_worker: Workers, redis_proj: PythonApp, tmp_path: Path) -> None:
-    app, visits = redis_proj.write().client, Visits(tmp_path / "visits")
+    app = redis_proj.write().client
+    visits = Visits(tmp_path / "visits")
     app.conf.task_routes = (route_by_agent,)
     agents = list({partition(f"agent-{number}"): f"agent-{number}" for number in range(100)}.values())
 
@@ -133,7 +135,8 @@ def test_a_partition_keeps_its_order_over_a_kill_and_a_handover(
             send(1)
         return {run.worker for run in runs} == {first.name, second.name}
 
-    first, second = start(), start()
+    first = start()
+    second = start()
     second.wait_for_log(re.compile(r"on this worker: \d"))
     send(10)
     eventually(both_work, 60, what="both workers to work")
@@ -148,7 +151,8 @@ def test_a_partition_keeps_its_order_over_a_kill_and_a_handover(
 
 
 def test_ordered_tasks_wait_for_the_first_worker(redis_worker: Workers, redis_proj: PythonApp, tmp_path: Path) -> None:
-    app, visits = redis_proj.write().client, Visits(tmp_path / "visits")
+    app = redis_proj.write().client
+    visits = Visits(tmp_path / "visits")
     app.conf.task_routes = (PartitionRouter("agents.*"),)
     for number in range(3):
         for agent in "ab":

@@ -41,7 +41,8 @@ def test_priorities_malformed_entries_and_replies(site):
 
 
 def test_tasks_spread_over_idle_workers_that_do_not_poll(site):
-    client, names = site.server.client, ("a", "b", "c")
+    client = site.server.client
+    names = ("a", "b", "c")
     site.start(*names, options=("-c", "1"))
     for number in range(9):
         site.wait(lambda: client.zcard("chard:broker:idle:celery") == 3 and not site.receipts(), "three idle workers")
@@ -50,7 +51,8 @@ def test_tasks_spread_over_idle_workers_that_do_not_poll(site):
     assert min(Counter(site.runners(str(number))[0] for number in range(9))[name] for name in names) >= 2
 
     # Polling would fetch 20 times in 2 s.
-    before, began = site.server.calls("evalsha"), time.monotonic()
+    before = site.server.calls("evalsha")
+    began = time.monotonic()
     stays(lambda: site.server.running, 4, 0.5)
     assert site.server.calls("evalsha") - before <= len(names) * (2 * (time.monotonic() - began) + 4)
 

@@ -76,7 +76,8 @@ def test_a_message_whose_delivery_is_lost_runs_once(site, proxy):
         site.hold(f"before {number}")
         site.send(f"lost {number}")
         # The worker waits for each reply before its next call, so the acknowledgement must come before a renewal.
-        before, losses = deadlines(), site.workers["only"].log().count("broker was lost")
+        before = deadlines()
+        losses = site.workers["only"].log().count("broker was lost")
         site.wait(lambda: deadlines() != before, "a renewal")
         stays(lambda: site.bare.ready("celery") == 1, 0.2, what="the prefetch limit")
         front.change(mode="hang-downstream")

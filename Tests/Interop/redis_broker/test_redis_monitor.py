@@ -22,7 +22,8 @@ PAGES = ["/", "/queues", "/queues?all=1", "/queues/celery", "/broker", "/dead-le
 @pytest.fixture
 def watch(request, tmp_path, redis_broker):
     """watch(url) -> a monitor of `redis_broker`. Its settings name a management API, which it must not call."""
-    management, made = Endpoint(), []
+    management = Endpoint()
+    made = []
 
     def make(url=redis_broker.url):
         settings = {"broker_interval": "300ms",
@@ -139,7 +140,8 @@ def test_the_state_of_the_server(redis_broker, redis_bare, watch):
 
 
 def test_the_autoscaler_starts_a_replica_for_due_and_abandoned_messages(request, tmp_path, redis_broker):
-    docker, server = Endpoint(), redis_broker.client
+    docker = Endpoint()
+    server = redis_broker.client
     spec = {"Name": "w", "Mode": {"Replicated": {"Replicas": 0}}}
     docker.on("/services", (200, [{"ID": "s", "Version": {"Index": 1}, "Spec": spec}]))
     docker.on("/tasks", (200, []))

@@ -120,7 +120,8 @@ def test_a_server_that_loses_its_data_ends_no_worker(pair):
 
 def test_workers_drain_a_full_server(pair):
     """It is also the result backend, and tasks finish only when their results are stored."""
-    backlog, client = [f"backlog {number}" for number in range(30)], pair.server.client
+    backlog = [f"backlog {number}" for number in range(30)]
+    client = pair.server.client
     with survives(pair, "full"):
         for worker in WORKERS:
             pair.send(f"blocks {worker}", worker, is_held=True, ignore_result=True)
@@ -157,7 +158,8 @@ def test_failovers_under_a_sentinel_run_no_task_twice(new_redis, tmp_path, reque
 
     def wait_for_master(server):
         eventually(lambda: sentinel.client.sentinel_master("main")["port"] == server.port, 90, what="the failover")
-        site.server, site.bare = server, RedisBare(server.url)
+        site.server = server
+        site.bare = RedisBare(server.url)
         request.addfinalizer(site.bare.close)
 
     url = f"sentinel://127.0.0.1:{sentinel.port}/0"

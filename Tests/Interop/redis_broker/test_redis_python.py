@@ -279,7 +279,8 @@ def test_an_environment_on_a_unix_socket_with_rpc_results(redis_proj, new_redis,
 
 
 def test_tls_is_verified_as_the_app_asks(redis_proj, new_redis, tmp_path):
-    authority, port = Authority(tmp_path), own_port()
+    authority = Authority(tmp_path)
+    port = own_port()
     pem = authority.issue()
     new_redis(f"tls-port {port}", f"tls-cert-file {pem}", f"tls-key-file {pem}", f"tls-ca-cert-file {authority.file}")
     redis_proj.broker = f"rediss://localhost:{port}/1"

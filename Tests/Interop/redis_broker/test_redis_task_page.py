@@ -57,7 +57,8 @@ def shown(monitor, task, *parts):
 
 
 def check_progress_and_result(proj, monitor):
-    by_state, by_event = proj.send("count", "state"), proj.send("count", "event")
+    by_state = proj.send("count", "state")
+    by_event = proj.send("count", "event")
     shown(monitor, by_state, "count running", "3 of 12 · 25 %", "Counting shelves")
     shown(monitor, by_event, "count running", "1 of 2 · 50 %", "success")
     running = plain(monitor.get("/tasks?state=running"))
@@ -87,7 +88,8 @@ def test_on_chards_worker(redis_proj, monitor, tmp_path):
 def test_on_celerys_worker(redis_proj, monitor):
     proj = redis_proj.write(APP)
     proj.start("-c", "2", "-E", command=[sys.executable, "-m", "celery", "-A", "proj", "worker"])
-    ignored, shadowed = proj.send("late"), proj.send("order", 7, shadow="tulips")
+    ignored = proj.send("late")
+    shadowed = proj.send("order", 7, shadow="tulips")
     check_progress_and_result(proj, monitor)
     shown(monitor, shadowed, "tulips failed", "may be a shadow name")
     assert "shadow" in monitor.act("task-retry", status=400, id=shadowed.id)["error"]

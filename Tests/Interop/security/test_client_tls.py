@@ -36,7 +36,10 @@ class Scene:
     """Stand-in servers that share one fault, or none, and the settings that point at them."""
 
     def __init__(self, folder, fault, stack):
-        self.folder, self.fault, self.stack, self.listeners = folder, fault, stack, {}
+        self.folder = folder
+        self.fault = fault
+        self.stack = stack
+        self.listeners = {}
         authority = Authority(folder)
         own = authority.issue()
         self.block = {"ca": authority.file, "certificate": own, "key": own, "min_version": 1.3}
@@ -103,7 +106,8 @@ def start(scene, name, *words, **variables):
 @faults()
 def test_the_servers_of_a_worker(scene, broker_url):
     """Each has a process of its own, because a command may wait a while for a server to recover."""
-    broker, stores = {"url": broker_url}, ["shards", "vectors", "status"]
+    broker = {"url": broker_url}
+    stores = ["shards", "vectors", "status"]
     table = {
         "AMQP": (["worker"], {"broker": scene.section("AMQP", "amqps")}),
         "Redis": (["check"], {"result_backend": scene.section("Redis", "rediss") | {"timeout": 1}}),
@@ -253,7 +257,8 @@ def test_a_python_app_gets_the_block_and_logs_in_by_certificate(proj, certified,
 
 @pytest.mark.parametrize(("host", "expected"), [("localhost", "localhost"), ("127.0.0.1", None)])
 def test_the_server_name_is_never_an_address(host, expected, queue, tmp_path, broker_url, backend_url):
-    authority, names = Authority(tmp_path), []
+    authority = Authority(tmp_path)
+    names = []
     own = authority.issue()
     tls = tls_listener.context(own, authority.file)
     tls.sni_callback = lambda _socket, name, _context: names.append(name)
@@ -267,7 +272,8 @@ def test_the_server_name_is_never_an_address(host, expected, queue, tmp_path, br
 def test_unusable_files_are_read_again(certified, worker, queue, vhost, make_app, tmp_path):
     """The CA is outdated and the key is half written. The worker connects once both are renewed."""
     url, block = certified
-    ca, key = shutil.copy(Authority(tmp_path).file, tmp_path / "ca"), shutil.copy(block["key"], tmp_path / "key")
+    ca = shutil.copy(Authority(tmp_path).file, tmp_path / "ca")
+    key = shutil.copy(block["key"], tmp_path / "key")
     settings = {"login_method": "external", "tls": block | {"ca": str(ca), "key": str(key)}}
     key.write_text("-----BEGIN")
     process = worker(queue, broker=url, top={"broker": settings}, program=[CHARD, "worker"], wait=False)
@@ -282,7 +288,8 @@ def test_unusable_files_are_read_again(certified, worker, queue, vhost, make_app
 @pytest.mark.parametrize("scene", [None], indirect=True)
 def test_ssl_cert_file_and_a_proxy(scene, services, broker_url, backend_url):
     """The management API is reached only through the proxy, whose CA is only in SSL_CERT_FILE."""
-    ca, own = scene.block["ca"], scene.block["certificate"]
+    ca = scene.block["ca"]
+    own = scene.block["certificate"]
     variables = {
         "SSL_CERT_FILE": ca,
         "CHARD_TLS_CERTIFICATE": own,

@@ -41,7 +41,11 @@ class Site:
     """The stack's settings on this machine. A program logs in as the user of its name, or else as `app`."""
 
     def __init__(self, folder, server, services, ends, logged):
-        self.folder, self.server, self.services, self.ends, self.logged = folder, server, services, ends, logged
+        self.folder = folder
+        self.server = server
+        self.services = services
+        self.ends = ends
+        self.logged = logged
         self.settings = {key: STACK[key] for key in ("result_backend", "state", "queues", "worker", "beat", "gateway")}
         self.settings["gateway"] = {"clients": {"app": {**STACK["gateway"]["clients"]["app"], "sessions": ["*"]}}}
         self.settings |= {**MORE, "health": {"port": 0}}
@@ -135,7 +139,8 @@ def send_with_celery(app):
 def use_the_gateway(site):
     key = site.chard("gateway", "keys", "create", "app", user="gateway").strip()
     with running_gateway(site.folder, site.settings, site.variables("gateway")) as gateway:
-        task, headers = {"task": "ai.inference.echo", "args": [4]}, {"Prefer": "wait=50", "Idempotency-Key": "one"}
+        task = {"task": "ai.inference.echo", "args": [4]}
+        headers = {"Prefer": "wait=50", "Idempotency-Key": "one"}
         sent = gateway.call("POST", "/v1/tasks", task, key, headers).json
         assert sent["result"] == 4
         assert gateway.call("GET", "/v1/tasks", key=key).status == 200
@@ -181,7 +186,8 @@ def test_no_program_is_denied_a_command(site, services, make_app, users, prefix)
     monitor = Monitor(CHARD, site.folder / "monitor", clean_environment(), *servers, settings, STACK["queues"], top)
     site.ends.callback(monitor.process.kill)
     worker = site.start("worker", "worker").wait_ready()
-    beat, autoscaler = site.start("beat", "beat"), site.start("autoscaler", "autoscale")
+    beat = site.start("beat", "beat")
+    autoscaler = site.start("autoscaler", "autoscale")
 
     run_tasks(site)
     if prefix == PREFIX:  # Celery needs all of its keys in one slot

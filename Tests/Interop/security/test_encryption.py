@@ -79,7 +79,8 @@ WAIT = {"Prefer": "wait=50"}
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory, services):
-    folder, name = tmp_path_factory.mktemp("encryption"), f"encryption_{uuid.uuid4().hex[:8]}"
+    folder = tmp_path_factory.mktemp("encryption")
+    name = f"encryption_{uuid.uuid4().hex[:8]}"
     admin = services.store("postgres1")
     with contextlib.ExitStack() as stack:
         began = time.time()
@@ -306,7 +307,8 @@ def test_a_message_waits_for_its_key(site):
 
 
 def test_a_message_that_waits_for_its_key_does_not_block_a_rate_limited_backlog(site, proj):
-    older, newer = site.folder / "older-keys", site.folder / "newer-keys"
+    older = site.folder / "older-keys"
+    newer = site.folder / "newer-keys"
     site.chard("encryption", "add-key", "--key-file", older)
     key = site.chard("encryption", "add-key", "--key-file", newer)[0].strip()
     proj.write("""

@@ -52,11 +52,13 @@ def test_rabbitmq(worker: Start, queue: str, make_app: Callable[..., Celery], ch
                   tmp_path: Path) -> None:
     command = re.search(r"rabbitmqctl set_permissions -p / app .*", DOCS)[0]
     rights = re.findall(r"'(\^.*?)'", command.replace("orders|mail", queue))
-    url, config = user(*rights), catalogue.write(tmp_path / "queues.yaml", {queue: catalogue.queue()})
+    url = user(*rights)
+    config = catalogue.write(tmp_path / "queues.yaml", {queue: catalogue.queue()})
     assert not findings(chard, config, "broker rights", broker=url)
     worker(queue, broker=url, options=["-n", "w@%h"])
     app = make_app(queue)
-    soon, later = app.send_task("examples.add", (1, 2)), app.send_task("examples.add", (2, 2), countdown=3)
+    soon = app.send_task("examples.add", (1, 2))
+    later = app.send_task("examples.add", (2, 2), countdown=3)
     assert (soon.get(timeout=WAIT), later.get(timeout=WAIT)) == (3, 4)
     assert not findings(chard, config, "broker rights", broker=url), "nor while the worker runs"
 
@@ -112,7 +114,8 @@ def test_redis(worker: Start, queue: str, make_app: Callable[..., Celery], chard
 
 def test_postgresql(worker: Start, new_queue: Callable[[str], str], make_app: Callable[..., Celery], chard: Command,
                     new_monitor: Callable[..., Monitor], services: object, tmp_path: Path) -> None:
-    admin, name = services.store("postgres1"), f"app{uuid.uuid4().hex[:8]}"
+    admin = services.store("postgres1")
+    name = f"app{uuid.uuid4().hex[:8]}"
 
     def sql(statement: str, check: bool = True, url: str = admin) -> None:
         psql(url, statement, check)

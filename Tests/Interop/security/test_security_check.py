@@ -42,7 +42,8 @@ def public_folder() -> Iterator[Path]:
 
 
 def test_an_open_deployment(chard: Command, services: Services, public_folder: Path, tmp_path: Path) -> None:
-    shared, hidden = public_folder / "token", tmp_path / "key"
+    shared = public_folder / "token"
+    hidden = tmp_path / "key"
     for file, text in ((shared, "token"), (hidden, "A" * 43 + "=\n")):
         file.write_text(text)
         file.chmod(0o644)
@@ -93,7 +94,8 @@ def test_an_apps_own_backend_is_reported(proj: PythonApp) -> None:
 
 def test_the_documented_permissions_pass(chard: Command, services: Services, management: Management, redis: Redis,
                                          tmp_path: Path) -> None:
-    name, admin = f"app{uuid.uuid4().hex[:8]}", services.store("postgres1")
+    name = f"app{uuid.uuid4().hex[:8]}"
+    admin = services.store("postgres1")
 
     def sql(statement: str) -> None:
         psql(admin, statement, timeout=60)

@@ -30,12 +30,16 @@ class Site:
     """A worker, a monitor and a gateway that get their certificates from the shared `tls` block."""
 
     def __init__(self, folder, broker, backend, receiver):
-        self.folder, self.authority, self.receiver = folder, Authority(folder), receiver
+        self.folder = folder
+        self.authority = Authority(folder)
+        self.receiver = receiver
         self.client = self.authority.issue(usage=[CLIENT])
         self.install(self.authority.issue(), self.authority.file)
         self.ports = {server: own_port() for server in SERVERS}
-        self.chard, self.config = Command(broker, backend, folder), folder / "queues.yaml"
-        own, ca = str(folder / "tls.pem"), str(folder / "ca.pem")
+        self.chard = Command(broker, backend, folder)
+        self.config = folder / "queues.yaml"
+        own = str(folder / "tls.pem")
+        ca = str(folder / "ca.pem")
         self.hooks = f"https://127.0.0.1:{receiver.server.server_port}"
         webhooks = {"allow": [self.hooks], "networks": ["127.0.0.1"], "secret": "whsec_" + "QUJD" * 11,
                     "timeout": "60s"}
@@ -117,7 +121,8 @@ def test_the_minimum_version_is_set_for_each_server(site):
 
 
 def test_a_new_ca_needs_no_restart(renewed):
-    site, authority = renewed, Authority(renewed.folder)
+    site = renewed
+    authority = Authority(renewed.folder)
     site.install(authority.issue(), authority.file)
     site.wait_for(authority, authority.issue())
 
@@ -130,7 +135,8 @@ def test_a_new_ca_needs_no_restart(renewed):
 
 
 def test_expiry_is_reported_before_it_harms(renewed):
-    site, own = renewed, renewed.folder / "tls.pem"
+    site = renewed
+    own = renewed.folder / "tls.pem"
 
     def sample(server, name):
         text = site.get(server, "/metrics")[1]

@@ -38,7 +38,9 @@ class Site:
     """A virtual host with one Swift worker of the queue `signed`."""
 
     def __init__(self, folder, management, services):
-        self.folder, self.management, self.backend = folder, management, services.backend
+        self.folder = folder
+        self.management = management
+        self.backend = services.backend
         self.name = f"signing-{uuid.uuid4().hex[:10]}"
         management.make_vhost(self.name)
         self.url = services.broker_at(self.name)
@@ -145,7 +147,8 @@ def test_celery_verifies_what_chard_sends(required, keys, chard):
     "case, why", [("unsigned", "not signed"), ("altered", "altered"), ("garbage", "format"), ("stranger", "stranger")]
 )
 def test_an_untrusted_message_is_dead_lettered_and_changes_no_result(required, keys, redis, case, why):
-    headers, call = headers_of("examples.add"), [[1, 2], {}, {}]
+    headers = headers_of("examples.add")
+    call = [[1, 2], {}, {}]
     redis.set(RESULT + headers["id"], '{"status": "STARTED"}', ex=600)
     if case == "unsigned":
         required.bare.send_task("signed", "examples.add", (1, 2), task_id=headers["id"])
@@ -195,7 +198,8 @@ def test_strict_mode_passes_delays_holding_queues_leases_and_workflows(strict, k
 
 
 def test_strict_mode_rejects_replays_and_changes(strict, keys, chard, tmp_path):
-    bare, lines = strict.bare, tmp_path / "lines"
+    bare = strict.bare
+    lines = tmp_path / "lines"
     spy = bare.channel.queue_declare("", exclusive=True).method.queue
     bare.channel.queue_bind(spy, "celery.pidbox")
     strict.client(
@@ -236,7 +240,8 @@ def test_strict_mode_rejects_replays_and_changes(strict, keys, chard, tmp_path):
 
 
 def test_a_message_that_its_own_repeat_has_overtaken_is_no_replay(strict, keys, tmp_path, services):
-    bare, lines = strict.bare, tmp_path / "lines"
+    bare = strict.bare
+    lines = tmp_path / "lines"
     # The virtual host is not signed, so another one can hold the message back.
     with services.virtual_host("aside") as url, contextlib.closing(Bare(url)) as aside:
         strict.client(
@@ -332,7 +337,8 @@ def test_the_variables_make_any_app_sign(proj, keys, chard):
 
 @in_this_python
 def test_an_app_takes_no_tasks_while_its_certificate_has_expired(proj, chard):
-    own, client = Signer(proj.folder, "worker", seconds=20), Signer(proj.folder, "client")
+    own = Signer(proj.folder, "worker", seconds=20)
+    client = Signer(proj.folder, "client")
     worker = proj.write(TASKS).start("-c", "1", **own.variables())
     worker.wait_for_log("taking no tasks", 60)
     task_id = chard("call", "again", "--args", "[7]", broker=proj.broker, env=client.variables())[0].strip()

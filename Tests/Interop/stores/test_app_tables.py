@@ -173,7 +173,8 @@ def test_a_move_finds_rows_by_their_primary_key(empty, folder):
 
 
 def test_a_move_copies_them_without_firing_triggers(shards):
-    before, others = rows(shards, "a"), rows(shards, "a", "tenant_id = 7000")
+    before = rows(shards, "a")
+    others = rows(shards, "a", "tenant_id = 7000")
     assert "6602 rows from a to b" in shards.move()
     assert_moved(shards, before)
     assert rows(shards, "a", "true") == others

@@ -45,7 +45,8 @@ def instances(request, services):
 @pytest.fixture(scope="module")
 def send(services, instances, tmp_path_factory):
     """One worker that never retries. Any failure that counts against a server opens its breaker for all later tests."""
-    broker_url, backend_url = services.broker, services.backend
+    broker_url = services.broker
+    backend_url = services.backend
     queue = f"models-{uuid.uuid4().hex}"
     inference = {"instances": instances, "key_prefix": f"test:{queue}:", "timeout": "2m",
                  "breaker": {"min_calls": 1, "error_rate": 0.01, "open_for": "1h"}, "batch": {"max_delay": "20ms"}}

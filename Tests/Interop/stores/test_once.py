@@ -14,7 +14,8 @@ def test_tasks_that_name_one_step_get_one_answer(
         worker: Workers, queue: str, make_app: Callable[[str], Celery], tmp_path: Path) -> None:
     worker(queue)
     worker(queue)
-    app, file = make_app(queue), tmp_path / "charged"
+    app = make_app(queue)
+    file = tmp_path / "charged"
     sent = [app.send_task("examples.charge", (str(file), "order-1", 0.3)) for _ in range(12)]
     answers = {one.get(timeout=30) for one in sent}
     assert len(answers) == 1 and file.read_text() == f"order-1 {answers.pop()}\n"
@@ -22,7 +23,9 @@ def test_tasks_that_name_one_step_get_one_answer(
 
 def test_a_worker_dies_in_the_middle_of_a_payment(
         worker: Workers, queue: str, make_app: Callable[[str], Celery], tmp_path: Path) -> None:
-    first, app, file = worker(queue), make_app(queue), tmp_path / "charged"
+    first = worker(queue)
+    app = make_app(queue)
+    file = tmp_path / "charged"
     sent = app.send_task("examples.charge", (str(file), "order-1", 3600))
     # The file exists a moment before its line is written.
     eventually(lambda: file.exists() and file.read_text().endswith("\n"), 30, what="the payment")

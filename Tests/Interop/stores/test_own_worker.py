@@ -41,7 +41,9 @@ def helpdesk(worker, queue, make_app, sections, chard, tmp_path):  # noqa: F811
 
 
 def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, bare, queue):
-    send, tenant, task_id = helpdesk(), 100_000 + random.randrange(99_999), str(uuid.uuid4())
+    send = helpdesk()
+    tenant = 100_000 + random.randrange(99_999)
+    task_id = str(uuid.uuid4())
     for _ in range(2):                                            # the second time, as after a crash
         added = send("data.processing.add_articles", tenant, ARTICLES, task_id=task_id)
         assert added.get(timeout=WAIT) == 2
@@ -68,7 +70,8 @@ def test_its_tasks_and_the_built_in_ones_share_the_stores(helpdesk, bare, queue)
 
 @pytest.mark.faults
 def test_an_edit_is_applied_once_during_an_outage_of_the_vector_stores(helpdesk, services):
-    send, tenant = helpdesk(), random.randrange(100_000)
+    send = helpdesk()
+    tenant = random.randrange(100_000)
     send("data.processing.add_articles", tenant, ARTICLES).get(timeout=WAIT)
     for store in ("chroma1", "chroma2"):
         services("kill", store)

@@ -13,7 +13,8 @@ from support.partitions import PARTITIONS, Partitions, partition
 from support.waiting import eventually, stays
 
 pytestmark = pytest.mark.chard
-SESSIONS, STEPS = int(os.environ.get("CHARD_TEST_SESSIONS", "10000")), 5
+SESSIONS = int(os.environ.get("CHARD_TEST_SESSIONS", "10000"))
+STEPS = 5
 #: RabbitMQ notices a frozen worker after two heartbeats.
 TOP = {"broker": {"heartbeat": 2}}
 
@@ -84,7 +85,8 @@ def test_the_cache_serves_reads_and_notices_other_writers(counters, redis):
 def test_a_frozen_owner_neither_repeats_nor_loses_a_write(counters, redis, tmp_path):
     """One task is frozen before its write and one after it. The new owner runs both again, and those behind them."""
     old = counters.start(top=TOP)
-    early, late = session_in({0}), session_in({1})
+    early = session_in({0})
+    late = session_in({1})
     gate = tmp_path / "gate"
     results = [counters.send("count", early, number=0, before=str(gate)),
                counters.send("count", late, number=0, after=str(gate))]
@@ -111,7 +113,9 @@ def test_a_frozen_owner_neither_repeats_nor_loses_a_write(counters, redis, tmp_p
 
 def test_a_child_process_does_not_repeat_a_write(counters, redis, tmp_path):
     top = {"tasks": {"agents.count": {"pool": "processes"}}}
-    old, session, gate = counters.start(top=top), uuid.uuid4().hex, tmp_path / "gate"
+    old = counters.start(top=top)
+    session = uuid.uuid4().hex
+    gate = tmp_path / "gate"
     results = [counters.send("count", session, number=0, after=str(gate)), counters.send("count", session, number=1)]
     eventually(lambda: stored(redis, session), what="the first write")
     old.kill()
@@ -121,7 +125,9 @@ def test_a_child_process_does_not_repeat_a_write(counters, redis, tmp_path):
 
 
 def test_writes_wait_in_order_while_redis_is_down(counters, services, redis, tmp_path):
-    worker, session, gate = counters.start(), uuid.uuid4().hex, tmp_path / "gate"
+    worker = counters.start()
+    session = uuid.uuid4().hex
+    gate = tmp_path / "gate"
     counters.send("count", session, number=0, before=str(gate))
     counters.send("count", session, number=1)
     services("kill", "redis")
@@ -168,7 +174,8 @@ def test_every_counter_is_exact_while_workers_are_killed_frozen_added_and_draine
         counters.app.control.add_consumer("ai.tasks", destination=[added.name])
 
     killed, frozen, drained, added = (counters.start(top=TOP) for _ in range(4))
-    members, backlogs = [killed, frozen, drained], []
+    members = [killed, frozen, drained]
+    backlogs = []
     under_load(0, killed.kill)
     try:
         under_load(1, lambda: frozen.signal(signal.SIGSTOP))

@@ -66,7 +66,8 @@ def test_a_pooler_that_drops_settings_drops_no_guard(worker: Start, queue: str, 
                                                      postgres: str, database: Callable[..., str],
                                                      tmp_path: Path) -> None:
     """A worker that does not know of a move may not write where its tenants were."""
-    names, pooler = [database(), database()], Pooler(f"{postgres}/")
+    names = [database(), database()]
+    pooler = Pooler(f"{postgres}/")
     try:
         shards = {"servers": {letter: {"url": pooler.url + name, "tenants": tenants} for letter, name, tenants in
                               zip("ab", names, ["0..9999", "10000..19999"], strict=True)}}
@@ -74,7 +75,8 @@ def test_a_pooler_that_drops_settings_drops_no_guard(worker: Start, queue: str, 
         config = catalogue.write(tmp_path / "before.yaml", queues, shards=shards)
         chard("shards", "migrate", "--config", str(config))
         worker(queues, program=[CHARD, "worker"], top={"shards": shards})
-        app, tenant = make_app(queue), random.randrange(1000)
+        app = make_app(queue)
+        tenant = random.randrange(1000)
 
         def ingest(number: int) -> None:
             kwargs = {"tenant_id": tenant, "rows": [row(number)]}
@@ -98,7 +100,8 @@ def test_tasks_wait_for_a_worker_that_knows_their_new_server(worker: Start, queu
     config = catalogue.write(tmp_path / "new.yaml", queues, shards=new)
     assert "run: chard shards migrate" in chard("check", "--config", config, status=1)[0]
     chard("shards", "migrate", "--config", config)
-    first, app = worker(queues, program=[CHARD, "worker"], top={"shards": old}), make_app(queue)
+    first = worker(queues, program=[CHARD, "worker"], top={"shards": old})
+    app = make_app(queue)
     chard("shards", "move", "--config", config, "--tenants", "1000..1999", "--to", "b")
     result = app.send_task("data.processing.ingest", [1500, [row(1)]])
     eventually(lambda: result.state == "RETRY", WAIT)
@@ -112,9 +115,11 @@ def test_tasks_wait_for_a_worker_that_knows_their_new_server(worker: Start, queu
 def test_a_full_or_read_only_server_does_what_it_can(worker: Start, queue: str, make_app: MakeApp, chard: Command,
                                                      postgres: str, database: Callable[..., str],
                                                      tmp_path: Path) -> None:
-    name, admin = database(), f"{postgres}/postgres"
+    name = database()
+    admin = f"{postgres}/postgres"
     shards = {"pool": 1, "servers": {"a": {"url": f"{postgres}/{name}", "tenants": "0..9999"}}}
-    queues, app = {queue: catalogue.queue(["data.processing.*"], retry={"max_retries": 0})}, make_app(queue)
+    queues = {queue: catalogue.queue(["data.processing.*"], retry={"max_retries": 0})}
+    app = make_app(queue)
     chard("shards", "migrate", "--config", catalogue.write(tmp_path / "migrate.yaml", queues, shards=shards))
     worker(queues, program=[CHARD, "worker"], top={"shards": shards})
     app.send_task("data.processing.ingest", [1, [row(1)]]).get(timeout=WAIT)
@@ -142,7 +147,8 @@ def test_a_write_without_its_synchronous_replica(worker: Start, queue: str, make
     shards = {"servers": {"a": {"url": url, "tenants": "0..9999"}}}
     queues = {queue: catalogue.queue(["data.processing.*"])}
     chard("shards", "migrate", "--config", str(catalogue.write(tmp_path / "migrate.yaml", queues, shards=shards)))
-    app, count = make_app(queue), "SELECT count(*) FROM agent_data"
+    app = make_app(queue)
+    count = "SELECT count(*) FROM agent_data"
 
     def ingest(number: int) -> AsyncResult:
         return app.send_task("data.processing.ingest", [1, [row(number)]])
@@ -199,7 +205,8 @@ def test_a_repeated_write_waits_for_the_synchronous_replica(worker: Start, queue
 def test_a_user_that_may_create_no_role(worker: Start, queue: str, make_app: MakeApp, chard: Command, postgres: str,
                                         database: Callable[..., str], tmp_path: Path) -> None:
     """An administrator has made the role and granted it."""
-    admin, user = f"{postgres}/postgres", f"app_{uuid.uuid4().hex[:10]}"
+    admin = f"{postgres}/postgres"
+    user = f"app_{uuid.uuid4().hex[:10]}"
     if not sql(admin, "SELECT 1 FROM pg_roles WHERE rolname = 'chard_tenant'"):
         sql(admin, "CREATE ROLE chard_tenant NOLOGIN NOINHERIT")
     sql(admin, f"CREATE ROLE {user} LOGIN PASSWORD 'secret'")
@@ -207,7 +214,8 @@ def test_a_user_that_may_create_no_role(worker: Start, queue: str, make_app: Mak
     name = database(user)
     try:
         url = f"postgres://{user}:secret@{postgres.rpartition('@')[2].rpartition('//')[2]}/{name}"
-        shards, queues = {"servers": {"a": {"url": url, "tenants": "0..9999"}}}, {queue: catalogue.queue()}
+        shards = {"servers": {"a": {"url": url, "tenants": "0..9999"}}}
+        queues = {queue: catalogue.queue()}
         config = catalogue.write(tmp_path / "queues.yaml", queues, shards=shards)
         chard("shards", "migrate", "--config", str(config))
         worker(queues, program=[CHARD, "worker"], top={"shards": shards})

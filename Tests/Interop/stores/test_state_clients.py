@@ -76,7 +76,9 @@ def id():
 
 def exercise(state, id):
     """Every Redis command and script of the Python API."""
-    session, weights, metric = state.session(id), state.weights(id), state.metric("tests", id)
+    session = state.session(id)
+    weights = state.weights(id)
+    metric = state.metric("tests", id)
     with state.watch("session") as everything, session.watch() as changes:
         first = session.create(LARGE)
         assert session.update(lambda data: data.update(n=1)).version == first + 1
@@ -181,7 +183,8 @@ def test_a_python_watch_reports_a_gap_and_goes_on(house, redis, id):
 
 @pytest.mark.parametrize("kind", ["session", "agent"])
 def test_tasks_and_python_share_documents(house, redis, id, kind):
-    document, named = getattr(house.state, kind)(id), {f"{kind}_id": id}
+    document = getattr(house.state, kind)(id)
+    named = {f"{kind}_id": id}
     value = {**LARGE, "at": datetime(2026, 1, 2, tzinfo=UTC), "big": 2**70}
     assert house.call(f"{kind}.read", **named) is None
     version = house.call(f"{kind}.create", value, ttl="never", **named)["version"]
@@ -219,7 +222,8 @@ def test_tasks_reject_bad_arguments(house, task, args, kwargs, error, text):
 
 
 def test_weights_and_metrics_are_shared(house, id, tmp_path):
-    data, weights = os.urandom((1 << 20) + 7), house.state.weights(id)
+    data = os.urandom((1 << 20) + 7)
+    weights = house.state.weights(id)
     version = weights.store(data).version
     assert house.json("weights", "load", id, tmp_path / "file") == {"name": id, "version": version, "size": len(data)}
     assert (tmp_path / "file").read_bytes() == data
@@ -305,7 +309,8 @@ def test_a_session_is_looked_up_and_deleted_on_its_page(house, id):
 
 
 def test_the_router_finds_the_id_wherever_it_is():
-    app, router = Celery(set_as_current=False), PartitionRouter("chat.*")
+    app = Celery(set_as_current=False)
+    router = PartitionRouter("chat.*")
 
     @app.task(name="chat.say", bind=True, shared=False)
     def say(self, text, session_id): ...
@@ -389,7 +394,8 @@ def checkout(self, session_id, other):
 
 
 def check_inline_tasks_and_redelivery(proj, state):
-    own, other = uuid.uuid4().hex, uuid.uuid4().hex
+    own = uuid.uuid4().hex
+    other = uuid.uuid4().hex
 
     def call(name, **kwargs):
         return proj.send(name, kwargs={"session_id": own, **kwargs}).get(timeout=WAIT)

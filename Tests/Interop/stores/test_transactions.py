@@ -20,14 +20,19 @@ pytestmark = pytest.mark.chard
 
 LEDGER = str(Path(EXAMPLE_WORKER).with_name("ledger-worker"))
 WAIT = 120
-TENANTS, ACCOUNTS, BALANCE = [1, 2, 1500, 10_001], 4, 1_000_000
+TENANTS = [1, 2, 1500, 10_001]
+ACCOUNTS = 4
+BALANCE = 1_000_000
 
 
 class Bank:
     """Server `a` owns the tenants 0..9999, and `b` the next 10,000."""
 
     def __init__(self, urls, direct, worker, queue, app, chard, folder):
-        self.direct, self.worker, self.app, self.chard = direct, worker, app, chard
+        self.direct = direct
+        self.worker = worker
+        self.app = app
+        self.chard = chard
         self.queues = {queue: catalogue.queue(["*"], concurrency=4, retry={"max_retries": 20})}
         self.shards = {"migrations": str(ROOT / "Tests/Ledger/migrations"), "servers": {
             "a": {"url": urls[0], "tenants": "0..9999"}, "b": {"url": urls[1], "tenants": "10000..19999"}}}
@@ -70,7 +75,8 @@ def test_each_transfer_is_applied_once(bank, services):
     choice = random.Random(91)
     workers = [bank.start_worker(), bank.start_worker()]
     bank.open(*TENANTS)
-    transfers, audits = [], []
+    transfers = []
+    audits = []
 
     def send_more():
         """Returns when the first of them has ended, so that the next fault meets the others."""

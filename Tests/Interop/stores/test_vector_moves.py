@@ -59,7 +59,9 @@ class Command:
     """`chard shards vectors` for some stores."""
 
     def __init__(self, folder, backend_url, redis):
-        self.file, self.backend_url, self.redis = folder / "queues.yaml", backend_url, redis
+        self.file = folder / "queues.yaml"
+        self.backend_url = backend_url
+        self.redis = redis
         self.prefix = f"test-{uuid.uuid4().hex[:10]}:"
 
     def configure(self, stores, leaving=()):

@@ -10,13 +10,16 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-SERVER, CLIENT = ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH
+SERVER = ExtendedKeyUsageOID.SERVER_AUTH
+CLIENT = ExtendedKeyUsageOID.CLIENT_AUTH
 PEM = serialization.Encoding.PEM
 
 
 class Authority:
     def __init__(self, folder):
-        self.folder, self.key, self.name = folder, ec.generate_private_key(ec.SECP256R1()), name()
+        self.folder = folder
+        self.key = ec.generate_private_key(ec.SECP256R1())
+        self.name = name()
         builder = self.builder(self.name, self.key, (-1, 24 * 365))
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
         self.file = self.write(builder.sign(self.key, hashes.SHA256()).public_bytes(PEM))

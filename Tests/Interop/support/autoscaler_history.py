@@ -6,7 +6,9 @@ from .autoscalers import decision, service, status
 from .event_sender import EventSender
 from .monitor import Monitor
 
-INFERENCE, TRAINING, REFUSED = "chard_worker-inference", "chard_worker-training", "the engine refused: no such service"
+INFERENCE = "chard_worker-inference"
+TRAINING = "chard_worker-training"
+REFUSED = "the engine refused: no such service"
 
 
 def last() -> dict[str, object]:

@@ -23,7 +23,9 @@ def digest(key):
 
 class Response:
     def __init__(self, response):
-        self.status, self.headers, self.body = response.status, response.headers, response.read()
+        self.status = response.status
+        self.headers = response.headers
+        self.body = response.read()
 
     @property
     def json(self):
@@ -39,7 +41,8 @@ class Response:
 
 class Gateway:
     def __init__(self, process, config):
-        self.process, self.config = process, config
+        self.process = process
+        self.config = config
         self.url = process.wait_for_log(re.compile(r"The gateway is at (\S+)"), 60)[0][1]
         self.port = urlsplit(self.url).port
 

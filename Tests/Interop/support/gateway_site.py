@@ -28,7 +28,10 @@ DEFINITIONS = {
 
 class Site:
     def __init__(self, folder, broker, backend, database, receiver):
-        self.folder, self.broker, self.backend, self.receiver = folder, broker, backend, receiver
+        self.folder = folder
+        self.broker = broker
+        self.backend = backend
+        self.receiver = receiver
         self.prefix = f"gw{uuid.uuid4().hex[:8]}:"
         self.top = {"result_backend": {"key_prefix": self.prefix}, "processes": {"url": database}}
         self.chard = Command(broker, backend, folder)
@@ -38,7 +41,8 @@ class Site:
     def clients(self):
         hooks = {"allow": [f"{self.receiver.url}/hooks", f"{self.named}/hooks"], "secret": SECRETS,
                  "retry": ["10ms", "10ms"], "timeout": "60s"}
-        tasks, processes = ["ai.inference.echo"], list(DEFINITIONS)
+        tasks = ["ai.inference.echo"]
+        processes = list(DEFINITIONS)
         return {
             "shop": {"token": digest(KEY), "tasks": tasks, "processes": processes, "project": "shop", "tenant": 7,
                      "sessions": ["shop:*"], "webhooks": {**hooks, "networks": ["127.0.0.1"]}},

@@ -82,7 +82,8 @@ class Overview(Client):
 
     def wait(self, pattern: str, each: Callable[[], object] = lambda: None, selector: str = ".verdict h1") -> float:
         """Calls `each` twice a second until the text matches, and returns the seconds that this took."""
-        began, seen = time.monotonic(), [""]
+        began = time.monotonic()
+        seen = [""]
 
         def matches() -> bool:
             each()

@@ -16,13 +16,15 @@ class Sandbox:
     """A new virtual host, and a Redis that is as good as new. Each is created when it is first used."""
 
     def __init__(self, redis_server):
-        self.redis_server, self.uses = redis_server, 0
+        self.redis_server = redis_server
+        self.uses = 0
         self._vhost = self._backend = self._management = self._port = None
 
     def vhost(self, management_url):
         self.uses += 1
         if self._vhost is None:
-            self._management, self._vhost = Management(management_url), f"test-{uuid.uuid4().hex[:10]}"
+            self._management = Management(management_url)
+            self._vhost = f"test-{uuid.uuid4().hex[:10]}"
             self._management.make_vhost(self._vhost)
             self._management.mark_as_used(self._vhost)
         return self._vhost
@@ -33,7 +35,8 @@ class Sandbox:
             # Not through scripts/services, which takes longer to start than this does.
             server = Instance(instance).open().services[self.redis_server]
             renew(server)
-            self._backend, self._port = f"redis://{server.describe()}/0", server.port
+            self._backend = f"redis://{server.describe()}/0"
+            self._port = server.port
         return self._backend
 
     def close(self):
@@ -82,7 +85,8 @@ class Isolation:
 
     @contextlib.contextmanager
     def _using(self, sandbox):
-        before, self.current = self.current, sandbox
+        before = self.current
+        self.current = sandbox
         try:
             yield
         finally:

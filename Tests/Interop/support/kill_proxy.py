@@ -18,14 +18,17 @@ class KillProxies:
 
     def arm(self, kill, change, after_effect):
         """Calls `kill` at the change with this number, before or after the server gets it."""
-        self._kill, self._left, self._after_effect = kill, change, after_effect
+        self._kill = kill
+        self._left = change
+        self._after_effect = after_effect
 
     def disarm(self):
         self._left = 0
 
     def before(self, url):
         """Returns the URL of a new proxy for this one."""
-        parts, owner = urllib.parse.urlsplit(url), self
+        parts = urllib.parse.urlsplit(url)
+        owner = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
             protocol_version = "HTTP/1.1"

@@ -19,7 +19,8 @@ shift && exec "$@"
 
 class MemoryCgroup:
     def __init__(self, path: Path, is_unified: bool) -> None:
-        self.path, self.is_unified = path, is_unified
+        self.path = path
+        self.is_unified = is_unified
         #: The words to put before a command, so that it runs in the group.
         self.enter = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', str(path / "cgroup.procs")]
 
@@ -28,7 +29,8 @@ class MemoryCgroup:
         if self.is_unified:
             (self.path / "memory.oom.group").write_text("1")
             return
-        view, real = folder / "view", folder / "real"
+        view = folder / "view"
+        real = folder / "real"
         view.mkdir()
         real.mkdir()
         renamed = {"memory.max": "memory.limit_in_bytes", "memory.events": "memory.oom_control"}

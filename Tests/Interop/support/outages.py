@@ -44,7 +44,10 @@ class System:
     """Always a broker, Redis, a process database and a worker. With `whole`, one of every other dependency too."""
 
     def __init__(self, services: Services, management: Management, folder: Path, whole: bool) -> None:
-        self.services, self.management, self.folder, self.whole = services, management, folder, whole
+        self.services = services
+        self.management = management
+        self.folder = folder
+        self.whole = whole
         self.name = f"outage_{uuid.uuid4().hex[:8]}"
         self.programs: dict[str, WorkerProcess] = {}
         self.databases: dict[str, str] = {}
@@ -100,7 +103,8 @@ class System:
 
     def database(self, purpose: str, server: str) -> str:
         """A new database with a new owner, who is no superuser and so can lose permissions."""
-        admin, name = self.services.store(server), f"{self.name}_{purpose}"
+        admin = self.services.store(server)
+        name = f"{self.name}_{purpose}"
         with psycopg.connect(admin, autocommit=True) as connection:
             connection.execute(f"CREATE ROLE {name} LOGIN PASSWORD 'secret'")
             connection.execute(f"CREATE DATABASE {name} OWNER {name}")
@@ -202,7 +206,8 @@ def shard(mode: str) -> Fault:
 
 
 def model_key(system: System, key: str | None) -> None:
-    url, body = system.services.url("models1") + "/_control", json.dumps({"api_key": key}).encode()
+    url = system.services.url("models1") + "/_control"
+    body = json.dumps({"api_key": key}).encode()
     urllib.request.urlopen(urllib.request.Request(url, body, method="PUT"), timeout=10).close()
 
 
@@ -333,7 +338,9 @@ def slow_pages(monitor: Monitor, pages: list[str], limit: float) -> dict[str, fl
 
 def check(system: System, browser: Browser | Reader, name: str, headline_seconds: float, page_seconds: float) -> str:
     """Runs one row of the table, and returns its times. A row with a button needs a `Browser`."""
-    outage, monitor, pages = OUTAGES[name], system.monitor, system.pages()
+    outage = OUTAGES[name]
+    monitor = system.monitor
+    pages = system.pages()
     if isinstance(browser, Browser):
         browser.look()
     browser.open(monitor.url)

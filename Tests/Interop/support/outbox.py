@@ -21,7 +21,10 @@ PGBOUNCER = shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")
 
 class Outbox:
     def __init__(self, server, chard, folder, environment):
-        self.server, self.chard, self.folder, self.relays = server, chard, folder, []
+        self.server = server
+        self.chard = chard
+        self.folder = folder
+        self.relays = []
         self.name = f"outbox_{uuid.uuid4().hex[:8]}"
         self.url = f"{server.rpartition('/')[0]}/{self.name}"
         self.environment = {**environment, "CHARD_RELAY_URL": self.url}
@@ -66,7 +69,8 @@ class Outbox:
 @contextlib.contextmanager
 def transaction_pooler(url):
     """Starts PgBouncer with transaction pooling in front of the database, and yields its URL."""
-    server, port = urlsplit(url), own_port()
+    server = urlsplit(url)
+    port = own_port()
     pooled = url.replace(f":{server.port}/", f":{port}/")
 
     def accepts():

@@ -12,7 +12,8 @@ from .proc import descendants, is_stopped
 from .process import WorkerProcess
 
 #: The ranges of a pause and of the time between two, in seconds. A pause is far shorter than any lease or heartbeat.
-PAUSE, INTERVAL = (0.01, 0.3), (0, 0.3)
+PAUSE = (0.01, 0.3)
+INTERVAL = (0, 0.3)
 
 
 class Pauses:
@@ -37,7 +38,8 @@ class Pauses:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_call(self, item):
-        ended, chance = threading.Event(), random.Random(f"{self.seed} {item.nodeid}")
+        ended = threading.Event()
+        chance = random.Random(f"{self.seed} {item.nodeid}")
         thread = threading.Thread(target=self.pause_until, args=(ended, chance), daemon=True)
         thread.start()
         try:

@@ -6,7 +6,8 @@ import struct
 import threading
 from urllib.parse import urlsplit
 
-SSL_REQUEST, GSS_REQUEST = 80877103, 80877104
+SSL_REQUEST = 80877103
+GSS_REQUEST = 80877104
 
 
 class Pooler:

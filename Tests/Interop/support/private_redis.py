@@ -22,7 +22,9 @@ class PrivateRedis:
     """
 
     def __init__(self, folder: Path, *options: str, is_sentinel: bool = False) -> None:
-        self.folder, self.port, self.is_sentinel = folder, own_port(), is_sentinel
+        self.folder = folder
+        self.port = own_port()
+        self.is_sentinel = is_sentinel
         self.url = f"redis://127.0.0.1:{self.port}/0"
         self.client = Redis("127.0.0.1", self.port, decode_responses=True, socket_timeout=30,
                             retry=Retry(NoBackoff(), 1))

@@ -39,9 +39,13 @@ class Site:
     """The database's user owns the schema `chard` and nothing else."""
 
     def __init__(self, url: str, broker: str, backend: str, folder: Path) -> None:
-        self.url, self.broker, self.backend, self.folder = url, broker, backend, folder
+        self.url = url
+        self.broker = broker
+        self.backend = backend
+        self.folder = folder
         self.environment = {"CHARD_PROCESSES_URL": url}
-        self.workers, self.command = Workers(folder, broker, backend), Command(broker, backend, folder)
+        self.workers = Workers(folder, broker, backend)
+        self.command = Command(broker, backend, folder)
         self.app = Celery("client", broker=broker, backend=backend, set_as_current=False)
 
     def chard(self, *words: object, status: int = 0) -> str:
@@ -107,7 +111,8 @@ def unique(prefix: str) -> str:
 
 @pytest.fixture(scope="module")
 def site(services: Services, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    admin, role = services.store("postgres1"), f"site_{uuid.uuid4().hex[:8]}"
+    admin = services.store("postgres1")
+    role = f"site_{uuid.uuid4().hex[:8]}"
     execute(admin, f"CREATE ROLE {role} LOGIN PASSWORD 'secret'")
     with new_database(admin) as url, services.virtual_host("site") as broker:
         execute(url, f"CREATE SCHEMA chard AUTHORIZATION {role}")

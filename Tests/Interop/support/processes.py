@@ -25,7 +25,10 @@ class Processes:
     """A database of its own, workers that drive its processes, and the command line for it."""
 
     def __init__(self, url: str, folder: Path, chard: Command, workers: Workers) -> None:
-        self.url, self.folder, self.chard, self.workers = url, folder, chard, workers
+        self.url = url
+        self.folder = folder
+        self.chard = chard
+        self.workers = workers
         self.environment = {"CHARD_PROCESSES_URL": url}
 
     def __call__(self, *words: object, status: int | None = 0) -> str:

@@ -58,9 +58,13 @@ def held(name="gate"):
 
 class PythonApp:
     def __init__(self, folder: Path, broker, backend, chard, environment):
-        self.folder, self.broker, self.backend, self.chard = folder, broker, backend, chard
+        self.folder = folder
+        self.broker = broker
+        self.backend = backend
+        self.chard = chard
         self.environment = {**environment, "CHARD_PYTHON": PYTHON, "C_FORCE_ROOT": "1"}
-        self.workers, self.client = [], None
+        self.workers = []
+        self.client = None
         self.bare = bare_client(broker)
 
     def write(self, source="", backend=..., **conf):

@@ -45,7 +45,8 @@ class Reader:
     """One user with their cookies. Like a browser, it waits for an element by following the page's live updates."""
 
     def __init__(self) -> None:
-        self.url, self.page = "", parse("")
+        self.url = ""
+        self.page = parse("")
         self._clients: dict[str, Client] = {}
 
     @property
@@ -57,7 +58,8 @@ class Reader:
         """Follows redirects, expects 200 or one of `statuses`, and returns the title. With `form`, it posts."""
         # For a link to "?", urljoin would keep the current query.
         self.url = urljoin(self.url.partition("?")[0], url).partition("#")[0]
-        path, headers = self.url.removeprefix(self.client.url) or "/", {"Accept": "text/html"}
+        path = self.url.removeprefix(self.client.url) or "/"
+        headers = {"Accept": "text/html"}
         if form is None:
             answer = self.client.get(path, None, headers)
         else:
@@ -90,7 +92,9 @@ class Reader:
         with closing(self.client.connect()) as connection:
             # The same updates as at /changes, but each has the whole of <main>.
             connection.request("GET", main["data-live"].replace("/changes", "/stream", 1), headers={"Cookie": cookies})
-            socket, stream, event = connection.sock, connection.getresponse(), []
+            socket = connection.sock
+            stream = connection.getresponse()
+            event = []
             assert stream.status == 200, f"the updates of {self.url}: {stream.status}"
             while (left := deadline - time.monotonic()) > 0:
                 socket.settimeout(left)

@@ -27,7 +27,9 @@ class RedisBare:
     """`prefix` is the app's `global_keyprefix`. `client` does not decode replies."""
 
     def __init__(self, url: str, prefix: str = "") -> None:
-        self.url, self.prefix, self._client = url, prefix, None
+        self.url = url
+        self.prefix = prefix
+        self._client = None
 
     @property
     def client(self) -> Redis:

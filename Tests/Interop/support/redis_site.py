@@ -37,7 +37,9 @@ class RedisSite:
     """A task is known by its label, which is also its ID. A worker consumes `celery` and a queue with its own name."""
 
     def __init__(self, proj: PythonApp, server: PrivateRedis) -> None:
-        self.proj, self.server, self.bare = proj, server, proj.bare
+        self.proj = proj
+        self.server = server
+        self.bare = proj.bare
         self.workers: dict[str, WorkerProcess] = {}
         # Under a sentinel, the results are on the current `server`.
         self._backend = None

@@ -25,7 +25,10 @@ class ShardPair:
     """Server `a` owns the tenants 0..9999, and `b` none. Chard connects as `owner`, and the test as a superuser."""
 
     def __init__(self, program: str, urls: dict[str, str], owner: str, folder: Path) -> None:
-        self.program, self.urls, self.owner, self.config = program, urls, owner, folder / "shards.yaml"
+        self.program = program
+        self.urls = urls
+        self.owner = owner
+        self.config = folder / "shards.yaml"
         self.connections = {name: psycopg.connect(url, autocommit=True) for name, url in urls.items()}
         a, b = (f"postgres://{owner}@{urls[name].rpartition('@')[2]}" for name in "ab")
         self.config.write_text("shards:\n  partition_width: 1000\n  servers:\n"
@@ -105,7 +108,8 @@ def finish(process: subprocess.Popen[str], status: int = 0) -> str:
 
 @pytest.fixture
 def empty(services: Services, tmp_path: Path) -> Iterator[ShardPair]:
-    admin, owner = services.store("postgres1"), f"app_{uuid.uuid4().hex[:10]}"
+    admin = services.store("postgres1")
+    owner = f"app_{uuid.uuid4().hex[:10]}"
     with contextlib.suppress(psycopg.errors.DuplicateObject, psycopg.errors.UniqueViolation):
         execute(admin, "CREATE ROLE chard_tenant NOLOGIN NOINHERIT")
     with contextlib.ExitStack() as stack:

@@ -15,15 +15,19 @@ class Signer:
     """A self-signed certificate in `folder`, which is also put into `folder/trusted` unless `is_trusted` is false."""
 
     def __init__(self, folder: Path, name: str, is_trusted: bool = True, seconds: float = 86_400) -> None:
-        self.key, self.certificate, self.trusted = folder / f"{name}.key", folder / f"{name}.pem", folder / "trusted"
-        key, now = rsa.generate_private_key(65537, 2048), datetime.datetime.now(datetime.UTC)
+        self.key = folder / f"{name}.key"
+        self.certificate = folder / f"{name}.pem"
+        self.trusted = folder / "trusted"
+        key = rsa.generate_private_key(65537, 2048)
+        now = datetime.datetime.now(datetime.UTC)
         issuer = x509.Name(
             [
                 x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "Müller, Inc."),
                 x509.NameAttribute(x509.NameOID.COMMON_NAME, name),
             ]
         )
-        day, pem = datetime.timedelta(days=1), serialization.Encoding.PEM
+        day = datetime.timedelta(days=1)
+        pem = serialization.Encoding.PEM
         end = now + datetime.timedelta(seconds=seconds)
         builder = x509.CertificateBuilder(issuer, issuer, key.public_key(), x509.random_serial_number(), now - day, end)
         self.key.write_bytes(key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()))
@@ -50,5 +54,6 @@ class Signer:
 
     @property
     def serializer(self) -> SecureSerializer:
-        key, certificate = PrivateKey(self.key.read_text()), Certificate(self.certificate.read_text())
+        key = PrivateKey(self.key.read_text())
+        certificate = Certificate(self.certificate.read_text())
         return SecureSerializer(key, certificate, FSCertStore(str(self.trusted)))

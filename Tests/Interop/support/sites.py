@@ -26,7 +26,9 @@ from .process import WorkerProcess
 from .reader import Reader
 from .services import Services
 
-IDLE, QUIET, DEAD = "nobody-reads", "nobody-reads-either", f"{QUEUE}.dead"
+IDLE = "nobody-reads"
+QUIET = "nobody-reads-either"
+DEAD = f"{QUEUE}.dead"
 BROKEN_BODY = b"\x00\xffnot json"
 USERS = {"eve": {"password": "viewer-password"}, "oscar": {"password": "operator-password", "role": "operator"}}
 DOCUMENTS = 3

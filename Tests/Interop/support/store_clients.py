@@ -84,7 +84,8 @@ def qdrant(url):
 def write_qdrant(url, seed):
     from qdrant_client import models
 
-    rng, client = random.Random(seed), qdrant(url)
+    rng = random.Random(seed)
+    client = qdrant(url)
 
     def space(distance, **more):
         return models.VectorParams(size=3, distance=distance, **more)
@@ -112,7 +113,8 @@ def write_qdrant(url, seed):
 
 
 def read_qdrant(url):
-    client, found = qdrant(url), {}
+    client = qdrant(url)
+    found = {}
     aliases = client.get_aliases().aliases
     for name in (collection.name for collection in client.get_collections().collections):
         settings = client.get_collection(name).model_dump(mode="json", include={"config", "payload_schema"})

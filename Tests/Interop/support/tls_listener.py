@@ -24,8 +24,12 @@ class Listener:
     """
 
     def __init__(self, tls, host="127.0.0.1", postgres=False, greeting=b"", forward=None):
-        self.tls, self.postgres, self.greeting, self.forward = tls, postgres, greeting, forward
-        self.served, self.socket = [], socket.create_server((host, 0))
+        self.tls = tls
+        self.postgres = postgres
+        self.greeting = greeting
+        self.forward = forward
+        self.served = []
+        self.socket = socket.create_server((host, 0))
         self.address = f"{host}:{self.socket.getsockname()[1]}"
         threading.Thread(target=self.accept, daemon=True).start()
 

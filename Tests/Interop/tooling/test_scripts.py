@@ -76,7 +76,8 @@ class Compiler:
     """scripts/debug-swiftc in a checkout of its own, in front of a compiler that prints its arguments."""
 
     def __init__(self, folder: Path) -> None:
-        self.folder, links = folder, folder / ".build/toolchain/usr"
+        self.folder = folder
+        links = folder / ".build/toolchain/usr"
         for path in (links / "bin", "real/bin", "real/lib", "Sources", "Modules", "One.build", "ArgumentParser.build"):
             (folder / path).mkdir(parents=True)
         (links / "lib").symlink_to(folder / "real/lib")
@@ -101,7 +102,8 @@ def test_modules_are_compiled_whole_unless_they_are_being_edited(tmp_path: Path)
 
 @pytest.mark.parametrize("change", [None, "Sources/One.swift", "Package.resolved", "real/bin/swiftc", "-DOTHER"])
 def test_optimising_a_module_keeps_its_interface_only_if_nothing_else_has_changed(tmp_path: Path, change: str) -> None:
-    compiler, interface = Compiler(tmp_path), tmp_path / "Modules/One.swiftmodule"
+    compiler = Compiler(tmp_path)
+    interface = tmp_path / "Modules/One.swiftmodule"
     optimised = ["-Osize", "-assert-config", "Debug"]
     (tmp_path / "Sources/One.swift").touch()
     assert str(interface) in compiler("One")
@@ -115,7 +117,8 @@ def test_optimising_a_module_keeps_its_interface_only_if_nothing_else_has_change
 
 @pytest.mark.parametrize("changed", ["Imported", "Unrelated"])
 def test_a_changed_interface_reaches_the_modules_that_import_it_indirectly(tmp_path: Path, changed: str) -> None:
-    compiler, modules = Compiler(tmp_path), tmp_path / "Modules"
+    compiler = Compiler(tmp_path)
+    modules = tmp_path / "Modules"
     for name in "One", "Imported", "Unrelated":
         (modules / f"{name}.swiftmodule").touch()
         os.utime(modules / f"{name}.swiftmodule", (2, 2) if name == changed else (1, 1))

@@ -24,7 +24,8 @@ def test_an_entry_without_a_test_is_an_error(entry):
         tiers.quick_ids(IDS, [entry])
 
 
-SWIFT, INTEROP = ("Module.Suite.Inner", "one(kind:)"), ("beat.test_beat.TestA", "test_a[x/y::z]")
+SWIFT = ("Module.Suite.Inner", "one(kind:)")
+INTEROP = ("beat.test_beat.TestA", "test_a[x/y::z]")
 
 
 @pytest.mark.parametrize(

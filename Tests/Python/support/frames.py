@@ -11,7 +11,10 @@ from kombu.utils import json as kombu_json
 
 from . import WAIT
 
-READY, END, CALL, SIGNALLED = 1, 2, 3, 4
+READY = 1
+END = 2
+CALL = 3
+SIGNALLED = 4
 
 
 class Report(NamedTuple):
@@ -57,9 +60,13 @@ class Peer:
         def data():
             return fields.read(number())
 
-        kind, job, value = number(1), number(), None
+        kind = number(1)
+        job = number()
+        value = None
         if kind == END:
-            ending, answer, delay = number(1), number(1), number()
+            ending = number(1)
+            answer = number(1)
+            delay = number()
             value = End(ending, answer, data().decode(), data().decode(), data(), delay)
             self.usage = [one for (one,) in struct.iter_unpack(">q", fields.read())]
         elif kind == CALL:

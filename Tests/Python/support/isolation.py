@@ -38,7 +38,8 @@ def pytest_runtest_protocol(item):
 
 
 def _run_forked(item):
-    hook, config = item.config.hook, item.config
+    hook = item.config.hook
+    config = item.config
     # A file, because a process that the test has forked could keep a pipe open.
     with open(os.memfd_create("reports"), "w+b") as file:
         if not (pid := os.fork()):

@@ -52,7 +52,8 @@ struct CurrentRunTests {
     }
 
     @Test func aWorkerThatFallsSilentGetsTimeToFinish() {
-        let (running, silence) = (run((1, RunEvidence(place: .running, worker: "w"))), RunEvidence())
+        let running = run((1, RunEvidence(place: .running, worker: "w")))
+        let silence = RunEvidence()
         #expect(run(from: running, (2, silence), (59, silence)).state == .unconfirmed)
         #expect(run(from: running, (60.999, silence)).state == .unconfirmed)
         #expect(run(from: running, (61, silence)).state == .missing)

@@ -59,7 +59,8 @@ struct ForeignScheduleTests {
 
     @Test func aTimeWithoutAnOffsetIsInTheEntrysZone() throws {
         let text = "{task: t, schedule: {crontab: '0 9 * * *'}, timezone: Asia/Tokyo, start_time: '2100-01-01T09:00'}"
-        let (entry, now) = (try BeatEntry("e", definition: text, in: .gmt), moment("2026-01-01"))
+        let entry = try BeatEntry("e", definition: text, in: .gmt)
+        let now = moment("2026-01-01")
         #expect(entry.next(after: now, anchor: now) == moment("2100-01-01T00:00:00Z"))
     }
 

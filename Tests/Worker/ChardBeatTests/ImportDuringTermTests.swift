@@ -66,7 +66,8 @@ private final class InterruptedStore: BeatStore {
     private let work: @Sendable () async throws -> Void
 
     init(_ store: RedisBeatStore, before request: Int, _ work: @escaping @Sendable () async throws -> Void) {
-        (self.store, self.work) = (store, work)
+        self.store = store
+        self.work = work
         remaining = Atomic(request)
     }
 

@@ -11,7 +11,8 @@ import Testing
 
 struct BackgroundLoopTests {
     @Test(arguments: [true, false]) func aFailingJobIsReportedOnceAndRepeated(stopsWork: Bool) async throws {
-        let (lines, rounds) = (Tally<String>(), Tally<Int>())
+        let lines = Tally<String>()
+        let rounds = Tally<Int>()
         let celery = Celery(configuration: WorkerConfiguration(), logger: .telling(lines))
         @Sendable func stops(_ error: any Error) -> Bool { stopsWork }
         let loop = BackgroundLoop("pruning", every: .milliseconds(1), for: celery, stopsWork: stops) {

@@ -29,10 +29,12 @@ struct FormerKeyTests {
 
     @Test(arguments: [false, true])
     func keysStayWhereTheyWereCreated(besideEarlierWorker: Bool) async throws {
-        let (first, later) = (try results(prefix), try results(prefix))
+        let first = try results(prefix)
+        let later = try results(prefix)
         defer { for one in [first, later] { one.close() } }
         let worker = besideEarlierWorker ? try await first.listener().subscribe(prefix + "chard-revoked") : nil
-        let (message, lease) = (MessageIdentity(taskID: id), Lease(taskID: id, retries: 0, queue: "q", fence: 1))
+        let message = MessageIdentity(taskID: id)
+        let lease = Lease(taskID: id, retries: 0, queue: "q", fence: 1)
         let body = Lease.Message(properties: [], body: [])
         let writer = CheckpointWriter(fence: 1, leaseKey: leases(first).key(id, 0))
         _ = try await leases(first).take(
@@ -61,7 +63,8 @@ struct FormerKeyTests {
     }
 
     @Test func anotherAppsTaskWithTheSameIDDoesNotCount() async throws {
-        let (plain, own) = (try results(""), try results(prefix))
+        let plain = try results("")
+        let own = try results(prefix)
         defer { for one in [plain, own] { one.close() } }
         let message = MessageIdentity(taskID: id)
         _ = try await plain.countStart("a", of: message, unlessFinished: false)
@@ -73,7 +76,8 @@ struct FormerKeyTests {
     @Test func aRevocationCountsOnlyInItsDatabase() async throws {
         let results = try results(prefix)
         defer { results.close() }
-        let (store, database) = (RevocationStore(results, limit: 10, lifetime: 60), results.client.url.database)
+        let store = RevocationStore(results, limit: 10, lifetime: 60)
+        let database = results.client.url.database
         func revoked(_ text: String) async throws -> [String] { try await store.news(Array(text.utf8)).ids.map(\.id) }
 
         #expect(try await revoked(#"{"ids": ["a"], "db": \#(database)}"#) == ["a"])

@@ -24,7 +24,8 @@ struct LeaseIdentityTests {
                 message: Lease.Message(properties: [0, 0], body: [UInt8(digest)]),
                 worker: "w"
             )
-            (request.origin, request.mostStarts) = (origin, 5)
+            request.origin = origin
+            request.mostStarts = 5
             return try await ledger.take(request)
         }
 

@@ -24,9 +24,11 @@ struct TokenStoreTests {
     }
 
     @Test(arguments: StoreUnderTest.available) func oneCopyStarts(kind: StoreUnderTest) async throws {
-        let (token, again): (MessageToken, CeleryMap) = (MessageToken(), [TaskMessage.againHeader: true])
+        let token: MessageToken = MessageToken()
+        let again: CeleryMap = [TaskMessage.againHeader: true]
         let rejected: CeleryMap = ["x-death": [["reason": "rejected"]]]
-        let (first, second) = (try moved(token), try moved(token, again))
+        let first = try moved(token)
+        let second = try moved(token, again)
         let cases: [(String, [MessageToken], [Bool])] = [
             ("a repeated send", [token, token.repeated], [true, false]),
             ("the repeat overtakes", [token.repeated, token], [true, false]),

@@ -20,7 +20,8 @@ struct DuplicateTimingTests {
     private static func send(_ id: String, _ value: CeleryValue = 1, headers: CeleryMap = [:], to world: TimedWorld) {
         world.perform { celery in
             var options = SendOptions()
-            (options.id, options.headers) = (id, headers)
+            options.id = id
+            options.headers = headers
             try await celery.send(TimedTask.name, kwargs: ["work": 0, "retries": 0, "x": value], options)
         }
     }
@@ -28,7 +29,8 @@ struct DuplicateTimingTests {
     /// As a worker leaves it when the task's retry waits in the broker.
     private static func claim(_ key: String, for id: String, in world: TimedWorld) {
         world.perform { celery in
-            let (claim, hour) = (Claim.waiting(id, in: "q", delay: .seconds(5)), Duration.seconds(3600))
+            let claim = Claim.waiting(id, in: "q", delay: .seconds(5))
+            let hour = Duration.seconds(3600)
             _ = try await celery.holdStore?.swapClaim(
                 "timed\t\(key)",
                 from: nil,

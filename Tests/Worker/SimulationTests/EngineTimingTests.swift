@@ -50,7 +50,8 @@ struct EngineTimingTests {
         let starts = try await VirtualClock.onThread {
             let world = try TimedWorld { task, configuration in
                 task.leased = true
-                (configuration.worker.leaseDuration, configuration.worker.leaseCheck) = (.seconds(6), .seconds(1))
+                configuration.worker.leaseDuration = .seconds(6)
+                configuration.worker.leaseCheck = .seconds(1)
             }
             world.send(TimedTask(work: 3600))
             try world.addWorker()
@@ -94,7 +95,8 @@ struct EngineTimingTests {
     @Test func timeLimitsInterruptAndThenFailATask() async throws {
         let seen = try await VirtualClock.onThread {
             let world = try TimedWorld { task, _ in
-                (task.softTimeLimit, task.timeLimit) = (.on(.seconds(20)), .on(.seconds(30)))
+                task.softTimeLimit = .on(.seconds(20))
+                task.timeLimit = .on(.seconds(30))
             }
             world.send(TimedTask(work: 3600))
             return [19_999, 20_000, 29_999, 30_000].map { time in

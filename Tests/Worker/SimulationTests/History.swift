@@ -66,7 +66,8 @@ final class History {
 
     /// Interleaves jobs, workers, connections and events at random until only time can make progress.
     private func runUntilIdle() throws {
-        let (dice, clock) = (world.dice, world.clock)
+        let dice = world.dice
+        let clock = world.clock
         world.servers.broker { $0.advance(to: clock.wallTime) }
         while true {
             var hasMoved = false
@@ -168,7 +169,8 @@ final class History {
         )
         operate {
             var options = SendOptions(queue: single.queue)
-            (options.id, options.ignoreResult) = (call.id, single.ignoresResult)
+            options.id = call.id
+            options.ignoreResult = single.ignoresResult
             options.countdown = single.countdown.map { .milliseconds($0) }
             options.expires = single.expires.map { .milliseconds($0) }
             ledger.update { $0.submissions[call.number] = Ledger.Submission(time: time, id: call.id, single: single) }

@@ -61,7 +61,8 @@ struct Invariants {
     /// For the run that has just started.
     func ofStart() -> [String] {
         guard let run = ledger.runs.last else { return [] }
-        let (call, rules) = (run.call, scenario.rules[run.call.kind])
+        let call = run.call
+        let rules = scenario.rules[run.call.kind]
         let others = ledger.runs.dropLast().filter { $0.call.kind == call.kind && $0.call.key == call.key }
         var problems: [String] = []
         let limits = scenario.limits(of: call.kind, at: run.start)

@@ -73,7 +73,8 @@ struct LineTimingTests {
             let world = try TimedWorld(slots: 1, maxPriority: 9) { task, _ in
                 task.flow.concurrency = .on(ConcurrencyLimit(1))
             }
-            var (parked, queued) = (SendOptions(), SendOptions())
+            var parked = SendOptions()
+            var queued = SendOptions()
             (parked.priority, queued.priority) = isParkedHigher ? (9, 1) : (1, 9)
             for _ in 0..<5 { world.send(TimedTask(work: 1, x: "parked"), parked) }
             world.run(until: 500)
@@ -131,7 +132,8 @@ struct LineTimingTests {
             let world = try TimedWorld(slots: dice.pick(1, 2, 4), latency: dice) { task, _ in
                 task.rateLimit = RateLimit("10/s" as String).map { .on($0) }
             }
-            var (time, ends) = (0, [Int]())
+            var time = 0
+            var ends = [Int]()
             for _ in 0..<3 {
                 for _ in 0..<dice.pick(12, 14) {
                     world.send(TimedTask(milliseconds: dice.pick(1, 20, 60)))

@@ -104,9 +104,11 @@ struct Scenario: Sendable {
             if focus == .flow {
                 rules.unique = dice.pick(nil, nil, nil, .running, .running, .waiting, .period)
                 rules.debounce = dice.pick(nil, nil, nil, 300)
-                (rules.isRateLimited, rules.isAtMostOnce) = (dice.chance(10), dice.chance(20))
+                rules.isRateLimited = dice.chance(10)
+                rules.isAtMostOnce = dice.chance(20)
             } else if focus == .waiting {
-                (rules.isRateLimited, rules.isAtMostOnce) = (dice.chance(35), dice.chance(50))
+                rules.isRateLimited = dice.chance(35)
+                rules.isAtMostOnce = dice.chance(50)
             } else if dice.chance(75) {
                 rules.limit = nil
             }
@@ -114,7 +116,8 @@ struct Scenario: Sendable {
                 !rules.isAtMostOnce && focus != .order && focus != .waiting && dice.chance(focus == .flow ? 12 : 30)
             return rules
         }
-        (workers, slots) = (dice.pick(1, 2, 2, 3), focus == .order ? 1 : dice.pick(1, 2, 4))
+        workers = dice.pick(1, 2, 2, 3)
+        slots = focus == .order ? 1 : dice.pick(1, 2, 4)
         queueCount = focus == .flow ? dice.pick(1, 1, 1, 2) : 1
         var time = 0
         for _ in 0..<dice.pick(3, 4, 6) * (focus == .waiting ? 2 : 1) {
@@ -217,7 +220,8 @@ struct Scenario: Sendable {
         } else if dice.chance(35) {
             let replacement = call(dice).number
             calls[replacement].reusedID = number
-            (calls[number].replacement, calls[number].fails) = (replacement, false)
+            calls[number].replacement = replacement
+            calls[number].fails = false
             calls[number].retries = dice.pick(0, 1)
         }
         return calls[number]
@@ -240,7 +244,8 @@ struct Scenario: Sendable {
     var configuration: WorkerConfiguration {
         let queues = Self.queues.prefix(queueCount).map { name in
             var queue = QueueSettings(name: name)
-            (queue.concurrency, queue.prefetch) = (slots, focus == .order ? 4 : slots * 2)
+            queue.concurrency = slots
+            queue.prefetch = focus == .order ? 4 : slots * 2
             queue.maxDeliveries = Self.maxDeliveries
             if focus == .order { queue.partition = QueueSettings.Partition(exchange: "p", number: 0) }
             return queue
@@ -262,13 +267,15 @@ struct Scenario: Sendable {
             if rules.isThrottled { task.flow.throttle = .on(Throttle("2/s", name: "both", key: "key")) }
             if rules.isFair { task.flow.fair = .on(Fairness(key: "key")) }
             task.delivery = rules.isAtMostOnce ? .atMostOnce : .atLeastOnce
-            (task.leased, task.rejectOnWorkerLost) = (rules.isLeased, true)
+            task.leased = rules.isLeased
+            task.rejectOnWorkerLost = true
             return task
         }
         var configuration = WorkerConfiguration()
         configuration.catalogue = QueueCatalogue(queues: queues, tasks: tasks, defaultQueue: queues[0])
         configuration.consumedQueues = queues
-        (configuration.worker.leaseDuration, configuration.worker.leaseCheck) = (.seconds(6), .seconds(2))
+        configuration.worker.leaseDuration = .seconds(6)
+        configuration.worker.leaseCheck = .seconds(2)
         return configuration
     }
 }

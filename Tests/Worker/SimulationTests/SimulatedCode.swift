@@ -23,7 +23,8 @@ final class SimulatedCode: Sendable {
     /// - Throws: `CancellationError` if it was told to stop, after its cleanup.
     func run(_ call: Scenario.Call, attempt: Int) async throws -> End {
         guard !isOver.load(ordering: .relaxed) else { return .value(-1) }
-        let (ledger, clock) = (world.ledger, world.clock)
+        let ledger = world.ledger
+        let clock = world.clock
         let (index, earlier) = ledger.update { state in
             state.runs.append(.init(call: call, attempt: attempt, worker: worker, start: clock.elapsed))
             state.problems += Invariants(world.scenario, state).ofStart()

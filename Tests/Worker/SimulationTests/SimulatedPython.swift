@@ -15,7 +15,9 @@ final class SimulatedPython: PythonHost, PythonExecutor {
     private let code: SimulatedCode
 
     init(_ celery: Celery, _ results: any ResultStore, _ code: SimulatedCode) {
-        (self.celery, self.results, self.code) = (celery, results, code)
+        self.celery = celery
+        self.results = results
+        self.code = code
     }
 
     func register(_ name: String) {
@@ -92,7 +94,8 @@ final class SimulatedPython: PythonHost, PythonExecutor {
 
     private func publish(_ draft: TaskMessage.Draft, after run: TaskRun, _ start: RunStart) async throws {
         let now = Timestamp(microsecondsSince1970: celery.clock.wallTime)
-        let (queue, resources) = (run.delivery.lane.queue.name, start.services.resources)
+        let queue = run.delivery.lane.queue.name
+        let resources = start.services.resources
         let publication = try celery.publication(of: draft, routingKey: queue, now: now)
         let call: CeleryValue = [
             "task_id": .string(draft.id), "task": .string(draft.task), "retries": .int(draft.retries),

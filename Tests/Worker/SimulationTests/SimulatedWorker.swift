@@ -30,11 +30,14 @@ final class SimulatedWorker {
     private(set) var nextLook = MonotonicTime.distantFuture
 
     init(_ number: Int, _ world: World) throws {
-        (self.number, self.world) = (number, world)
+        self.number = number
+        self.world = world
         link = world.link()
         let stores = link.stores(withLeases: true)
-        let (celery, code) = (world.celery(stores), SimulatedCode(worker: number, world))
-        let (ledger, clock) = (world.ledger, world.clock)
+        let celery = world.celery(stores)
+        let code = SimulatedCode(worker: number, world)
+        let ledger = world.ledger
+        let clock = world.clock
         self.code = code
         @Sendable func body(_ task: some SimulatedTask, _ context: TaskContext) async throws -> Int {
             switch try await code.run(task.call, attempt: context.retries) {
@@ -217,10 +220,12 @@ final class SimulatedWorker {
     }
 
     func crash() {
-        let (now, rules) = (world.clock.elapsed, world.scenario.rules)
+        let now = world.clock.elapsed
+        let rules = world.scenario.rules
         world.ledger.update { state in
             for (index, run) in state.runs.enumerated() where run.worker == number {
-                (state.runs[index].end, state.runs[index].settled) = (run.end ?? now, run.settled ?? now)
+                state.runs[index].end = run.end ?? now
+                state.runs[index].settled = run.settled ?? now
                 // Its result may still be on its way to the store.
                 if rules[run.call.kind].isAtMostOnce, run.settled ?? now > now - 1 {
                     state.lost.insert(run.call.number)
@@ -233,7 +238,8 @@ final class SimulatedWorker {
     /// From now on the engine works on servers of its own, so that its Swift tasks end and nobody notices.
     func disconnect() {
         guard !isGone else { return }
-        (phase, nextLook) = (.gone, .distantFuture)
+        phase = .gone
+        nextLook = .distantFuture
         register([])
         code.isOver.store(true, ordering: .relaxed)
         link.servers = MemoryServers(clock: world.clock)

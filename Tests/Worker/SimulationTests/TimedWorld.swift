@@ -92,17 +92,23 @@ final class TimedWorld {
         hasLeases: Bool = false,
         _ change: (inout TaskSettings, inout WorkerConfiguration) -> Void = { _, _ in }
     ) throws {
-        (self.latency, self.hasLeases, self.hasRedis) = (latency, hasLeases, hasRedis)
-        var (task, queue, configuration) = (
-            TaskSettings(TimedTask.name), QueueSettings(name: "q"), WorkerConfiguration()
-        )
-        (queue.retry.jitter, queue.maxPriority, queue.fair) = (false, maxPriority, fair)
-        (queue.concurrency, queue.arguments) = (slots ?? queue.concurrency, arguments)
+        self.latency = latency
+        self.hasLeases = hasLeases
+        self.hasRedis = hasRedis
+        var task = TaskSettings(TimedTask.name)
+        var queue = QueueSettings(name: "q")
+        var configuration = WorkerConfiguration()
+        queue.retry.jitter = false
+        queue.maxPriority = maxPriority
+        queue.fair = fair
+        queue.concurrency = slots ?? queue.concurrency
+        queue.arguments = arguments
         change(&task, &configuration)
         configuration.consumedQueues = [queue]
         for number in 0..<partitions {
             var partition = QueueSettings(name: "p.\(number)")
-            (partition.concurrency, partition.partition) = (1, .init(exchange: "p", number: number))
+            partition.concurrency = 1
+            partition.partition = .init(exchange: "p", number: number)
             configuration.consumedQueues.append(partition)
         }
         configuration.catalogue = QueueCatalogue(

@@ -11,7 +11,9 @@ struct WaitingInvariants {
     private let losesConfirms: Bool
 
     init(_ scenario: Scenario, _ ledger: Ledger.State, losesConfirms: Bool) {
-        (self.scenario, self.ledger, self.losesConfirms) = (scenario, ledger, losesConfirms)
+        self.scenario = scenario
+        self.ledger = ledger
+        self.losesConfirms = losesConfirms
     }
 
     var problems: [String] {

@@ -26,7 +26,8 @@ final class World: Sendable {
         scenario = Scenario(dice, extra: Dice(seed: ~seed))
         configuration = scenario.configuration
         let failsRedis = scenario.events.contains { if case .redisErrors = $0.event { true } else { false } }
-        (losesConfirms, hasLeases) = (seed % 3 == 1 && !failsRedis, seed % 4 == 2)
+        losesConfirms = seed % 3 == 1 && !failsRedis
+        hasLeases = seed % 4 == 2
         servers = MemoryServers(clock: clock)
         self.logger = logger
     }

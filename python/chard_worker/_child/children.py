@@ -88,7 +88,8 @@ def _forget_sentry_events() -> None:
 
 
 def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
-    app, hostname = setup.worker.app, setup.worker.hostname
+    app = setup.worker.app
+    hostname = setup.worker.hostname
     if role is Role.ASYNC_TASKS:
         # Imported here, because asyncio takes memory that most apps can save.
         from .._runtime import event_loop
@@ -97,7 +98,8 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     async_tasks.prepare(app)
     inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
     # Done already. Celery's way imports cffi if it is installed, which costs each child several megabytes.
-    set_pdeathsig, platforms.set_pdeathsig = platforms.set_pdeathsig, lambda _: None
+    set_pdeathsig = platforms.set_pdeathsig
+    platforms.set_pdeathsig = lambda _: None
     prefork.process_initializer(app, hostname)
     platforms.set_pdeathsig = set_pdeathsig
     for number, handler in inherited.items():

@@ -81,7 +81,8 @@ class Executor:
             caught_throttles.watch(task.__trace__)
 
     def run(self, job: Job) -> End:
-        order, job.thread = job.order, threading.get_ident()
+        order = job.order
+        job.thread = threading.get_ident()
         message = Message(order.value(), order.body)
         try:
             message.unpack(self._accept)
@@ -129,7 +130,9 @@ class Executor:
             current_job.reset(token)
 
     def _trace(self, job: Job, message: Message) -> End:
-        task, request, flags = job.task, job.request, job.order.flags
+        task = job.task
+        request = job.request
+        flags = job.order.flags
         recorded = None
         if task.name in self._own_requests:
             recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
@@ -145,7 +148,9 @@ class Executor:
                 job.is_traced = False
                 job.pool.leave(job)
         except Reject as error:
-            value, info, runtime = ExceptionInfo(), trace.TraceInfo(states.REJECTED, error), None
+            value = ExceptionInfo()
+            info = trace.TraceInfo(states.REJECTED, error)
+            runtime = None
         if gateway_ends.is_unstored(task, request):
             gateway_ends.store(task, request, value, info)
         if info is None:
@@ -155,7 +160,8 @@ class Executor:
             return End(channel.SUCCEEDED, channel.ACKNOWLEDGE, shown, "", job.result, 0)
         recorded = recorded or RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
         _notify(recorded.request.on_success, (1, value, runtime))
-        kind, cause = _KINDS.get(info.state, channel.FAILED), info.retval
+        kind = _KINDS.get(info.state, channel.FAILED)
+        cause = info.retval
         if kind == channel.IGNORED:
             ignored_steps.report(task, request, cause)
         if kind == channel.RETRIED and isinstance(cause, Throttled):

@@ -59,7 +59,8 @@ class _Sender(logging.Handler):
     """Comes after the app's handlers."""
 
     def handle(self, record: logging.LogRecord) -> bool:
-        line, job = _written.get(), current_job.get()
+        line = _written.get()
+        job = current_job.get()
         if line is None or job is None:
             return False
         _written.set(None)

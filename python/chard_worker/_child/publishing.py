@@ -37,12 +37,14 @@ _CONTINUING = {("celery.app.task", "replace"), ("celery.app.trace", "_dispatch_c
 
 def install(app: Any) -> None:
     """Call it in the process that runs the tasks."""
-    original, pid = Producer.publish, os.getpid()
+    original = Producer.publish
+    pid = os.getpid()
     own_broker = functools.cache(lambda: _place(app.connection_for_read()))
 
     @functools.wraps(original)
     def publish(producer: Any, *args: Any, **options: Any) -> Any:
-        job, headers = current_job.get(), options.get("headers")
+        job = current_job.get()
+        headers = options.get("headers")
         # A process that the task has forked shares its socket to the worker.
         if job is None or not headers or "task" not in headers or job.has_ended or os.getpid() != pid:
             return original(producer, *args, **options)
@@ -86,7 +88,8 @@ class _Recorder(Producer):  # type: ignore[misc]
     ) -> None:
         codec = "utf-8" if self.is_redis or not encoding else encoding
         self.body = body.encode(codec) if isinstance(body, str) else bytes(body)
-        self.headers, self._fields = (headers, (priority, content_type, encoding, properties))
+        self.headers = headers
+        self._fields = (priority, content_type, encoding, properties)
 
     def basic_publish(self, _message: None, exchange: str, routing_key: str, **_options: Any) -> None:
         self.route = exchange or "", routing_key or ""
@@ -111,12 +114,14 @@ def _is_sent_by_celery() -> bool:
     frame: FrameType | None = sys._getframe()
     callee = ""
     while frame:
-        module, function = frame.f_globals.get("__name__", ""), frame.f_code.co_name
+        module = frame.f_globals.get("__name__", "")
+        function = frame.f_code.co_name
         if module.startswith("celery.backends.") or (module, function) in _CONTINUING:
             return True
         if module == "celery.app.trace" and (callee == "celery.canvas" or function == "trace_task"):
             return callee == "celery.canvas"
-        callee, frame = module, frame.f_back
+        callee = module
+        frame = frame.f_back
     return False
 
 

@@ -48,9 +48,13 @@ def serve(channel: Channel, role: Role, pool: Pool) -> None:
     if (descriptor := _take_descriptor(channel)) is None:
         return
     start, new_lock, get_ident = map(_unpatched, ("start_new_thread", "allocate_lock", "get_ident"))
-    runner, own_id, dump = get_ident(), _thread.get_native_id(), _DUMP + role
+    runner = get_ident()
+    own_id = _thread.get_native_id()
+    dump = _DUMP + role
     # Weak, because Python closes the app's files at exit only if it can collect them.
-    reference, started, thread_ids = weakref.ref(pool), new_lock(), []
+    reference = weakref.ref(pool)
+    started = new_lock()
+    thread_ids = []
 
     def work() -> None:
         thread_ids.append(_thread.get_native_id())
@@ -121,7 +125,8 @@ def _send(descriptor: int, *replies: dict[str, Any]) -> None:
 def _describe(pool: Pool | None, number: int, runner: int) -> dict[str, Any]:
     if pool is None or (job := pool.running(number)) is None:
         return {}
-    handle, is_on_loop = _handle(job), False
+    handle = _handle(job)
+    is_on_loop = False
     # The task goes on meanwhile, and so do the objects that are read here.
     with contextlib.suppress(Exception):
         if hasattr(handle, "get_coro"):
@@ -172,7 +177,8 @@ def _awaited(task: Any) -> Iterator[tuple[FrameType, bool]]:
     seen = set()
     while task is not None and task not in seen:
         seen.add(task)
-        link, candidates = task.get_coro(), []
+        link = task.get_coro()
+        candidates = []
         while link is not None:
             if type(link).__name__ in ("async_generator_asend", "async_generator_athrow", "coroutine_wrapper"):
                 # These have no attribute for what they wrap.

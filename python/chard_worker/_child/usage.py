@@ -7,7 +7,8 @@ from resource import RUSAGE_CHILDREN, RUSAGE_SELF, getpagesize, getrusage
 from time import monotonic, thread_time_ns
 
 #: Microseconds of CPU time; then the resident bytes, their growth and their peak, which is 0 if it is unknown.
-_CPU, _ALL = struct.Struct(">q"), struct.Struct(">qqqq")
+_CPU = struct.Struct(">q")
+_ALL = struct.Struct(">qqqq")
 _PAGE = getpagesize()
 #: Seconds for which the previous task's last reading serves as this task's first.
 _FRESH = 0.01
@@ -57,7 +58,9 @@ class ProcessMeter:
     def stop(self, result_size: int) -> bytes:
         """The encoded usage since `start`. A result of `result_size` bytes is still in memory, and is not growth."""
         cpu = self._own_cpu + self._children_cpu
-        resident, anonymous, high_mark = self._resident, self._anonymous, self._high_mark
+        resident = self._resident
+        anonymous = self._anonymous
+        high_mark = self._high_mark
         now = monotonic()
         self._read(now, now - self._began < _BRIEF)
         microseconds = int((self._own_cpu + self._children_cpu - cpu) * 1e6)
@@ -76,13 +79,16 @@ class ProcessMeter:
 
     def _read(self, now: float, is_brief: bool) -> None:
         usage = getrusage(RUSAGE_SELF)
-        self._time, self._own_cpu, self._high_mark = now, usage[0] + usage[1], usage[2] << 10
+        self._time = now
+        self._own_cpu = usage[0] + usage[1]
+        self._high_mark = usage[2] << 10
         faults = usage[6] + usage[7]
         if not is_brief:
             children = getrusage(RUSAGE_CHILDREN)
             self._children_cpu = children[0] + children[1]
         if not is_brief or faults != self._faults or now - self._memory_time > _STALE:
-            self._faults, self._memory_time = faults, now
+            self._faults = faults
+            self._memory_time = now
             self._read_memory()
 
     def _read_memory(self) -> None:
@@ -91,7 +97,8 @@ class ProcessMeter:
                 self._statm = os.open("/proc/self/statm", os.O_RDONLY)
             _, resident, from_files, _ = os.pread(self._statm, 128, 0).split(b" ", 3)
             # Pages of libraries and mapped files come and go, and are not a leak.
-            self._resident, self._anonymous = int(resident) * _PAGE, (int(resident) - int(from_files)) * _PAGE
+            self._resident = int(resident) * _PAGE
+            self._anonymous = (int(resident) - int(from_files)) * _PAGE
         except (OSError, ValueError):
             self._resident = 0
 

@@ -53,7 +53,8 @@ def _of_callable(function: Any) -> list[Parameter]:
         return _joined([], _forwarding_of_object(function, wrapped), _of_callable(wrapped))
     if str(function.__globals__.get("__name__")).startswith(_TRUSTED):
         return _of_callable(wrapped)
-    code, cells = function.__code__, function.__closure__
+    code = function.__code__
+    cells = function.__closure__
     bare = FunctionType(code, {}, None, function.__defaults__, cells)
     bare.__kwdefaults__ = function.__kwdefaults__
     own = _declared(bare)

@@ -29,7 +29,9 @@ class Replies:
             return self._take(stored)
         except BaseException:
             # The broker delivers the unacknowledged replies again.
-            connection, self._connection, self._arrived = self._connection, None, []
+            connection = self._connection
+            self._connection = None
+            self._arrived = []
             if connection:
                 connection.collect()
             raise

@@ -60,7 +60,8 @@ class Results:
 
     def _reader(self, task: str) -> Any:
         """A copy of the backend that leaves exceptions as they are stored. Celery cannot rebuild every exception."""
-        backend, readers = self._backend(task), vars(self._readers)
+        backend = self._backend(task)
+        readers = vars(self._readers)
         if str(id(backend)) not in readers:
             reader = object.__new__(type(backend))
             vars(reader).update(vars(backend), meta_from_decoded=lambda meta: meta)
@@ -70,7 +71,8 @@ class Results:
 
 
 def document(backend: Any, task_id: str, meta: dict[str, Any]) -> str:
-    result, done = meta.get("result"), meta.get("date_done")
+    result = meta.get("result")
+    done = meta.get("date_done")
     if isinstance(result, BaseException):
         result = backend.prepare_exception(result, "json")
     if isinstance(done, datetime):

@@ -56,7 +56,8 @@ def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
 
 
 def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
-    app, pool = worker.app, compatibility.pool_name(worker)
+    app = worker.app
+    pool = compatibility.pool_name(worker)
     compatibility.check(worker)
     monkey_patching.follow(worker, pool)
     _sign_by_variables(app)

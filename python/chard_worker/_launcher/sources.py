@@ -26,6 +26,7 @@ def roots() -> list[str]:
 
 
 def _top_level(name: str, path: str) -> str:
-    parts, package = path.split(os.sep), name.partition(".")[0]
+    parts = path.split(os.sep)
+    package = name.partition(".")[0]
     depth = name.count(".") + (parts[-1] == "__init__.py")
     return os.sep.join(parts[:-depth]) if 0 < depth < len(parts) and parts[-depth - 1] == package else path

@@ -62,7 +62,8 @@ class WorkerOptions:
         return names.get(self._worker.loglevel, "notice")
 
     def arguments(self) -> Iterator[str]:
-        given, worker = self._given, self._worker
+        given = self._given
+        worker = self._worker
         for name in _SAME:
             # Zero turns an option off, except for the multiplier, where Celery takes the app's setting instead.
             if value := given.get(name):

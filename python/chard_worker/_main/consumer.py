@@ -75,17 +75,20 @@ class ConsumerSteps:
         consumer.task_consumer = _TaskConsumer(self._worker.app)
 
     def connected(self, heartbeat_interval: float) -> None:
-        self._is_connected, self._heartbeat_interval = True, heartbeat_interval
+        self._is_connected = True
+        self._heartbeat_interval = heartbeat_interval
 
     def disconnected(self) -> None:
-        self._is_connected, self._has_lost_connection = False, True
+        self._is_connected = False
+        self._has_lost_connection = True
 
     def _start(self) -> None:
         consumer = self._consumer
         while True:
             self._check_shutdown()
             consumer.restart_count += 1
-            self._older_timers, self._step_timers = self._timers(), set()
+            self._older_timers = self._timers()
+            self._step_timers = set()
             try:
                 consumer.blueprint.start(consumer)
             except consumer.connection_errors as error:
@@ -171,7 +174,8 @@ class ConsumerSteps:
 
     def _register_redis(self, connection: Any) -> None:
         hub = self._hub
-        ticks, timers = set(hub.on_tick), {scheduled.entry for scheduled in hub.timer.queue}
+        ticks = set(hub.on_tick)
+        timers = {scheduled.entry for scheduled in hub.timer.queue}
         connection.transport.register_with_event_loop(connection.connection, hub)
         self._redis_ticks = set(hub.on_tick) - ticks
         self._redis_timers = {scheduled.entry for scheduled in hub.timer.queue} - timers

@@ -35,7 +35,8 @@ class Control:
         self._dispatch(message, {message.decode(self._accept)["method"]: lambda *_, **__: answer}, signed)
 
     def _dispatch(self, message: Message, handlers: dict[str, Any], signed: bool) -> None:
-        worker, command = self._worker, message.decode(self._accept)
+        worker = self._worker
+        command = message.decode(self._accept)
         state = AttributeDict(app=worker.app, hostname=worker.hostname, consumer=worker.consumer, tset=set)
         with worker.app.connection_for_write() as connection:
             mailbox = worker.app.control.mailbox(connection)

@@ -56,7 +56,8 @@ class Endings:
 
     def hard_limit(self, message: Message, limit: float, late: bool, stack: str = "") -> End:
         recorded = self._request(message, late)
-        request, error = recorded.request, TimeLimitExceeded(limit)
+        request = recorded.request
+        error = TimeLimitExceeded(limit)
         text = f"Traceback (most recent call last):\n{stack}{''.join(traceback.format_exception_only(error))}"
         with _running(request, acks_late=late):
             if pool_name(self._worker) == "prefork" and request.id not in self._unstored:
@@ -74,7 +75,8 @@ class Endings:
 
     def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool, began: float) -> End:
         recorded = self._request(message, late)
-        request, error = recorded.request, _exception(exception)
+        request = recorded.request
+        error = _exception(exception)
         # Without children, Celery's whole worker is lost, so the broker delivers its unacknowledged messages again.
         requeues = requeues or pool_name(self._worker) != "prefork"
         with _running(request, acks_late=late, reject_on_worker_lost=requeues):
@@ -96,7 +98,8 @@ class Endings:
         return End(channel.FAILED, recorded.answer, safe_repr(error))
 
     def failed(self, message: Message, exception: dict[str, Any], late: bool = False) -> End:
-        request, error = self._request(message).request, _exception(exception)
+        request = self._request(message).request
+        error = _exception(exception)
         with _running(request):
             backend = request.task.backend
             try:
@@ -221,7 +224,8 @@ def _logging_limit_once(task_id: str, unstored: set[str]) -> Iterator[None]:
 def _storing_traceback(request: Any, text: str) -> Iterator[None]:
     """Celery's `Request` stores a time limit without a traceback."""
     backend = request.task.backend
-    mark, own = backend.mark_as_failure, vars(backend).get("mark_as_failure")
+    mark = backend.mark_as_failure
+    own = vars(backend).get("mark_as_failure")
 
     def mark_with_traceback(task_id: str, *args: Any, **kwargs: Any) -> Any:
         if task_id == request.id and len(args) == 1:
@@ -238,7 +242,8 @@ def _storing_traceback(request: Any, text: str) -> Iterator[None]:
 
 
 def _run_handlers(request: Any, error: BaseException, sends_signal: bool) -> None:
-    task, info = request.task, _info(error)
+    task = request.task
+    info = _info(error)
     task.on_failure(error, request.id, request.args, request.kwargs, info)
     if sends_signal:
         signals.task_failure.send(

@@ -64,7 +64,8 @@ class Forks:
             self._leave_main()
             inherited_sockets.disconnect(keep=self._first_sockets)
             # Forgets the clients that the backend has made in the main process, without running their finalizers.
-            self._used_backend, self._backend.__dict__ = vars(self._backend), self._unused_backend
+            self._used_backend = vars(self._backend)
+            self._backend.__dict__ = self._unused_backend
             children.run_forked(self._setup, role, Channel(descriptor))
 
         name = "ForkPoolWorker" if role is Role.TASKS else "AsyncWorker"

@@ -65,7 +65,8 @@ class MainProcess:
             self._finish()
 
     def _start(self, manifest: dict[str, Any], setup: Setup) -> None:
-        worker, self._setup = self._worker, setup
+        worker = self._worker
+        self._setup = setup
         stand_ins.replace_pool(worker, setup.runs_beat, start=self._start_pool, stop=self._stop_pool)
         self._consumer.install(setup.pool != "prefork", LateTasks(worker).report)
         compatibility.name_steps_in_errors(worker)
@@ -174,7 +175,8 @@ class MainProcess:
         self._loader.report_exit(number, 0)
 
     def _serve_requests(self, number: int, channel: Channel) -> None:
-        helper, descriptor = Helper(self._worker), channel.socket.fileno()
+        helper = Helper(self._worker)
+        descriptor = channel.socket.fileno()
         self._requests = channel
 
         def serve_one() -> None:

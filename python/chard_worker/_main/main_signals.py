@@ -46,7 +46,8 @@ class MainSignals:
         finally:
             self._depth -= 1
             if not self._depth:
-                deferred, self._deferred = self._deferred, []
+                deferred = self._deferred
+                self._deferred = []
                 for notice in deferred:
                     self._stop(notice["cold"], None, notice["exitcode"], frame)
 

@@ -8,7 +8,8 @@ from typing import Any
 
 _SIMPLE = (int, float, str, bool, list, dict)
 _NAMES = {kind.__name__: kind.__name__ for kind in _SIMPLE} | {"List": "list", "Dict": "dict"}
-_NONE, _OTHER = "None", "other"
+_NONE = "None"
+_OTHER = "other"
 
 
 def type_of(parameter: Parameter) -> str | None:
@@ -33,7 +34,8 @@ def _of_object(annotation: Any) -> set[str]:
     if annotation is None or annotation is types.NoneType:
         return {_NONE}
     if type(annotation).__module__ in ("types", "typing", "typing_extensions"):
-        origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
+        origin = typing.get_origin(annotation)
+        arguments = typing.get_args(annotation)
         if origin is typing.Union or origin is types.UnionType:
             return {kind for one in arguments for kind in _of_object(one)}
         if origin is typing.Annotated:

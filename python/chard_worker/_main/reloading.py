@@ -43,7 +43,8 @@ def install(loader: Loader, is_second_copy: bool) -> None:
     """Looks at the app after its import, before any of its startup code runs. A second copy may stop there."""
     global _is_installed
     _is_installed = True
-    begin, include = Worker.on_before_init, Worker.setup_includes
+    begin = Worker.on_before_init
+    include = Worker.setup_includes
     watching = contextlib.ExitStack()
     for module, name in (shutil, "rmtree"), (os, "remove"):
         watching.enter_context(_watching_deletion(module, name))
@@ -66,13 +67,15 @@ def install(loader: Loader, is_second_copy: bool) -> None:
         if includes:
             inspect_import(worker)
 
-    Worker.on_before_init, Worker.setup_includes = on_before_init, setup_includes
+    Worker.on_before_init = on_before_init
+    Worker.setup_includes = setup_includes
 
 
 @contextlib.contextmanager
 def _watching_deletion(module: Any, name: str) -> Iterator[None]:
     """An import that clears a folder would clear it again under the running tasks."""
-    delete, is_importing = getattr(module, name), True
+    delete = getattr(module, name)
+    is_importing = True
 
     @functools.wraps(delete)
     def watched(*args: Any, **kwargs: Any) -> Any:

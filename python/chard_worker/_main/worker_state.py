@@ -126,7 +126,8 @@ def _request(entry: dict[str, Any]) -> Any:
             decoded=True,
         )
         request.terminate = lambda pool, signal=None: terminate(info["id"], signal)
-    request.time_start, request.worker_pid = info["time_start"], info["worker_pid"]
+    request.time_start = info["time_start"]
+    request.worker_pid = info["worker_pid"]
     request.acknowledged = info["acknowledged"]
     return request
 

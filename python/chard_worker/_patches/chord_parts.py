@@ -81,8 +81,10 @@ class _Part:
         return _Overriding(client, pipeline=self._pipeline)
 
     def _pipeline(self) -> Any:
-        pipe, expires = self._backend.client.pipeline(), int(self._backend.expires or 0)
-        add, delete = functools.partial(pipe.eval, _ADD, 2, self._parts, self._ids, self._id, expires), pipe.delete
+        pipe = self._backend.client.pipeline()
+        expires = int(self._backend.expires or 0)
+        add = functools.partial(pipe.eval, _ADD, 2, self._parts, self._ids, self._id, expires)
+        delete = pipe.delete
         pipe.zadd = lambda _, scores: add("ZADD", self._index, *scores)
         pipe.rpush = lambda _, part: add("RPUSH", part)
         pipe.delete = lambda *keys: delete(*keys, self._ids)
@@ -90,7 +92,8 @@ class _Part:
 
     def _is_stored_without_id(self) -> bool:
         """Whether a worker of an earlier release, which recorded no IDs, has counted this part."""
-        backend, client = self._backend, self._backend.client
+        backend = self._backend
+        client = self._backend.client
         if client.sismember(self._ids, self._id):
             return False
         if backend._chord_zset:

@@ -67,7 +67,8 @@ class Entry(NamedTuple):
         return self._change_in_code(code) if code else "is missing"
 
     def _change_in_code(self, code: CodeType) -> str | None:
-        expected, actual = self.parameters.split(), _parameters(code)
+        expected = self.parameters.split()
+        actual = _parameters(code)
         leading = actual if self.exact else actual[: len(expected)]
         if leading != expected:
             return f"takes ({', '.join(actual)}) instead of ({', '.join(expected)})"
@@ -85,7 +86,8 @@ class Entry(NamedTuple):
     def _new_requirement(self, function: Any) -> str | None:
         if not self.parameters:
             return None
-        code, names = function.__code__, _parameters(function.__code__)
+        code = function.__code__
+        names = _parameters(function.__code__)
         first_optional = code.co_argcount - len(function.__defaults__ or ())
         optional = {*names[first_optional : code.co_argcount], *(function.__kwdefaults__ or ())}
         known = {*self.parameters.split(), *self.keywords.split(), *optional}

@@ -58,7 +58,8 @@ def redis_prefix(configured: str, name: str) -> str:
 
 def install() -> None:
     """Applies the environment to every app in this process. Call it before the app is imported."""
-    connect, initialize = Celery._connection, BaseKeyValueStoreBackend.__init__
+    connect = Celery._connection
+    initialize = BaseKeyValueStoreBackend.__init__
 
     @functools.wraps(connect)
     def connect_in_environment(app: Celery, *args: Any, **kwargs: Any) -> Any:

@@ -35,10 +35,12 @@ def install(backend: Any) -> None:
 
 
 def _count_when_open(script: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-    reply, job = script(*args, **kwargs), current_job.get()
+    reply = script(*args, **kwargs)
+    job = current_job.get()
     if reply[0] != _DONE or not (job and job.is_traced):
         return reply
-    now, group = time.monotonic(), job.request.get("group", "")
+    now = time.monotonic()
+    group = job.request.get("group", "")
     for old in [one for one, dropped in list(_dropped.items()) if dropped < now - _MEMORY]:
         _dropped.pop(old, None)
     # The task has ended, so its soft limit only ends the wait.

@@ -106,7 +106,9 @@ def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _until_stored(backend: Any, attempt: Callable[[], Any], repeat: Callable[[], Any]) -> Any:
-    job, pause, doubted = current_job.get(), 0.0, 0.0
+    job = current_job.get()
+    pause = 0.0
+    doubted = 0.0
     try:
         while True:
             try:

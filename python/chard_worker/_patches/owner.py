@@ -13,7 +13,8 @@ from celery import Task, signals
 
 from .._common.job import current_job
 
-TENANT, CLIENT = "tenant_id", "chard_client"
+TENANT = "tenant_id"
+CLIENT = "chard_client"
 #: Lists the headers that a message has inherited, with commas between them. In earlier releases it lacked them.
 INHERITED = "chard_inherited"
 

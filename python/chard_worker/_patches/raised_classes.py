@@ -26,7 +26,8 @@ def install() -> None:
 
     @functools.wraps(original)
     def prepare_exception(self: Any, exc: Any, *args: Any, **kwargs: Any) -> Any:
-        stored, job = original(self, exc, *args, **kwargs), current_job.get()
+        stored = original(self, exc, *args, **kwargs)
+        job = current_job.get()
         if job and isinstance(stored, dict) and is_step(job.request if job.context is None else job.context):
             kinds = type(_raised(exc)).__mro__[:-1]
             stored["exc_classes"] = [f"{one.__module__}.{one.__qualname__}" for one in kinds]

@@ -128,7 +128,8 @@ def _secure_redis(connection: Any) -> Any:
 def _install_for_redis() -> None:
     from celery.backends.redis import RedisBackend
 
-    options, initialize = _redis_options(_given["result_backend"]), RedisBackend.__init__
+    options = _redis_options(_given["result_backend"])
+    initialize = RedisBackend.__init__
 
     @functools.wraps(initialize)
     def initialize_with_tls(backend: Any, *args: Any, **kwargs: Any) -> None:

@@ -38,7 +38,8 @@ def attempt(request: Any) -> int:
 @functools.cache
 def install() -> None:
     caught_throttles.install()
-    original_signature, original_handler = Task.signature_from_request, trace.TraceInfo.handle_retry
+    original_signature = Task.signature_from_request
+    original_handler = trace.TraceInfo.handle_retry
 
     @functools.wraps(original_signature)
     def signature_from_request(self: Any, request: Any = None, *args: Any, **options: Any) -> Any:
@@ -61,7 +62,8 @@ def install() -> None:
             signature.apply_async()
         return original_handler(self, task, req, *args, **options)
 
-    Task.signature_from_request, trace.TraceInfo.handle_retry = signature_from_request, handle_retry
+    Task.signature_from_request = signature_from_request
+    trace.TraceInfo.handle_retry = handle_retry
 
 
 def _add(signature: Any, waits: int, total: int) -> None:

@@ -24,19 +24,38 @@ class Role(enum.IntEnum):
 
 
 # Plain numbers rather than enums: these are used for every task.
-RUN, INTERRUPT, REPLY, REQUEST = 1, 2, 3, 4
-SOFT_LIMIT, STOP, RECYCLE = 1, 2, 3
+RUN = 1
+INTERRUPT = 2
+REPLY = 3
+REQUEST = 4
+SOFT_LIMIT = 1
+STOP = 2
+RECYCLE = 3
 #: An interruption with this bit has the number of a signal in its other bits.
 SIGNAL = 128
-MAY_HAND_OVER, LATE, EVENTS, IGNORE_RESULT, BACKEND_IS_BROKER, REPORTS_START, MAY_REPEAT = 1, 2, 4, 8, 16, 32, 64
+MAY_HAND_OVER = 1
+LATE = 2
+EVENTS = 4
+IGNORE_RESULT = 8
+BACKEND_IS_BROKER = 16
+REPORTS_START = 32
+MAY_REPEAT = 64
 WAITS_IN_PLACE = 128
 SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED, THROTTLED = range(1, 11)
-ACKNOWLEDGE, REQUEUE, REJECT = 0, 1, 2
+ACKNOWLEDGE = 0
+REQUEUE = 1
+REJECT = 2
 
 #: Real-time signals from the worker: `PythonSignal` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
-READ_SOCKET, FETCH_NOTICES = 40, 41
+READ_SOCKET = 40
+FETCH_NOTICES = 41
 
-_READY, _END, _CALL, _SIGNALLED, _FINISHED, _OUTCOME = 1, 2, 3, 4, 5, 6
+_READY = 1
+_END = 2
+_CALL = 3
+_SIGNALLED = 4
+_FINISHED = 5
+_OUTCOME = 6
 _ORDER = struct.Struct(">IBIBI")
 _REPORT = struct.Struct(">IBI")
 _END_HEAD = struct.Struct(">IBIBBII")
@@ -118,7 +137,8 @@ class Channel:
         length, kind, job, flags, text_length = _ORDER.unpack_from(data)
         end = length + 4
         if len(data) < end:
-            parts, missing = [data], end - len(data)
+            parts = [data]
+            missing = end - len(data)
             while missing > 0:
                 try:
                     parts.append(self.socket.recv(min(missing, 1 << 20)))
@@ -138,7 +158,8 @@ class Channel:
     def send_end(self, job: int, end: End, usage: bytes = b"", is_running: bool = False) -> None:
         """`usage` comes from `usage.py`, if the job was measured. A job that `is_running` sends its end again later."""
         kind, answer, text, traceback, result, delay = end
-        first, second = text.encode(errors="replace"), traceback.encode(errors="replace")
+        first = text.encode(errors="replace")
+        second = traceback.encode(errors="replace")
         length = _END_HEAD.size + len(first) + len(second) + len(result) + len(usage) + 4
         head = _END_HEAD.pack(length, _OUTCOME if is_running else _END, job, kind, answer, delay, len(first))
         parts = head, first, _LENGTH.pack(len(second)), second, _LENGTH.pack(len(result)), result, usage

@@ -18,7 +18,9 @@ FORK, START, POOL_STARTED, CONNECTED, DISCONNECTED, POOL_STOPPED = range(1, 7)
 _DESCRIPTOR = 3
 _ORDER = struct.Struct(">BII")
 _REPORT = struct.Struct(">IBIi")
-_FORKED, _EXITED, _PEAK = 0xF1, 0xF2, 0xF3
+_FORKED = 0xF1
+_EXITED = 0xF2
+_PEAK = 0xF3
 
 
 class LoaderOrder(NamedTuple):

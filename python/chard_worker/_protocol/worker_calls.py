@@ -38,7 +38,8 @@ class WorkerCalls:
         connection.detach()
         os.set_blocking(descriptor, True)
         os.set_inheritable(descriptor, False)
-        self._descriptor, self._owner = descriptor, os.getpid()
+        self._descriptor = descriptor
+        self._owner = os.getpid()
 
     @property
     def is_open(self) -> bool:
@@ -86,7 +87,9 @@ class WorkerCalls:
 
     def _find(self, number: int, tidies: bool) -> bytes | None:
         chunks = self._chunks.copy()
-        data, start, found = b"".join(chunks), 0, None
+        data = b"".join(chunks)
+        start = 0
+        found = None
         while start + _REPLY.size <= len(data):
             length, _, answered, _, _ = _REPLY.unpack_from(data, start)
             end = start + 4 + length

@@ -29,7 +29,9 @@ class Threads:
     def __init__(
         self, limit: int = 64, *, belongs_to_task: bool = False, prepare: Callable[[], object] = lambda: None
     ) -> None:
-        self._limit, self._belongs_to_task, self._prepare = limit, belongs_to_task, prepare
+        self._limit = limit
+        self._belongs_to_task = belongs_to_task
+        self._prepare = prepare
         self._slots: dict[asyncio.AbstractEventLoop, asyncio.Semaphore] = {}
 
     def method(self, blocking: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P], Coroutine[Any, Any, R]]:
@@ -39,7 +41,8 @@ class Threads:
         async def run(this: S, /, *args: P.args, **kwargs: P.kwargs) -> R:
             return await self.run(lambda: blocking(this, *args, **kwargs))
 
-        run.__name__, run.__qualname__ = f"{run.__name__}_async", f"{run.__qualname__}_async"
+        run.__name__ = f"{run.__name__}_async"
+        run.__qualname__ = f"{run.__qualname__}_async"
         return run
 
     async def run(self, call: Callable[[], R]) -> R:
@@ -59,7 +62,8 @@ class Threads:
             del job.step_calls[token]
 
     async def _start(self, call: Callable[[], R]) -> "asyncio.Future[R]":
-        loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+        loop = asyncio.get_running_loop()
+        context = contextvars.copy_context()
         context.run(self._prepare)
         ended: asyncio.Future[R] = loop.create_future()
 

@@ -62,7 +62,8 @@ def _place_to_await(task: Any) -> tuple[Any, str]:
 
 
 def _replace(owner: Any, name: str, wrap: _Wrap, task: Any, undo: contextlib.ExitStack) -> None:
-    function, was_own = getattr(owner, name), name in getattr(owner, "__dict__", [name])
+    function = getattr(owner, name)
+    was_own = name in getattr(owner, "__dict__", [name])
     if getattr(function, "_chard_awaits", None) is task:
         return
     wrapper = functools.wraps(function)(wrap(task, function))
@@ -78,7 +79,8 @@ def _replace(owner: Any, name: str, wrap: _Wrap, task: Any, undo: contextlib.Exi
 
 def _awaiting_body(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
     def run(*args: Any, **kwargs: Any) -> Any:
-        job, is_applied = current_job.get(), inline_calls.is_applied(task)
+        job = current_job.get()
+        is_applied = inline_calls.is_applied(task)
         if job is None or job.task is not task or job.is_called or job.run and _is_on_loop():
             # Other code that calls the task gets the coroutine.
             result = function(*args, **kwargs)

@@ -37,13 +37,17 @@ class CoroutineRun:
         #: Set while it runs.
         self.task: asyncio.Task[None] | None = None
         self.work = StartedWork(loop, job and job.task)
-        self._job, self._orm = job, orm
+        self._job = job
+        self._orm = orm
         self._cancels_subtasks = cancels_subtasks
         #: Whether the stop has reached the loop.
         self._is_stopping = False
         self._value: Any = None
         self._error: BaseException | None = None
-        self._cancellations, self.is_stopped, self._has_begun, self._has_ended = 0, False, False, False
+        self._cancellations = 0
+        self.is_stopped = False
+        self._has_begun = False
+        self._has_ended = False
 
     @classmethod
     async def awaited(cls, job: Job | None, body: Awaitable[Any]) -> Any:
@@ -81,7 +85,8 @@ class CoroutineRun:
 
     def result(self, interruption: BaseException | None = None) -> Any:
         """Raises `interruption` in place of the `CancelledError` that it has caused."""
-        value, error = self._value, self._error
+        value = self._value
+        error = self._error
         if interruption and self.is_stopped:
             raise interruption from error
         if isinstance(error, asyncio.CancelledError):
@@ -94,7 +99,8 @@ class CoroutineRun:
     def _create_task(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
         if self._has_begun:
             return
-        self._has_begun, self._error = True, _NOT_STARTED
+        self._has_begun = True
+        self._error = _NOT_STARTED
         self.work.loop.create_task(self._perform(body)).add_done_callback(on_end)
 
     def _cancel(self, stops: bool) -> None:
@@ -122,7 +128,8 @@ class CoroutineRun:
 
     async def _perform(self, body: Awaitable[Any]) -> None:
         """Catches `SystemExit` too, which would stop the loop."""
-        self.task, self._error = asyncio.current_task(), None
+        self.task = asyncio.current_task()
+        self._error = None
         if self._cancellations and self.task:
             self.work.loop.call_soon(self.task.cancel)
         token = started_work.current.set(self.work)
@@ -144,7 +151,8 @@ class CoroutineRun:
         if not isinstance(self._error, Stopped):
             for call in self.work.calls():
                 await self._wait_for_call(call)
-        self.task, self._has_ended = None, True
+        self.task = None
+        self._has_ended = True
         if self.is_stopped:
             self.work.kill_subprocesses()
         started_work.current.reset(token)

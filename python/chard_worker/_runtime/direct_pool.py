@@ -15,7 +15,8 @@ class DirectPool:
 
     def __init__(self, task: Any, request: Any) -> None:
         self.job = Job(None, self)
-        self.job.task, self.job.context = task, request
+        self.job.task = task
+        self.job.context = request
         self._run: Run | None = None
         self._lock = threading.Lock()
 

@@ -122,7 +122,9 @@ def _loop() -> asyncio.AbstractEventLoop:
 
 
 def _claim() -> tuple[asyncio.AbstractEventLoop, threading.Event]:
-    loop, _state.stopped, _state.is_stopping = _loop(), threading.Event(), False
+    loop = _loop()
+    _state.stopped = threading.Event()
+    _state.is_stopping = False
     return loop, _state.stopped
 
 

@@ -36,7 +36,8 @@ class Lifespan(Generic[T]):
     @property
     def value(self) -> T:
         """What the function has yielded."""
-        values, loop = self._values.copy(), asyncio._get_running_loop()
+        values = self._values.copy()
+        loop = asyncio._get_running_loop()
         if loop in values or loop is None and values:
             return values[loop or next(reversed(values))]
         raise ChardError(

@@ -16,7 +16,8 @@ def is_possible(loop: asyncio.AbstractEventLoop) -> bool:
 
 
 def run_until(loop: Any, is_done: Callable[[], bool]) -> None:
-    task, pending = asyncio.current_task(loop), len(loop._ready)
+    task = asyncio.current_task(loop)
+    pending = len(loop._ready)
     if task:
         asyncio._leave_task(loop, task)
     _depths[loop] += 1

@@ -64,13 +64,15 @@ class ConnectionLimit:
     def acquire(self, permit: "Permit") -> None:
         with self._lock:
             if self._free > 0:
-                self._free, permit.is_held = self._free - 1, True
+                self._free = self._free - 1
+                permit.is_held = True
                 return
             permit.turn.clear()
             self._waiting.append(permit)
             if not self._is_reclaiming:
                 own_threads.start(self._reclaim)
-                self._is_reclaiming, self._last_release = True, time.monotonic()
+                self._is_reclaiming = True
+                self._last_release = time.monotonic()
         with without_time_limits():
             permit.turn.wait()
 
@@ -85,7 +87,8 @@ class ConnectionLimit:
 
     def _grant_next(self) -> None:
         successor = self._waiting.popleft()
-        successor.is_held, self._last_release = True, time.monotonic()
+        successor.is_held = True
+        self._last_release = time.monotonic()
         successor.turn.set()
 
     def begin_idling(self, permit: "Permit") -> None:
@@ -103,7 +106,8 @@ class ConnectionLimit:
                 if not self._waiting:
                     self._is_reclaiming = False
                     return
-                now, waiting = time.monotonic(), len(self._waiting)
+                now = time.monotonic()
+                waiting = len(self._waiting)
                 idle = [one for one, since in self._idle.items() if now - since >= _IDLE_SECONDS][:waiting]
                 for permit in idle:
                     # A cursor may be closed without another call, so a later round tries again.
@@ -131,7 +135,8 @@ class Permit:
     def __init__(self, limit: ConnectionLimit, executor: Executor) -> None:
         self.is_held = False
         self.turn = threading.Event()
-        self._limit, self._executor = limit, executor
+        self._limit = limit
+        self._executor = executor
         self._connections: set[Any] = set()
         self._cursors: weakref.WeakSet[Any] = weakref.WeakSet()
         self._has_state = False
@@ -205,7 +210,8 @@ def _is_called_by(functions: set[tuple[str, str]]) -> bool:
 def install() -> None:
     from django.db.backends.base.base import BaseDatabaseWrapper
 
-    connect, prepare_cursor = BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor
+    connect = BaseDatabaseWrapper.connect
+    prepare_cursor = BaseDatabaseWrapper._prepare_cursor
 
     @functools.wraps(connect)
     def connect_within_limit(self: Any) -> None:
@@ -221,4 +227,5 @@ def install() -> None:
             permit.opens(self, wrapper)
         return wrapper
 
-    BaseDatabaseWrapper.connect, BaseDatabaseWrapper._prepare_cursor = connect_within_limit, prepare_watched_cursor
+    BaseDatabaseWrapper.connect = connect_within_limit
+    BaseDatabaseWrapper._prepare_cursor = prepare_watched_cursor

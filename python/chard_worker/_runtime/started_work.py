@@ -167,7 +167,8 @@ def _package(frame: FrameType) -> str:
 
 
 def _is_app(work: StartedWork, frame: FrameType) -> bool:
-    package, file = _package(frame), frame.f_code.co_filename
+    package = _package(frame)
+    file = frame.f_code.co_filename
     if package in sys.stdlib_module_names or package in _INSTRUMENTATION:
         return False
     return package == work.package.partition(".")[0] or "site-packages" not in file and "dist-packages" not in file

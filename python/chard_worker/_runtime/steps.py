@@ -70,7 +70,8 @@ class Step:
         self._doubt_on = _exception_types(doubt_on)
         self._can_check = check is not None
         self._fields = {"step": self.name, "lifetime": _seconds(lifetime), "scope": scope}
-        self._job, self._number = running_job(), next(call_ids)
+        self._job = running_job()
+        self._number = next(call_ids)
         self._is_typed = as_type is not None
         self.restore = stored.restorer(as_type, f"the step {self.name!r} is done, but its result")
         self._has_started = self._has_returned = self._had_no_effect = False
@@ -89,7 +90,8 @@ class Step:
 
     def begin(self) -> None:
         """Sets `state` to run, wait, doubt or done."""
-        had_no_effect, self._had_no_effect = self._had_no_effect, False
+        had_no_effect = self._had_no_effect
+        self._had_no_effect = False
         self._follow(self._call("begin", had_no_effect=had_no_effect, **self._fields))
         if self.state == "doubt" and not self._can_check:
             raise InDoubt(

@@ -156,7 +156,8 @@ class _Converters:
         self._known: dict[object, Restore] = {}
 
     def of(self, kind: Any) -> Restore:
-        origin, parts = typing.get_origin(kind) or kind, typing.get_args(kind)
+        origin = typing.get_origin(kind) or kind
+        parts = typing.get_args(kind)
         if kind is Any or kind is object or isinstance(kind, typing.TypeVar):
             return _unchanged
         if origin is typing.Annotated:

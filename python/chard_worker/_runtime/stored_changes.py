@@ -15,7 +15,8 @@ _GROUPS = ({list, tuple}, {set, frozenset})
 
 def first_change(given: Any, restored: Any) -> str | None:
     """Says where they differ, without quoting a value or a key."""
-    kind, other = type(given), type(restored)
+    kind = type(given)
+    other = type(restored)
     if other in (str, int, float) and isinstance(given, str | int | float):
         return None if given == restored or given != given and restored != restored else "it has another value"
     if other is dict and isinstance(given, Mapping):
@@ -38,7 +39,8 @@ def first_change(given: Any, restored: Any) -> str | None:
         changes = enumerate(map(first_change, given, restored))
         return next((f"item {index}: {change}" for index, change in changes if change), None)
     if is_model(kind) or dataclasses.is_dataclass(kind):
-        before, after = _attributes(given), _attributes(restored)
+        before = _attributes(given)
+        after = _attributes(restored)
         for name, one in before.items():
             if change := first_change(one, after[name]) if name in after else "it is not a field, so it is lost":
                 return f"{name}: {change}"

@@ -61,7 +61,8 @@ def reads_its_aliases(model: Any) -> bool:
 
 
 def _is_mistaken_for(one: Any, other: Any) -> bool:
-    origin, other_origin = typing.get_origin(one) or one, typing.get_origin(other) or other
+    origin = typing.get_origin(one) or one
+    other_origin = typing.get_origin(other) or other
     if one == other or origin is other_origin is typing.Literal:
         return False
     if isinstance(one, type) and issubclass(one, Enum) and any(type(case.value) is other for case in one):
@@ -99,7 +100,8 @@ def _reachable(kind: Any, seen: list[Any]) -> Iterator[Any]:
 def _form(kind: Any, outer: tuple[Any, ...]) -> object:
     """Equal for types whose values have the same JSON."""
     kind = _bare(kind)
-    origin, parts = typing.get_origin(kind) or kind, typing.get_args(kind)
+    origin = typing.get_origin(kind) or kind
+    parts = typing.get_args(kind)
     if kind in outer:
         return outer.index(kind)
     if origin is typing.Literal or isinstance(kind, type) and issubclass(kind, Enum):

@@ -104,7 +104,8 @@ def _wait_on(
     loop: asyncio.AbstractEventLoop, job: Job | None, body: Awaitable[Any], outer: started_work.StartedWork | None
 ) -> Any:
     """The caller is a coroutine, and the clients that it shares with the body belong to its loop."""
-    run, ended = CoroutineRun(job, loop, None), list[object]()
+    run = CoroutineRun(job, loop, None)
+    ended = list[object]()
     if job:
         job.run = run
     try:

@@ -46,7 +46,8 @@ def _rabbitmq(app: Celery, report: Report) -> dict[str, Any]:
         section = _connection(servers, report)
     except Unsupported as error:
         report.refuse(str(error))
-        servers, section = [{}], {}
+        servers = [{}]
+        section = {}
 
     heartbeat = servers[0].get("heartbeat", conf.broker_heartbeat)
     timeout = servers[0].get("connect_timeout", conf.broker_connection_timeout)

@@ -138,7 +138,8 @@ _PER_TASK = ("task_annotations", "task_default_rate_limit", "task_ignore_result"
 def note_changes(app: Celery, report: Report) -> None:
     in_python = []
     for name, default in sorted(DEFAULTS.items()):
-        handling, value = handling_of(name), app.conf.get(name, default)
+        handling = handling_of(name)
+        value = app.conf.get(name, default)
         if value == default:
             continue
         if name in _PER_TASK and value:

@@ -17,7 +17,9 @@ class Reader:
     """One map. A method returns None if the value is missing or wrong, and adds each mistake to `problems`."""
 
     def __init__(self, values: Mapping[str, Any], path: str, known: Sequence[str], problems: list[str]) -> None:
-        self._values, self._path, self._problems = values, path, problems
+        self._values = values
+        self._path = path
+        self._problems = problems
         for key in values:
             if key not in known:
                 hint = f'did you mean "{near}"?' if (near := nearest(key, known)) else f"known: {', '.join(known)}"

@@ -43,7 +43,8 @@ def check_values(entries: Mapping[str, Mapping[str, Any]]) -> None:
 
 def check_keys(name: str, task: Any, entry: Mapping[str, Any]) -> None:
     """Rejects a key that no call can have. A worker does this in Swift, because queues.yaml may replace the rule."""
-    fair, throttle = entry.get("fair"), entry.get("throttle")
+    fair = entry.get("fair")
+    throttle = entry.get("throttle")
     if not isinstance(fair, dict | None) and not _is_off(text_of(fair)):
         entry = {**entry, "fair": {"key": fair}}
     keys = [(rule, key) for rule in _RULES for key in _keys(entry.get(rule))]
@@ -80,7 +81,9 @@ def _shared_forms(task: str, entry: Mapping[str, Any]) -> list[tuple[str, str]]:
     def with_keys(limit: object, rule: object) -> str:
         return f"{limit} with {len(_keys(rule))} key{'' if len(_keys(rule)) == 1 else 's'}"
 
-    forms, throttle, limit = [], entry.get("throttle"), entry.get("concurrency")
+    forms = []
+    throttle = entry.get("throttle")
+    limit = entry.get("concurrency")
     if throttle and not _is_off(text_of(throttle)):
         rule = throttle if isinstance(throttle, dict) else {"rate": throttle}
         rates = sorted(_rates(Reader(rule, "", list(rule), []), "rate").items())

@@ -57,7 +57,8 @@ def translate(app: Celery, is_sentinel: bool, report: Report) -> dict[str, Any]:
     name = "broker_transport_options: socket_connect_timeout"
     limit = options.get("socket_connect_timeout")
     if not limit:
-        name, limit = "broker_connection_timeout", app.conf.broker_connection_timeout or 600
+        name = "broker_connection_timeout"
+        limit = app.conf.broker_connection_timeout or 600
     return present(connect_timeout=bounded(name, limit, 0.1, 600, report), redis=redis or None)
 
 

@@ -57,7 +57,8 @@ def address(params: Mapping[str, Any], options: Mapping[str, Any], *, is_secure:
 
 
 def _url(params: Mapping[str, Any], options: Mapping[str, Any], is_secure: bool, mask: str | None) -> str:
-    user, password = params.get("username"), params.get("password") and (mask or params["password"])
+    user = params.get("username")
+    password = params.get("password") and (mask or params["password"])
     database = params.get("db") or 0
     query = _tls(params) if is_secure else {}
     if "hosts" in params:
@@ -97,12 +98,14 @@ def _pem(data: str | bytes) -> str:
     """Python's `ssl` takes a string as PEM, and bytes as a series of DER certificates."""
     if isinstance(data, str):
         return data
-    text, rest = "", bytes(data)
+    text = ""
+    rest = bytes(data)
     while rest:
         if not rest.startswith(b"\x30\x82"):
             raise Unsupported("ssl_ca_data is neither a PEM string nor DER bytes")
         end = 4 + int.from_bytes(rest[2:4], "big")
-        text, rest = text + ssl.DER_cert_to_PEM_cert(rest[:end]), rest[end:]
+        text = text + ssl.DER_cert_to_PEM_cert(rest[:end])
+        rest = rest[end:]
     return text
 
 

@@ -90,7 +90,8 @@ def _entry(app: Celery, router: Router, name: str, entry: object, report: Report
         report.note(f"beat entry {name}: Chard's beat ignores {', '.join(sorted(unknown))}")
     when, is_relative = timing.translate(entry.get("schedule"), bool(entry.get("relative")))
     try:
-        args, kwargs = _json(list(entry.get("args") or ())), _json(dict(entry.get("kwargs") or {}))
+        args = _json(list(entry.get("args") or ()))
+        kwargs = _json(dict(entry.get("kwargs") or {}))
     except (TypeError, ValueError):
         raise Unsupported("its arguments are not plain JSON") from None
     task = app.tasks.get(entry["task"])

@@ -10,7 +10,8 @@ from .values import number, present
 
 
 def translate(app: Celery, report: Report) -> dict[str, Any]:
-    url, ttl = app.conf.get("chard_state_url"), app.conf.get("chard_session_ttl")
+    url = app.conf.get("chard_state_url")
+    ttl = app.conf.get("chard_session_ttl")
     if url and report.for_file and ("@" in url or "password=" in url):
         report.note("state.url has a password and is not written down; set CHARD_STATE_URL")
         url = None

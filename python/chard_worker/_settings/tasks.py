@@ -25,7 +25,8 @@ def translate(app: Celery, report: Report) -> tuple[dict[str, Any], dict[str, di
     entries = {}
     for name, task in sorted(app.tasks.items()):
         # A task without a limit of its own gets the pool's, which is the app's.
-        own_soft, own_hard = soft, hard
+        own_soft = soft
+        own_hard = hard
         if task.soft_time_limit and task.soft_time_limit != conf.task_soft_time_limit:
             own_soft = _limit(f"task {name}: soft_time_limit", task.soft_time_limit, report)
         if task.time_limit and task.time_limit != conf.task_time_limit:

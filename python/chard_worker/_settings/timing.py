@@ -51,7 +51,8 @@ def _interval(every: object) -> dict[str, Any]:
 def _crontab(when: crontab) -> dict[str, str] | str:
     fields = {}
     for name, value in _FIELDS.items():
-        values, text = getattr(when, name), str(getattr(when, f"_orig_{name}"))
+        values = getattr(when, name)
+        text = str(getattr(when, f"_orig_{name}"))
         if not values:
             raise Unsupported(f"its crontab has no {name}")
         if text != "*":

@@ -13,7 +13,8 @@ from .values import compress, decompress
 from .write_names import TaskWrites
 
 #: The defaults of `worker.checkpoint_limit` and `worker.checkpoint_expires`.
-_LIMIT, _KEPT_SECONDS = 64 << 20, 7 * 86_400
+_LIMIT = 64 << 20
+_KEPT_SECONDS = 7 * 86_400
 #: The highest `worker.checkpoint_limit`.
 _READ_LIMIT = 256 << 20
 _COMPRESS_ABOVE = 1023
@@ -26,7 +27,8 @@ class Checkpoints:
         self._key = store.checkpoint_key(request.id)
         self._writes = TaskWrites.of(request)
         # They order this run's writes, because one that has timed out may still arrive after the next.
-        self._writer, self._serials = str(uuid4()), itertools.count(1)
+        self._writer = str(uuid4())
+        self._serials = itertools.count(1)
         nesting = request.get("replaced_task_nesting") or 0
         attempt = min(nesting, 9000) * 1_000_000 + min(waits.attempt(request), 999_999)
         with store.connection.use(self._key) as redis:
@@ -42,7 +44,8 @@ class Checkpoints:
         packed = compress(plain, _COMPRESS_ABOVE)
         data, form = (packed, "zstd") if packed else (plain, "")
         if ring := keys.for_writing():
-            data, form = ring.encrypt(data).encode(), _ENCRYPTED + form
+            data = ring.encrypt(data).encode()
+            form = _ENCRYPTED + form
         after = self._writes.mark_before(plain)
         self._evaluate(scripts.WRITE, data, form, len(plain), after, self._writer, next(self._serials))
         self._writes.advance(plain, after)

@@ -27,7 +27,8 @@ class Namespace:
         """The key that has this name's value, or under which it must be created."""
         from redis.exceptions import NoPermissionError
 
-        current, former = self.prefix + name, self.former_prefix + name
+        current = self.prefix + name
+        former = self.former_prefix + name
         if not self._permits(redis, self.former_prefix, name):
             return current
         if not self._permits(redis, self.prefix, name):

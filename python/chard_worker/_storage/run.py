@@ -52,7 +52,8 @@ class Run:
                 self._checkpoints.release(state == states.SUCCESS)
 
     def _step(self, call: dict[str, Any]) -> dict[str, str] | None:
-        number, action = call["attempt"], call["action"]
+        number = call["attempt"]
+        action = call["action"]
         if action in ("leave", "doubt"):
             if attempt := self.attempts.pop(number, None):
                 attempt.doubt(call["cause"]) if action == "doubt" else attempt.leave()

@@ -37,7 +37,8 @@ class Store:
             digest = hashlib.sha256(json.dumps(texts).encode()).hexdigest()[:32]
             return f"{self._prefix}chard-once.{digest}.{_tagged(shared)}" if any(texts) else shared
 
-        own, is_cluster = key(owner), self.connection.settings.url.partition("://")[0] in CLUSTER_SCHEMES
+        own = key(owner)
+        is_cluster = self.connection.settings.url.partition("://")[0] in CLUSTER_SCHEMES
         if own == shared or is_cluster and _slot(own) != _slot(shared):
             return [own]
         return [own, shared] if (stated := former(owner)) is None else [own, shared, key(stated)]

@@ -71,9 +71,11 @@ def pack(data: bytes, compress_above: int, mark: str) -> bytes:
     """Everything after the version, which a script adds. Without a zstd library, the data is stored as it is."""
     encoding = "plain"
     if packed := compress(data, compress_above):
-        encoding, data = "zstd", packed
+        encoding = "zstd"
+        data = packed
     if ring := keys.for_writing():
-        encoding, data = "aes" if encoding == "plain" else "zstdaes", ring.encrypt(data).encode()
+        encoding = "aes" if encoding == "plain" else "zstdaes"
+        data = ring.encrypt(data).encode()
     return f" {encoding} {new_writer(mark)}\n".encode() + data
 
 

@@ -59,7 +59,9 @@ class TaskWrites:
     def stop_matching(self) -> None:
         """The run cannot tell which writes an earlier delivery has made. Repeating one is better than dropping one."""
         if self._is_named:
-            self._writer, self._former_writer, self._is_named = str(uuid4()), None, False
+            self._writer = str(uuid4())
+            self._former_writer = None
+            self._is_named = False
 
     def leave_former_numbering(self) -> None:
         """The run may skip writes that an earlier delivery has made."""
@@ -80,7 +82,9 @@ class TaskWrites:
     def advance(self, checkpoint: bytes | None, after: str) -> None:
         with self.lock:
             if (mark := _mark(checkpoint, after)) != self._mark:
-                self._mark, self._previous_mark, self._counts = mark, after, Counter()
+                self._mark = mark
+                self._previous_mark = after
+                self._counts = Counter()
 
     def next_ids(self, series: Series) -> tuple[str, str]:
         """The write's ID, and the one that format 3 gave it."""

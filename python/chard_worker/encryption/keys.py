@@ -14,7 +14,9 @@ from celery.exceptions import ImproperlyConfigured
 PREFIX = "chard:1:"
 
 _FORMAT = re.compile(r"(chard:1:([0-9a-f]{8}):)(.*)", re.DOTALL)
-_SALT, _NONCE, _TAG = 16, 12, 16
+_SALT = 16
+_NONCE = 12
+_TAG = 16
 #: GCM with random nonces allows 2^32 messages for one subkey. Forked children share a subkey, and count separately.
 _MOST_USES = 1 << 20
 _MOST_BYTES = 64 << 10
@@ -41,8 +43,11 @@ class KeyRing:
         id, key = next(iter(self._current().items()))
         self._uses += 1
         if self._uses > _MOST_USES:
-            self._salt, self._uses = os.urandom(_SALT), 0
-        header, salt, nonce = f"{PREFIX}{id}:", self._salt, os.urandom(_NONCE)
+            self._salt = os.urandom(_SALT)
+            self._uses = 0
+        header = f"{PREFIX}{id}:"
+        salt = self._salt
+        nonce = os.urandom(_NONCE)
         sealed = _cipher(key, salt).encrypt(nonce, plain, header.encode())
         return header + base64.b64encode(salt + nonce + sealed).decode()
 
@@ -54,7 +59,8 @@ class KeyRing:
         if reread or time.monotonic() > self._next_read:
             self._next_read = time.monotonic() + 1
             try:
-                self._keys, self._problem = _read(self._path), ""
+                self._keys = _read(self._path)
+                self._problem = ""
             except ImproperlyConfigured as error:
                 if self._problem != str(error):
                     logger.error("%s; the previous encryption keys stay in use", error)
@@ -72,7 +78,8 @@ def load(path: str, *, write: bool) -> None:
         import cryptography  # noqa: F401
     except ImportError:
         raise ImproperlyConfigured("encryption needs a library; run `pip install cryptography`") from None
-    _ring, _writes = KeyRing(path), write
+    _ring = KeyRing(path)
+    _writes = write
 
 
 def for_writing() -> KeyRing | None:
@@ -91,7 +98,9 @@ def decrypt(text: str) -> bytes:
         raise DecryptionError(f"the data is encrypted with the key {parts[2]}, which is not in the key file")
     from cryptography.exceptions import InvalidTag
 
-    salt, nonce, sealed = data[:_SALT], data[_SALT : _SALT + _NONCE], data[_SALT + _NONCE :]
+    salt = data[:_SALT]
+    nonce = data[_SALT : _SALT + _NONCE]
+    sealed = data[_SALT + _NONCE :]
     try:
         return bytes(_cipher(key, salt).decrypt(nonce, sealed, parts[1].encode()))
     except InvalidTag:

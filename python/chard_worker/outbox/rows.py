@@ -39,7 +39,8 @@ def make_row(
     fields = body if isinstance(body, dict) else {}
     task = headers.get("task") or fields.get("task")
     name = task or fields.get("type") or "message"
-    exchange_name, routing_key = getattr(exchange, "name", exchange) or "", routing_key or ""
+    exchange_name = getattr(exchange, "name", exchange) or ""
+    routing_key = routing_key or ""
     queues = [one for one in declare or () if isinstance(one, Queue)]
     try:
         data, encoded = _encode(body, headers, serializer, compression, properties)

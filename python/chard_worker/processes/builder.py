@@ -88,7 +88,8 @@ class Process:
     """
 
     #: The current item of `each`, and its position.
-    item, index = Value("item"), Value("index")
+    item = Value("item")
+    index = Value("index")
     idempotency_key = Value("process.idempotency_key")
 
     def __init__(
@@ -102,7 +103,8 @@ class Process:
         timeout: Duration | None = None,
     ) -> None:
         """`input` has a type for each name: `int`, `str | None`, or `{"type": int, "default": 5}`."""
-        self.name, self.version = name, version
+        self.name = name
+        self.version = version
         self.input = Inputs(list(input or {}))
         self._place = _caller()
         root = {
@@ -231,7 +233,8 @@ def _input_type(kind: object) -> object:
         return kind
     if isinstance(kind, Mapping):
         return {key: _input_type(value) if key == "type" else value for key, value in kind.items()}
-    origin, parts = typing.get_origin(kind), typing.get_args(kind)
+    origin = typing.get_origin(kind)
+    parts = typing.get_args(kind)
     if origin in (typing.Union, types.UnionType) and len(parts) == 2 and type(None) in parts:
         return f"{_input_type(parts[parts[0] is type(None)])}?"
     if (origin or kind) not in _TYPES:

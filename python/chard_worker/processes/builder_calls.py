@@ -18,7 +18,9 @@ def keys(call: object, *, is_undo: bool = False, is_external: bool = False) -> d
         raise TypeError(f"a step needs a task or its signature, such as `charge.s(7)`, not {call!r}")
     if signature.subtask_type:
         raise TypeError(f"a step runs one task, not a {signature.subtask_type}; join steps with after= or each=")
-    name, args, kwargs = signature.task, list(signature.args), dict(signature.kwargs)
+    name = signature.task
+    args = list(signature.args)
+    kwargs = dict(signature.kwargs)
     if unknown := sorted(set(signature.options) - set(_OPTIONS)):
         raise TypeError(f"{name}: a step cannot have the option {unknown[0]}; only queue and priority can be set")
     try:

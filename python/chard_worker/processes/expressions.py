@@ -55,15 +55,26 @@ class Value:
     def __ne__(self, other: object) -> Value:  # type: ignore[override]
         return _operator("!=")(self, other)
 
-    __lt__, __le__, __gt__, __ge__ = _operator("<"), _operator("<="), _operator(">"), _operator(">=")
-    __and__, __rand__ = _operator("and"), _operator("and", True)
-    __or__, __ror__ = _operator("or"), _operator("or", True)
-    __add__, __radd__ = _operator("+"), _operator("+", True)
-    __sub__, __rsub__ = _operator("-"), _operator("-", True)
-    __mul__, __rmul__ = _operator("*"), _operator("*", True)
-    __truediv__, __rtruediv__ = _operator("/"), _operator("/", True)
-    __floordiv__, __rfloordiv__ = _operator("//"), _operator("//", True)
-    __mod__, __rmod__ = _operator("%"), _operator("%", True)
+    __lt__ = _operator("<")
+    __le__ = _operator("<=")
+    __gt__ = _operator(">")
+    __ge__ = _operator(">=")
+    __and__ = _operator("and")
+    __rand__ = _operator("and", True)
+    __or__ = _operator("or")
+    __ror__ = _operator("or", True)
+    __add__ = _operator("+")
+    __radd__ = _operator("+", True)
+    __sub__ = _operator("-")
+    __rsub__ = _operator("-", True)
+    __mul__ = _operator("*")
+    __rmul__ = _operator("*", True)
+    __truediv__ = _operator("/")
+    __rtruediv__ = _operator("/", True)
+    __floordiv__ = _operator("//")
+    __rfloordiv__ = _operator("//", True)
+    __mod__ = _operator("%")
+    __rmod__ = _operator("%", True)
 
     def __invert__(self) -> Value:
         return Value(f"not {_operand(self)}", is_term=False)
@@ -129,7 +140,9 @@ def _operand(value: object) -> str:
 
 
 def _string(text: str) -> str:
-    parts, start, text = [], 0, unmarked(text)
+    parts = []
+    start = 0
+    text = unmarked(text)
     for found in _FORMATTED.finditer(text):
         parts += [_literal(text[start : found.start()]), f"{found[1]} | {found[2]}"]
         start = found.end()

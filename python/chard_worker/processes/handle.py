@@ -16,7 +16,8 @@ from .requests import Requests, threads
 from .state import ProcessState, ProcessSummary, read_state, read_summary
 
 #: Seconds between two reads of the state while waiting. The stored result usually announces the end earlier.
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 3.0
+_FIRST_PAUSE = 0.1
+_LONGEST_PAUSE = 3.0
 #: Seconds that a read of the state may take, even if less is left of the caller's timeout.
 _SHORTEST_REQUEST = 2.0
 
@@ -79,7 +80,9 @@ class ProcessHandle:
     def _wait(self, timeout: float | timedelta | None) -> Iterator[float | ProcessState]:
         """Yields the seconds to sleep before the next read, and at last the final state."""
         limit = math.inf if timeout is None else times.seconds(timeout)
-        deadline, pause, state = time.monotonic() + limit, _FIRST_PAUSE, None
+        deadline = time.monotonic() + limit
+        pause = _FIRST_PAUSE
+        state = None
         while True:
             # The stored result only ends a pause: it expires, and it is out of date after an operator's retry.
             has_changed = self._requests.replies.watch(self.id)

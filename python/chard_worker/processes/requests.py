@@ -89,7 +89,8 @@ def _error(reply: Reply, action: str, process: str) -> ProcessError:
             "once, synchronize the clocks of this machine and the worker",
             process,
         )
-    kind, args = reply["result"].get("exc_type", "Exception"), reply["result"].get("exc_message")
+    kind = reply["result"].get("exc_type", "Exception")
+    args = reply["result"].get("exc_message")
     text = " ".join(map(str, args)) if isinstance(args, list) else str(args)
     if kind == "NotRegistered":
         text = f"the worker does not know {_TASK}. Upgrade every worker that consumes {QUEUE}, and set processes.url"

@@ -77,7 +77,8 @@ def follow_celery() -> None:
         original(app, *args, **kwargs)
         given = inspect.signature(original).bind(app, *args, **kwargs)
         given.apply_defaults()
-        values, conf = given.arguments, app.conf
+        values = given.arguments
+        conf = app.conf
         setup(
             app,
             key=values["key"] or conf.security_key,

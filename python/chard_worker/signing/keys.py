@@ -62,10 +62,12 @@ class Keys:
         texts = tuple(Path(path).read_text() for path in paths if path)
         if texts == self._texts:
             return
-        key, certificate = PrivateKey(texts[0], password=self._settings.key_password), Certificate(texts[1])
+        key = PrivateKey(texts[0], password=self._settings.key_password)
+        certificate = Certificate(texts[1])
         if key._key.public_key().public_numbers() != certificate.get_pubkey().public_numbers():
             raise ValueError(f"the key in {paths[0]} does not match the certificate in {paths[1]}")
-        self._pair, self._texts = (key, certificate), texts
+        self._pair = (key, certificate)
+        self._texts = texts
 
     def _load_trusted(self) -> None:
         path = self._settings.trusted

@@ -57,15 +57,18 @@ def install(keys: Signer, max_age: int, event_exchange: str, signs_events: bool)
         *rest: Any,
         **options: Any,
     ) -> Any:
-        is_control, is_event = (exchange or "").endswith(".pidbox"), exchange == event_exchange
+        is_control = (exchange or "").endswith(".pidbox")
+        is_event = exchange == event_exchange
         is_reply = is_control and exchange.startswith("reply.")
         is_request = not is_reply and not is_event and (is_control or "task" in headers or content_type == CONTENT_TYPE)
         is_wanted = is_request or (is_reply and signs_replies.get()) or (is_event and signs_events)
         if is_wanted and content_type != CONTENT_TYPE:
             body = _wrapped(keys, ensure_bytes(body), content_type, encoding, headers.get("compression"))
-            content_type, encoding = CONTENT_TYPE, "utf-8"
+            content_type = CONTENT_TYPE
+            encoding = "utf-8"
         if is_request:
-            body, lifetime = ensure_bytes(body), _COMMAND_LIFETIME if is_control else max_age
+            body = ensure_bytes(body)
+            lifetime = _COMMAND_LIFETIME if is_control else max_age
             signed = headers, properties
             if redis_transport.is_used_by(producer.connection):
                 signed = _as_read_from_redis(headers, properties)
@@ -107,7 +110,9 @@ def _as_read_from_redis(headers: dict[str, Any], properties: dict[str, Any]) -> 
 def _table(
     body: bytes, headers: dict[str, Any], properties: dict[str, Any], exchange: str, routing_key: str, lifetime: int
 ) -> bytes:
-    now, eta, reply_to = int(time.time()), headers.get("eta"), properties.get("reply_to")
+    now = int(time.time())
+    eta = headers.get("eta")
+    reply_to = properties.get("reply_to")
     due = int(times.aware(eta).timestamp()) if isinstance(eta, str) else now
     values = {
         "nonce": str(uuid.uuid4()),

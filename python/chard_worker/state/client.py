@@ -65,7 +65,8 @@ class State:
 
     def _document(self, kind: str, id: str, as_type: type[T] | None) -> Document[T]:
         # For threads that the task passes the document to: Celery does not tell them about the task.
-        creator, creating_job = delivered_request(), current_job.get()
+        creator = delivered_request()
+        creating_job = current_job.get()
 
         # Looked up for each call, because a document may outlive the task that made it.
         def access() -> Access:

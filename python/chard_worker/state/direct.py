@@ -92,7 +92,8 @@ class DirectAccess:
         if self._task is None:
             return self._evaluate([self._key], [*arguments, "", "first"])
         # The log makes it safe to send a write again after a lost reply.
-        keys, delivery = [self._key, self._log], self._task.delivery
+        keys = [self._key, self._log]
+        delivery = self._task.delivery
         id, former_id = self._task.next_ids(self._series(write))
         for _ in range(_ATTEMPTS - 1):
             with contextlib.suppress(Unavailable):

@@ -75,7 +75,8 @@ class Document(Generic[T]):
 
     def write(self, value: T, *, if_version: int | None = None, ttl: TimeToLive = None, step: StepName = "") -> int:
         """Creates or replaces it, and returns the version. `if_version` may raise `VersionConflict` or `NotFound`."""
-        expected, text = _expected(if_version), self._encode(value)
+        expected = _expected(if_version)
+        text = self._encode(value)
         if self._skips_for_other_write("write", step):
             return stored.version if (stored := self._access().read(True)) else 0
         return self._commit("write", text, expected, ttl, step)

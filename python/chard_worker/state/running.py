@@ -26,7 +26,8 @@ def calls() -> list[Call]:
     seen: Counter[int] = Counter()
     found = []
     for task in _state._task_stack.stack:
-        requests, index = task.request_stack.stack, seen[id(task)]
+        requests = task.request_stack.stack
+        index = seen[id(task)]
         seen[id(task)] += 1
         if index < len(requests):
             found.append(Call(task, requests[index]))

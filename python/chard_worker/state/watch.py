@@ -147,8 +147,10 @@ class Watch:
 
     def _channels(self, redis: Any) -> Iterator[tuple[str, str]]:
         """The current and the former channels or patterns with their prefixes, as far as the user may use them."""
-        namespace, command = self._connection.namespace, "PSUBSCRIBE" if self._id is None else "SUBSCRIBE"
-        current, former = namespace.prefix, namespace.former_prefix
+        namespace = self._connection.namespace
+        command = "PSUBSCRIBE" if self._id is None else "SUBSCRIBE"
+        current = namespace.prefix
+        former = namespace.former_prefix
         prefixes = [current]
         if former != current and permits(redis, command, former + self._name):
             prefixes = [current, former] if permits(redis, "SUBSCRIBE", self._key) else [former]
@@ -171,7 +173,8 @@ class Watch:
             return
         prefix = self._prefixes[message["pattern"] or message["channel"]]
         channel = message["channel"].decode(errors="replace").removeprefix(prefix)
-        is_skipped, self._skips_next_bulk = self._skips_next_bulk, False
+        is_skipped = self._skips_next_bulk
+        self._skips_next_bulk = False
         try:
             if channel in self._bulk and message["data"].startswith(b"{"):
                 self._skips_next_bulk = self._is_foreign(json.loads(message["data"]), prefix)
@@ -188,6 +191,7 @@ class Watch:
 
     def _is_foreign(self, fields: dict[str, Any], prefix: str) -> bool:
         """Whether an announcement is another app's. `ChangeReader.swift` describes the fields."""
-        database, namespace = self._connection.database, self._connection.namespace
+        database = self._connection.database
+        namespace = self._connection.namespace
         is_former = prefix != namespace.prefix
         return fields.get("db") not in (None, database) or is_former and fields.get("app") not in (None, namespace.mark)

@@ -34,7 +34,8 @@ class Weights:
 
     def store(self, data: bytes, *, ttl: TimeToLive = None) -> WeightsInfo:
         """Replaces the stored weights. By default they never expire."""
-        view, lifetime = memoryview(data).cast("B"), 0 if ttl is None else milliseconds(ttl)
+        view = memoryview(data).cast("B")
+        lifetime = 0 if ttl is None else milliseconds(ttl)
         if len(view) > _MAX_BYTES:
             raise ValueError(f"cannot store {self.name}: its {len(view)} bytes exceed the limit of {_MAX_BYTES}")
         connection, key = self._place()

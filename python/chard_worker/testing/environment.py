@@ -115,7 +115,8 @@ class Chard:
             with contextlib.suppress(Crash):
                 yield
         finally:
-            is_missed, self._plan = self._plan is not None, None
+            is_missed = self._plan is not None
+            self._plan = None
             if self._own.crash:
                 self._own.end(None)
                 self._begin_own_job()
@@ -126,7 +127,8 @@ class Chard:
         """Runs the task that ended last again, as a broker would after a crash. Returns its `EagerResult`."""
         if self._last is None:
             raise LookupError("no task has run yet, so there is nothing to redeliver")
-        task, request = self._last.job.task, self._last.job.context
+        task = self._last.job.task
+        request = self._last.job.context
         self._is_redelivering = True
         try:
             return task.apply(
@@ -143,7 +145,10 @@ class Chard:
     def __enter__(self) -> "Chard":
         # Before the patches below, because undoing them would also undo this.
         waits.install()
-        build_tracer, call, backend, memory = trace.build_tracer, Task.__call__, Celery.backend, self._memory
+        build_tracer = trace.build_tracer
+        call = Task.__call__
+        backend = Celery.backend
+        memory = self._memory
         memory_backend = functools.cache(lambda app: CacheBackend(app=app, backend="memory"))
 
         def patch(target: Any, name: str, value: Any) -> None:
@@ -204,7 +209,8 @@ class Chard:
         # A worker's request has the custom headers as attributes too.
         request = {**(request.get("headers") or {}), "task": task.name, **request}
         if self._is_redelivering:
-            self._is_redelivering, request["delivery_info"]["redelivered"] = False, True
+            self._is_redelivering = False
+            request["delivery_info"]["redelivered"] = True
         pool = self._pool(task, request, args, kwargs)
         with self._running(pool):
             outcome = tracer(id, args, kwargs, request)

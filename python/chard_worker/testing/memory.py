@@ -111,7 +111,9 @@ class Memory:
         own, *others = keys
         if not others or own in self.values:
             return own
-        shared, former, heir = others[0], others[1] if others[1:] else own, self.hget(others[0], "heir")
+        shared = others[0]
+        former = others[1] if others[1:] else own
+        heir = self.hget(others[0], "heir")
         if heir == own:
             return shared
         return former if (heir is None if former == shared else former in self.values) else own

@@ -51,7 +51,8 @@ class Outbox:
         patches.enter_context(mock.patch.object(outbox, "_write", self._write))
 
     def _make_row(self, body: Any, **options: Any) -> Row:
-        row, headers = make_row(body, **options), dict(options.get("headers") or {})
+        row = make_row(body, **options)
+        headers = dict(options.get("headers") or {})
         # Protocol 1 and events have a map as their body.
         args, kwargs = (body.get("args", ()), body.get("kwargs", {})) if isinstance(body, dict) else body[:2]
         message = Message(row["name"], copy.deepcopy(list(args)), copy.deepcopy(kwargs), row["queue"], headers)
@@ -87,7 +88,8 @@ def _follow_sqlalchemy(session: Any) -> Callable[[], bool]:
     if not connection.in_transaction():
         connection.begin()
     #: The savepoints that began after the message, and the first end of its transaction.
-    later, ends = 0, []
+    later = 0
+    ends = []
 
     def follow(name: str) -> None:
         nonlocal later

@@ -13,7 +13,8 @@ from uuid import uuid4
 
 from .._common.job import current_job
 
-_START_SECONDS, _STOP_SECONDS = 60, 10
+_START_SECONDS = 60
+_STOP_SECONDS = 10
 _PR_SET_PDEATHSIG = 1
 
 
@@ -43,7 +44,8 @@ class Worker:
                 "a real worker cannot be used with the fixture `chard`, `ChardMixin` or `with Chard():`, which keep "
                 "results, steps and sessions in the test's memory; use only one of the two in a test"
             )
-        command, prctl = [_executable(), *self._arguments], ctypes.CDLL(None).prctl
+        command = [_executable(), *self._arguments]
+        prctl = ctypes.CDLL(None).prctl
         path = os.pathsep.join(one or os.getcwd() for one in sys.path)
         with tempfile.NamedTemporaryFile(prefix="chard-", suffix=".log", delete=False) as log:
             self._log_path = Path(log.name)
@@ -81,7 +83,8 @@ class Worker:
         self._process.kill()
         self._process.wait()
         if path := self._log_path:
-            self._last_log, self._log_path = self.log, None
+            self._last_log = self.log
+            self._log_path = None
             path.unlink()
 
     def _wait_until_ready(self) -> None:

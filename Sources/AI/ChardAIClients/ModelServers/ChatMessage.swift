@@ -55,7 +55,8 @@ extension [ChatMessage] {
             }
             if let index {
                 let call = open.remove(at: index)
-                (message.toolCallID, message.toolName) = (call.id, call.name)
+                message.toolCallID = call.id
+                message.toolName = call.name
             }
             return message
         }

@@ -51,7 +51,8 @@ extension ChatTask {
         _ id: String,
         existed: Bool
     ) async throws -> Int? {
-        let (absent, limit) = (StoredJSON([]), StateOptions().maxDocumentBytes)
+        let absent = StoredJSON([])
+        let limit = StateOptions().maxDocumentBytes
         var trimmed = 0
         do {
             try await session.update(default: existed ? absent : noData) { data in

@@ -10,7 +10,8 @@ struct StateArguments {
     private var values: CeleryMap
 
     init(_ task: String, positional: [String], keywords: [String], args: [CeleryValue], kwargs: CeleryMap) throws {
-        (self.task, values) = (task, kwargs)
+        self.task = task
+        values = kwargs
         let known = positional + keywords
         if let unknown = kwargs.keys.first(where: { !known.contains($0) }) {
             throw ExceptionRecord.typeError(

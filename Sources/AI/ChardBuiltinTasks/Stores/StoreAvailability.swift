@@ -39,7 +39,9 @@ final class StoreAvailability: AwaitedServers {
             shards[server.url] = ShardHealth(server.name, url: server.url, report: report)
         }
         self.layout = layout
-        (self.shards, self.report, patience) = (shards, report, layout?.patience ?? .seconds(30))
+        self.shards = shards
+        self.report = report
+        patience = layout?.patience ?? .seconds(30)
         state.withLock { [shards] state in
             for shard in shards.values { state.servers[shard.server.name] = shard.server }
         }

@@ -28,7 +28,8 @@ extension EmbeddingBatcher {
         guard one.count == other.count else { return one }
         let sum = zip(one, other).map { $0 * share + $1 * (1 - share) }
         func length(_ vector: [Float]) -> Float { vector.reduce(0) { $0 + $1 * $1 }.squareRoot() }
-        let (wanted, found) = (length(one) * share + length(other) * (1 - share), length(sum))
+        let wanted = length(one) * share + length(other) * (1 - share)
+        let found = length(sum)
         return found > 0 ? sum.map { $0 * (wanted / found) } : one
     }
 }

@@ -59,7 +59,8 @@ package struct Conversation: Sendable, Hashable {
     private mutating func drop(downTo limit: Int, keepsLastTurn: Bool) -> Bool {
         var cuts = exchanges.indices.filter { exchanges[$0].startsTurn }
         if !keepsLastTurn { cuts.append(exchanges.count) }
-        var (cut, rest) = (0, tokens)
+        var cut = 0
+        var rest = tokens
         for next in cuts where rest > limit {
             rest -= exchanges[cut..<next].reduce(0) { $0 + $1.tokens }
             cut = next
@@ -112,7 +113,8 @@ extension Conversation {
     package func answer(at index: Int, model: String) -> InferenceAnswer {
         let reply = exchanges[index].messages.last ?? ChatMessage(.assistant, "")
         var completion = ModelCompletion(text: reply.content, finishReason: exchanges[index].finishReason)
-        (completion.thinking, completion.toolCalls) = (reply.thinking, reply.toolCalls)
+        completion.thinking = reply.thinking
+        completion.toolCalls = reply.toolCalls
         return InferenceAnswer(
             model: model,
             completion: completion,

@@ -34,7 +34,10 @@ package final class ServerHealth: Sendable {
         error: @escaping @Sendable (_ reason: String) -> any Error,
         report: @escaping @Sendable (ServerOutage) -> Void
     ) {
-        (self.name, self.probe, self.error, self.report) = (name, probe, error, report)
+        self.name = name
+        self.probe = probe
+        self.error = error
+        self.report = report
     }
 
     /// Runs a call that is safe to repeat. It is cancelled if the server falls silent meanwhile.

@@ -12,7 +12,10 @@ package struct ServerOutage: Error, Sendable, CustomStringConvertible {
     package var tenant: Int?
 
     package init(server: String, cause: any Error, duration: Duration = .zero, mayBeSlow: Bool = false) {
-        (self.server, self.cause, self.duration, self.mayBeSlow) = (server, cause, duration, mayBeSlow)
+        self.server = server
+        self.cause = cause
+        self.duration = duration
+        self.mayBeSlow = mayBeSlow
     }
 
     package var description: String { "\(cause)" }

@@ -52,7 +52,9 @@ struct ServerState {
         defer { (isProbing, hasFailedCall, isOnlySilent) = (false, false, false) }
         guard let failure else {
             extraTicks = max(2 * probeTicks, extraTicks - 1)
-            (problem, ticksDown, silentTicks) = (nil, 0, 0)
+            problem = nil
+            ticksDown = 0
+            silentTicks = 0
             return
         }
         if isSuspect { problem = failure } else { silentTicks = 0 }
@@ -60,7 +62,8 @@ struct ServerState {
 
     private mutating func beginProbe() -> Bool {
         guard !isProbing else { return false }
-        (isProbing, probeTicks) = (true, 0)
+        isProbing = true
+        probeTicks = 0
         return true
     }
 }

@@ -11,7 +11,8 @@ package final class ShardHealth: Sendable {
     /// - Parameter name: As in `shards.servers`.
     package init(_ name: String, url: PostgresURL, report: @escaping @Sendable (ServerOutage) -> Void) {
         let probe = Probe(url)
-        (self.name, self.probe) = (name, probe)
+        self.name = name
+        self.probe = probe
         server = ServerHealth(
             name: Self.serverName(name),
             probe: { await probe.failure(triesAllPools: $0) },

@@ -37,7 +37,8 @@ struct MoveComparison: Sendable {
         while start.tenant <= span.range.last {
             let rest = TenantRange(clamping: start.tenant, span.range.last)
             let other = try await target.spans(of: rest).span(of: start.tenant)
-            let (key, count) = (start, limit)
+            let key = start
+            let count = limit
             async let sourcePage = page(of: span.table, on: source, from: key, through: other.range.last, count)
             let here = try await page(of: other.table, on: target, from: key, through: other.range.last, count)
             let there = try await sourcePage

@@ -52,7 +52,8 @@ extension MoveServer {
             """
         )
         guard let row = rows.first else { return }
-        let (object, table) = (try row.text("name"), try row.text("relation"))
+        let object = try row.text("name")
+        let table = try row.text("relation")
         guard try row.bool("is_key") else {
             throw TenantError.conflict(
                 "cannot move tenants \(range): deleting the moved rows would run the trigger \(object) of \(table) "

@@ -49,7 +49,8 @@ struct MoveTables: Sendable, Equatable {
             "SELECT name, seqincrement FROM (\(AppRelations.catalog)) r JOIN pg_sequence ON seqrelid = oid"
         )
         for row in sequences {
-            let (name, step) = (try row.text(0), try row.int(1))
+            let name = try row.text(0)
+            let step = try row.int(1)
             let last = try await source.describe("SELECT \(MoveServer.lastValue(of: name, step: step))")[0].int(0)
             guard try await target.advance(sequence: name, past: last, by: step) else { return false }
         }

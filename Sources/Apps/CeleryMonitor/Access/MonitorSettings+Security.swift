@@ -17,7 +17,8 @@ extension MonitorSettings {
             exposed: "passwords, tokens and task arguments"
         )
         if transport.level == .problem, access.isSecure {
-            (transport.level, transport.text) = (.note, "serves plain HTTP to the HTTPS proxy in front of it")
+            transport.level = .note
+            transport.text = "serves plain HTTP to the HTTPS proxy in front of it"
         }
         if tls?.requiresClientCertificate == true {
             return [transport, .ok("monitor.access", "requires a client certificate")]

@@ -48,7 +48,8 @@ final class BulkJobs: Sendable {
             )
         }
         let task = Task {
-            var (outcome, isError) = ("", false)
+            var outcome = ""
+            var isError = false
             do {
                 outcome = try await work { done in
                     self.last.withLock { job in
@@ -59,9 +60,8 @@ final class BulkJobs: Sendable {
                 }
                 if current?.canCancel == false { outcome = "Cancelled. \(outcome)" }
             } catch {
-                (outcome, isError) = (
-                    monitor.redaction.text("Stopped at \(current?.jobLine ?? ""): \(ActionRunner.text(error))"), true
-                )
+                outcome = monitor.redaction.text("Stopped at \(current?.jobLine ?? ""): \(ActionRunner.text(error))")
+                isError = true
             }
             last.withLock { $0?.end(outcome, isError: isError) }
             await Audit(monitor: monitor).note(

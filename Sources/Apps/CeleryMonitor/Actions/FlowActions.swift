@@ -100,7 +100,8 @@ struct SetFlowRules: Action {
     var details: String { definition }
 
     init(_ form: ActionForm) throws(PageError) {
-        (task, definition) = (try form.text("task"), try form.text("definition"))
+        task = try form.text("task")
+        definition = try form.text("definition")
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {

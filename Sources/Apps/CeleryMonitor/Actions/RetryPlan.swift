@@ -119,7 +119,8 @@ struct TaskRetries: Sendable {
     private let picture: @Sendable () -> BrokerPicture
 
     init(_ monitor: Monitor, ids: [String] = [], picture: BrokerPicture? = nil) {
-        (self.monitor, self.ids) = (monitor, ids)
+        self.monitor = monitor
+        self.ids = ids
         self.picture = { picture ?? monitor.broker.picture }
         steps = StepRetries(monitor.processes) { id in
             try await monitor.ask(.processes) { try await monitor.processes?.process(id) }
@@ -316,7 +317,8 @@ struct TaskRetries: Sendable {
     }
 
     private func isKnown(_ repetition: TaskRepetition) -> Bool {
-        let (name, catalog) = (repetition.name, monitor.catalog)
+        let name = repetition.name
+        let catalog = monitor.catalog
         return repetition.isNameCertain || name.hasPrefix("celery.") || catalog.description(of: name) != nil
             || !catalog.workers(of: name).isEmpty
     }
@@ -365,7 +367,9 @@ struct TaskRetries: Sendable {
     ///
     /// - Returns: Also the IDs of those that have left their queue without an event.
     private func stage(ofRetry repetition: Repetition?, of task: TaskRecord) async -> (Stage, unseen: [String]) {
-        var (next, parent, least) = (repetition, task, Stage.ended)
+        var next = repetition
+        var parent = task
+        var least = Stage.ended
         var unseen: [String] = []
         for _ in 0..<Self.maxGenerations {
             guard let repetition = next else { break }

@@ -60,7 +60,8 @@ struct SetSchedule: Action {
     var subject: String { entry }
 
     init(_ form: ActionForm) throws(PageError) {
-        (entry, definition) = (try form.text("entry"), try form.text("definition"))
+        entry = try form.text("entry")
+        definition = try form.text("definition")
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {

@@ -33,7 +33,9 @@ final class DelayedTasks: Sendable {
 
     /// - Parameter reader: A connection without consumers.
     init(reader: any BrokerClient, broker: BrokerWatch, redaction: Redaction) {
-        (self.reader, self.broker, self.redaction) = (reader, broker, redaction)
+        self.reader = reader
+        self.broker = broker
+        self.redaction = redaction
     }
 
     /// The task from its message. Nil if it is not found or the broker is unavailable.
@@ -91,8 +93,11 @@ extension TaskRecord {
         self.init(id: id, timestamp: now)
         let headers = DeadHeaders(message.properties?.headers ?? [:])
         name = message.task
-        (eta, expires) = (headers.text("eta"), headers.text("expires"))
-        (rootID, parentID, groupID) = (headers.text("root_id"), headers.text("parent_id"), headers.text("group"))
+        eta = headers.text("eta")
+        expires = headers.text("expires")
+        rootID = headers.text("root_id")
+        parentID = headers.text("parent_id")
+        groupID = headers.text("group")
         args = redaction.arguments(repr: headers.text("argsrepr").map(Ciphertext.revealed), of: name)
         kwargs = redaction.text(headers.text("kwargsrepr").map(Ciphertext.revealed))
         retries = message.retries

@@ -19,8 +19,12 @@ final class HoldWatch: Sendable {
     private let occupied = Mutex<Set<String>>([])
 
     init(celery: Celery, broker: BrokerWatch, interval: Duration, redaction: Redaction, changes: ChangeHub) {
-        (flow, index) = (try? FlowControl(celery), BrokerLineIndex(celery))
-        (self.broker, self.interval, self.redaction, self.changes) = (broker, interval, redaction, changes)
+        flow = try? FlowControl(celery)
+        index = BrokerLineIndex(celery)
+        self.broker = broker
+        self.interval = interval
+        self.redaction = redaction
+        self.changes = changes
     }
 
     /// Redacted. While Redis is unavailable, these are the last known counts.

@@ -19,7 +19,8 @@ struct InferredTask: Sendable {
     init?(_ id: String, held: [String: Inspector.Held], meta: ResultMeta?, _ monitor: Monitor, now: Double) async {
         let redaction = monitor.redaction(for: meta)
         if let (worker, held) = held.min(by: { ($0.value.state, $0.key) < ($1.value.state, $1.key) }) {
-            (record, origin) = (TaskRecord(held: held, by: worker, id: id, redaction, now: now), worker)
+            record = TaskRecord(held: held, by: worker, id: id, redaction, now: now)
+            origin = worker
             if held.state == "scheduled" {
                 record.eta = try? await monitor.ask(.workers) { await monitor.inspector.eta(of: id, at: worker) }
             }
@@ -34,11 +35,13 @@ struct InferredTask: Sendable {
             return
         }
         if let member = members.first {
-            (record, origin) = (TaskRecord(id: id, timestamp: now), "the members of its chord")
+            record = TaskRecord(id: id, timestamp: now)
+            origin = "the members of its chord"
             record.join(member)
             isBody = true
         } else if let found = try? await monitor.ask(.broker, { await monitor.delays.find(id) }) {
-            (record, origin) = (found, "the broker")
+            record = found
+            origin = "the broker"
         } else {
             return nil
         }
@@ -49,7 +52,8 @@ extension TaskRecord {
     /// Completes a chord's body from one of its members.
     fileprivate mutating func join(_ member: TaskRecord) {
         name = name ?? member.chordTask
-        (rootID, workflow) = (member.rootID, member.workflowID)
+        rootID = member.rootID
+        workflow = member.workflowID
     }
 
     /// From `request.info()` of Celery's worker (`celery/worker/request.py`).
@@ -69,8 +73,10 @@ extension TaskRecord {
         let done = meta.doneAt?.secondsSince1970
         self.init(id: id, timestamp: done ?? now)
         state = meta.status.rawValue
-        (name, worker) = (meta.extended?.name, meta.extended?.worker)
-        (parentID, groupID) = (meta.parentID, meta.groupID)
+        name = meta.extended?.name
+        worker = meta.extended?.worker
+        parentID = meta.parentID
+        groupID = meta.groupID
         switch state {
         case "SUCCESS": succeeded = done
         case "FAILURE": failed = done

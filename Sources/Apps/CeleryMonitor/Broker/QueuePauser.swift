@@ -9,7 +9,9 @@ package struct QueuePauser: Sendable {
     private let patience: Duration
 
     init(_ celery: Celery, _ paused: PausedQueues, patience: Duration) {
-        (self.celery, self.paused, self.patience) = (celery, paused, patience)
+        self.celery = celery
+        self.paused = paused
+        self.patience = patience
     }
 
     package init(_ celery: Celery) { self.init(celery, PausedQueues(celery), patience: .seconds(2)) }

@@ -22,7 +22,8 @@ final class FailFastScope: Sendable {
 
     init(limit: Duration) {
         deadline = .now + limit
-        (slowCall, slowCheck) = (limit / 5, limit * 3 / 4)
+        slowCall = limit / 5
+        slowCheck = limit * 3 / 4
     }
 
     /// The dependencies that were skipped.

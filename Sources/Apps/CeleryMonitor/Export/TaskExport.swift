@@ -52,12 +52,14 @@ struct TaskExport: Sendable {
     func write(_ filter: TaskFilter, in phase: TaskPhase?, to send: (String) async throws -> Void) async throws {
         try await send(CSV.start + CSV.line(Self.header))
         let rules = monitor.phaseRules()
-        var (count, next) = (0, String?.none)
+        var count = 0
+        var next = String?.none
         repeat {
             let size = min(Self.pageSize, limit - count)
             let page = try await monitor.history.tasks(filter, in: phase, rules, after: next, limit: size).page
             try await send(page.tasks.map { CSV.line(cells(of: $0, rules)) }.joined())
-            (count, next) = (count + page.tasks.count, page.next)
+            count = count + page.tasks.count
+            next = page.next
         } while next != nil && count < limit
         guard next != nil else { return }
         let note = "The export stops at \(Format.number(limit, "task")). Narrow the search to get the rest."

@@ -46,7 +46,8 @@ extension Exposition {
 
     /// The queue that a holding queue or a turn queue belongs to.
     private static func owner(of name: String) -> String? {
-        let (holding, turn) = (ParkedMessage.holdingQueuePrefix, ParkedMessage.turns(of: ""))
+        let holding = ParkedMessage.holdingQueuePrefix
+        let turn = ParkedMessage.turns(of: "")
         if name.hasPrefix(turn) { return String(name.dropFirst(turn.count)) }
         guard name.hasPrefix(holding) else { return nil }
         let rest = name.dropFirst(holding.count)

@@ -69,7 +69,8 @@ struct TaskCensus: Sendable {
     /// Nil if no worker is due.
     mutating func askWorkers() async throws -> [Reply]? {
         guard monitor.history.isWriter, monitor.fleet.isListening else { return nil }
-        let (now, running) = (monitor.now, try await monitor.history.runningWork(now: monitor.now))
+        let now = monitor.now
+        let running = try await monitor.history.runningWork(now: monitor.now)
         // Workers without heartbeats are known only from their replies and their tasks.
         let names = Set(monitor.fleet.workers.filter(\.isAlive).map(\.name)).union(monitor.quietWorkers).union(
             running.keys
@@ -78,7 +79,8 @@ struct TaskCensus: Sendable {
         let since = { [monitor] in max(monitor.fleet.worker($0)?.heardSince ?? 0, monitor.fleet.gapEnd) }
         let due = names.filter { name in
             guard let last = asked[name], last.time >= since(name) else { return true }
-            let (active, known) = (monitor.fleet.worker(name)?.active, running[name]?.tasks ?? 0)
+            let active = monitor.fleet.worker(name)?.active
+            let known = running[name]?.tasks ?? 0
             return now - last.time >= (active == known ? known == 0 ? .infinity : Self.interval : Self.doubtInterval)
         }.sorted { asked[$0]?.time ?? 0 < asked[$1]?.time ?? 0 }.prefix(Self.maxWorkersAtOnce)
         guard !due.isEmpty else { return nil }
@@ -112,7 +114,8 @@ struct TaskCensus: Sendable {
             // Real arguments are not stored, because their sender may have masked them with `argsrepr`.
             let redaction = monitor.redaction.hidingSecrets(args: args, kwargs: kwargs, of: info["type"]?.stringValue)
             monitor.secrets.remember(redaction.values, of: id)
-            (info["args"], info["kwargs"]) = (nil, nil)
+            info["args"] = nil
+            info["kwargs"] = nil
         } else {
             info["uuid"] = .string(id)
             let maxText = monitor.settings.history.maxText
@@ -145,7 +148,8 @@ struct TaskCensus: Sendable {
             if worker?.isShared == true { continue }
             // The reply may be from a new process, whose start would show that the missing tasks are lost.
             if monitor.fleet.isBehind(reply.worker, at: reply.time) { continue }
-            let (ids, limit) = (tasks.map(\.id), reply.time - 1)
+            let ids = tasks.map(\.id)
+            let limit = reply.time - 1
             // Without events, nothing would report the end of the waiting tasks that it once listed.
             let hasEvents = worker?.areEventsOn != false
             try await monitor.history.loseSight(of: reply.worker, before: limit, startedOnly: hasEvents, except: ids)
@@ -161,7 +165,9 @@ struct TaskCensus: Sendable {
             return
         }
         guard monitor.now >= earlier?.due ?? 0 else { return }
-        let (began, held, gapEnd) = (monitor.now, monitor.holds.current, monitor.fleet.gapEnd)
+        let began = monitor.now
+        let held = monitor.holds.current
+        let gapEnd = monitor.fleet.gapEnd
         if let (picture, _) = earlier {
             var queues = History.Queues()
             queues.exempt = Set(monitor.catalog.known.filter { $0.flow["debounce"] != nil }.map(\.name))

@@ -34,7 +34,8 @@ struct Rollouts: Sendable {
     /// - Parameter isStarting: Whether the event is `worker-online`.
     mutating func hear(_ worker: FleetMember, isStarting: Bool, now: Double) -> Annotation? {
         guard let version = worker.appVersion else { return nil }
-        let (name, until) = (worker.app ?? "", now + max(30, 3 * worker.frequency))
+        let name = worker.app ?? ""
+        let until = now + max(30, 3 * worker.frequency)
         guard var app = apps[name] else {
             guard apps.count < Self.maxApps else { return nil }
             apps[name] = App(newest: version, running: [version: until], firstHearing: now + 10)
@@ -54,7 +55,8 @@ struct Rollouts: Sendable {
         if now < app.firstHearing, !isStarting {
             return Annotation(time: now, kind: .firstVersion, subject: name, text: version)
         }
-        (app.newest, app.deployed) = (version, now)
+        app.newest = version
+        app.deployed = now
         return Annotation(time: now, kind: .version, subject: name, text: version)
     }
 }

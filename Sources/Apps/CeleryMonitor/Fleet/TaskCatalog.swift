@@ -46,7 +46,8 @@ final class TaskCatalog: Sendable {
         workers: @escaping @Sendable () -> [WorkerStatus] = { [] },
         ask: @escaping @Sendable ([String]) async throws -> CeleryMap = { _ in [:] }
     ) {
-        (self.workers, self.ask) = (workers, ask)
+        self.workers = workers
+        self.ask = ask
     }
 
     convenience init(fleet: Fleet, inspector: Inspector) {

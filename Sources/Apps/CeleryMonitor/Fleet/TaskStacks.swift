@@ -29,7 +29,9 @@ final class TaskStacks: Sendable {
     private let state = Mutex(State())
 
     init(fleet: Fleet, redaction: Redaction, ask: @escaping Ask) {
-        (self.fleet, self.redaction, self.ask) = (fleet, redaction, ask)
+        self.fleet = fleet
+        self.redaction = redaction
+        self.ask = ask
     }
 
     convenience init(celery: Celery, inspector: Inspector, fleet: Fleet, redaction: Redaction) {

@@ -36,7 +36,8 @@ struct LimitsPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         let workers = monitor.fleet.workers.filter(\.isAlive).map(\.name)
-        var (found, problem): ([LimitRow], String?) = ([], nil)
+        var found: [LimitRow] = []
+        var problem: String? = nil
         do {
             found = try await monitor.ask(.workers) {
                 LimitRow.all(workers.isEmpty ? [] : try await monitor.inspector.limits(of: workers))

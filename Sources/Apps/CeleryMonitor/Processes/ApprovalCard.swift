@@ -20,12 +20,15 @@ struct ApprovalCard: Sendable {
     var input: KeyValues?
 
     init(_ waiting: WaitingApproval, input: CeleryMap, for identity: Identity, _ monitor: Monitor) {
-        let (process, approvers) = (waiting.process, monitor.settings.access.approvers)
+        let process = waiting.process
+        let approvers = monitor.settings.access.approvers
         approvalKey = "\(process.id) \(waiting.step)"
-        (processID, shortID, processPath) = (
-            process.displayID, ProcessFormat.shortID(process), ProcessFormat.path(process)
-        )
-        (processName, stepName, role) = (process.name, waiting.step, waiting.role ?? "any operator")
+        processID = process.displayID
+        shortID = ProcessFormat.shortID(process)
+        processPath = ProcessFormat.path(process)
+        processName = process.name
+        stepName = waiting.step
+        role = waiting.role ?? "any operator"
         people = approvers.roles.isEmpty ? nil : waiting.role.map(approvers.text)
         isMine = monitor.mayDecide(identity, for: waiting.role)
         since = Format.time(waiting.since.secondsSince1970)

@@ -46,7 +46,8 @@ struct DecideProcess: ProcessCommandAction {
     var details: String { (isApproved ? "approved" : "rejected") + (comment.map { ": \($0)" } ?? "") }
 
     init(_ form: ActionForm) throws(PageError) {
-        (process, step) = (try form.text("process"), try form.text("step"))
+        process = try form.text("process")
+        step = try form.text("step")
         let decision = try form.text("decision")
         guard ["approve", "reject"].contains(decision) else { throw .badRequest("decision must be approve or reject") }
         isApproved = decision == "approve"
@@ -95,7 +96,8 @@ struct RetryProcess: ProcessCommandAction {
     private let input: CeleryMap?
 
     init(_ form: ActionForm) throws(PageError) {
-        (process, step) = (try form.text("process"), form.value("step"))
+        process = try form.text("process")
+        step = form.value("step")
         guard let text = form.value("input") else {
             input = nil
             return
@@ -151,7 +153,8 @@ struct SignalProcess: ProcessCommandAction {
     var details: String { signal }
 
     init(_ form: ActionForm) throws(PageError) {
-        (process, signal) = (try form.text("process"), try form.text("signal"))
+        process = try form.text("process")
+        signal = try form.text("signal")
         guard let text = form.value("value") else {
             value = .null
             return

@@ -54,9 +54,8 @@ struct ProcessDrawing: Sendable {
     }
 
     func svg(_ layout: GraphLayout) -> String {
-        let (width, height) = (
-            text(layout.width + 2 * GraphLayout.margin), text(layout.height + 2 * GraphLayout.margin)
-        )
+        let width = text(layout.width + 2 * GraphLayout.margin)
+        let height = text(layout.height + 2 * GraphLayout.margin)
         var svg = """
             <svg viewBox="0 0 \(width) \(height)" width="\(width)" height="\(height)" role="group" \
             aria-labelledby="graph-title"><title id="graph-title">The steps of the process, also listed in the timeline</title>\

@@ -62,7 +62,9 @@ struct ProcessPage: Page {
             let hasChildren = details.definition.steps.contains { $0.kind == "process" }
             return (details, parent, hasChildren ? try await engine.processes(filter, limit: Self.maxSubprocesses) : [])
         }
-        let (state, status, reports) = (details.state, details.summary.status, details.steps)
+        let state = details.state
+        let status = details.summary.status
+        let reports = details.steps
         let events = details.changes.reduce(0) { $0 + $1.events.count }
         let command =
             "\(monitor.commands.chard) process show \(ProcessText.shellWord(details.summary.displayID)) --events"

@@ -45,7 +45,9 @@ struct ProcessVersionsPage: Page {
     private let canOperate: Bool
 
     init(_ request: PageRequest) throws(PageError) {
-        (name, version, beside) = (request.value("name"), request.value("version"), request.value("beside"))
+        name = request.value("name")
+        version = request.value("version")
+        beside = request.value("beside")
         canOperate = !request.isReadOnly
     }
 
@@ -65,7 +67,8 @@ struct ProcessVersionsPage: Page {
         } catch PageError.notFound {
             all = []
         }
-        let (left, right) = (try await source(beside, monitor), try await source(version, monitor))
+        let left = try await source(beside, monitor)
+        let right = try await source(version, monitor)
         return Model(
             rows: all.enumerated().map { place, one in
                 let before = all.dropFirst(place + 1).first { $0.name == one.name }
@@ -106,16 +109,20 @@ struct ProcessVersionsPage: Page {
     private static func lines(_ left: [String]?, _ right: [String]) -> [Line] {
         guard let left else { return right.map { Line(left: "", right: $0, leftClass: "", rightClass: "") } }
         let difference = right.difference(from: left)
-        var (removed, inserted) = (Set<Int>(), Set<Int>())
+        var removed = Set<Int>()
+        var inserted = Set<Int>()
         for change in difference {
             switch change {
             case .remove(let place, _, _): removed.insert(place)
             case .insert(let place, _, _): inserted.insert(place)
             }
         }
-        var (lines, l, r) = ([Line](), 0, 0)
+        var lines = [Line]()
+        var l = 0
+        var r = 0
         while l < left.count || r < right.count {
-            let (isGone, isNew) = (removed.contains(l), inserted.contains(r))
+            let isGone = removed.contains(l)
+            let isNew = inserted.contains(r)
             if isGone && isNew {
                 lines.append(Line(left: left[l], right: right[r], leftClass: "gone", rightClass: "new"))
                 (l, r) = (l + 1, r + 1)

@@ -14,7 +14,8 @@ struct StepActions: Sendable {
 
     /// nil if there is nothing to do.
     init?(_ step: StepReport, _ details: ProcessDetails) {
-        let (job, isStuck) = (step.state.job, details.summary.status == .stuck)
+        let job = step.state.job
+        let isStuck = details.summary.status == .stuck
         let isHandled =
             step.definition.isOptional
             || step.definition.catches.contains { ErrorType.matches(job.errorType, $0.pattern) }

@@ -45,7 +45,8 @@ final class GroupDiscovery: Sendable {
     func search(from seeds: [TaskRecord], in history: History, read: Read) async throws -> Bool {
         guard state.withLock({ state in !exchange(&state.isSearching, with: true) }) else { return false }
         defer { state.withLock { $0.isSearching = false } }
-        var (searched, hasChanged) = (Set<String>(), false)
+        var searched = Set<String>()
+        var hasChanged = false
         for seed in seeds where isWorthReading(seed) {
             let parent = if let id = seed.parentID { try await history.task(id) } else { TaskRecord?.none }
             guard parent?.chordID != seed.id, let group = try await membership(seed, read).group,
@@ -113,7 +114,9 @@ final class GroupDiscovery: Sendable {
         _ history: History,
         _ read: Read
     ) async throws -> [TaskRecord] {
-        var (members, last, misses) = ([TaskRecord](), seed.id, 0)
+        var members = [TaskRecord]()
+        var last = seed.id
+        var misses = 0
         while members.count < WorkflowOutline.maxTasks {
             let tasks = try await history.neighbours(of: last, isLater: isLater, limit: Self.maxMisses)
             guard let next = tasks.last else { break }

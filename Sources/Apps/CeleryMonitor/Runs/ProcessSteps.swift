@@ -63,7 +63,8 @@ struct ProcessSteps {
         var numbers: [Int?: Int] = [:]
         return report.runs.map { run in
             if !run.isCompensation { numbers[run.job.item, default: 0] += 1 }
-            let (number, total) = (numbers[run.job.item] ?? 0, totals[run.job.item] ?? 0)
+            let number = numbers[run.job.item] ?? 0
+            let total = totals[run.job.item] ?? 0
             let isRetried = !run.isCompensation && number < total && run.outcome == .failed
             let label =
                 run.isCompensation ? "compensation" : total > 1 || run.job.item == nil ? "attempt \(number)" : nil
@@ -120,7 +121,8 @@ struct ProcessSteps {
         _ isTask: Bool,
         _ isRetried: Bool
     ) -> [RunSpan] {
-        let (began, ended) = (Double(run.began) / 1000, run.ended.map { Double($0) / 1000 } ?? now)
+        let began = Double(run.began) / 1000
+        let ended = run.ended.map { Double($0) / 1000 } ?? now
         let kind: RunSpan.Kind =
             switch run.outcome {
             case .running: run.ended == nil ? .running : .stopped
@@ -133,7 +135,8 @@ struct ProcessSteps {
             let isWaiting = !isWork || isTask && run.outcome == .running
             return [RunSpan(isWaiting ? .waiting : kind, began, ended)]
         }
-        (attempts[0].queued, attempts[0].omitsBroker) = (began, false)
+        attempts[0].queued = began
+        attempts[0].omitsBroker = false
         var spans = attempts.flatMap { $0.spans(now: ended) }
         if run.ended != nil, spans.last?.kind != .waiting, !spans.isEmpty { spans[spans.count - 1].kind = kind }
         return spans

@@ -57,7 +57,8 @@ struct RetryForm: Sendable {
                 separator: ", "
             )
             if case .unknown(let guess, let choices) = queue {
-                (copy.queueGuess, copy.queueChoices) = (guess ?? "", Array(choices.prefix(200)))
+                copy.queueGuess = guess ?? ""
+                copy.queueChoices = Array(choices.prefix(200))
             }
             self.copy = copy
         }

@@ -39,12 +39,16 @@ struct RunFact: Sendable {
 
     init?(_ label: String, _ text: String?, path: String? = nil) {
         guard let text else { return nil }
-        (factLabel, factText, factPath) = (label, text, path)
+        factLabel = label
+        factText = text
+        factPath = path
     }
 
     init?(_ label: String, time: Double?) {
         guard let time = Format.time(time) else { return nil }
-        (factLabel, factText, factTime) = (label, time.text, time)
+        factLabel = label
+        factText = time.text
+        factTime = time
     }
 
     static func worker(_ name: String?) -> RunFact? {
@@ -69,14 +73,17 @@ struct RunPanel: Sendable {
     /// nil if there are neither values nor a note.
     init?(_ title: String, _ values: KeyValues?, otherwise note: String? = nil) {
         guard values != nil || note != nil else { return nil }
-        (panelTitle, panelValues, panelNote) = (title, values, values == nil ? note : nil)
+        panelTitle = title
+        panelValues = values
+        panelNote = values == nil ? note : nil
     }
 
     init?(_ title: String, value: CeleryValue) { self.init(title, value.isNull ? nil : KeyValues(value: value)) }
 
     init?(error: String?) {
         guard let error, !error.isEmpty, error != "None" else { return nil }
-        (panelTitle, panelError) = ("Error", Format.short(error, 2000))
+        panelTitle = "Error"
+        panelError = Format.short(error, 2000)
     }
 
     /// - Parameter name: Its real name, if `task.name` is a `shadow`.
@@ -106,7 +113,8 @@ struct RunSelection: Sendable {
 
     /// - Parameter task: The task that the step ran, if the history has it.
     init(_ step: RunStep, task: TaskRecord?, facts: [RunFact?] = [], panels: [RunPanel?], view: RunView) {
-        (selectedName, selectedState) = (step.name, step.state)
+        selectedName = step.name
+        selectedState = step.state
         let target = step.target.flatMap { folder, id in
             RunFact(folder == "/tasks/" ? "Task" : "Process", id, path: folder + Format.path(id))
         }

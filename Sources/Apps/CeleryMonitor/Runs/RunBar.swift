@@ -15,8 +15,10 @@ struct RunBar: Sendable, Hashable {
 
     init(_ kind: String, from: Double, to: Double, title: String) {
         let width = max(Self.narrowest, to - from)
-        (barKind, barTitle) = (kind, title)
-        (barX, barWidth) = (Self.text(min(from, 100 - width)), Self.text(width))
+        barKind = kind
+        barTitle = title
+        barX = Self.text(min(from, 100 - width))
+        barWidth = Self.text(width)
     }
 
     static func text(_ percent: Double) -> String { "\((percent * 100).rounded() / 100)%" }
@@ -54,7 +56,8 @@ struct RunBar: Sendable, Hashable {
                 if open > 0 { shown[place] = kind }
             }
         }
-        var (bars, first) = ([RunBar](), 0)
+        var bars = [RunBar]()
+        var first = 0
         for place in 1...columns where place == columns || shown[place] != shown[first] {
             if let kind = shown[first]?.rawValue {
                 bars.append(RunBar(kind, from: Double(first) * width, to: Double(place) * width, title: kind))

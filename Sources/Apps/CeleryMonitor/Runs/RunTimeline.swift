@@ -122,7 +122,8 @@ struct RunTimeline: Sendable {
         axis = scale.ticks.map { label(Format.duration($0), scale.position(scale.start + $0)) }
         gridLines = axis.map(\.labelX)
         for fold in scale.folds {
-            let (from, to) = (scale.position(fold.lowerBound), scale.position(fold.upperBound))
+            let from = scale.position(fold.lowerBound)
+            let to = scale.position(fold.upperBound)
             let length = Format.duration(fold.upperBound - fold.lowerBound)
             folds.append(RunBar("fold", from: from, to: to, title: "\(length), not to scale"))
             axis.append(label(length, (from + to) / 2))
@@ -131,7 +132,8 @@ struct RunTimeline: Sendable {
     }
 
     private static func row(_ step: RunStep, isChild: Bool, _ scale: TimeScale?, _ view: RunView?) -> Row {
-        let (waited, ran) = (Format.duration(step.waited), Format.duration(step.ran))
+        let waited = Format.duration(step.waited)
+        let ran = Format.duration(step.ran)
         let times = [waited.map { "waited \($0)" }, ran.map { "ran \($0)" }].compactMap { $0 }
         return Row(
             rowKey: step.key,

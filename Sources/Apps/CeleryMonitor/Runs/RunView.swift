@@ -16,7 +16,8 @@ struct RunView: Sendable {
     init() {}
 
     init(_ request: PageRequest) {
-        (step, parent) = (request.value("step"), request.value("of"))
+        step = request.value("step")
+        parent = request.value("of")
         filter = request.value("show").flatMap(Filter.init)
         page = max(1, request.value("page").flatMap { Int($0) } ?? 1)
     }

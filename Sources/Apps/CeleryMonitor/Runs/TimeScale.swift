@@ -17,7 +17,8 @@ struct TimeScale: Sendable {
     /// nil if there is nothing to place.
     init?(_ spans: [RunSpan]) {
         guard let start = spans.lazy.map(\.from).min(), let end = spans.lazy.map(\.to).max() else { return nil }
-        (self.start, self.end) = (start, end)
+        self.start = start
+        self.end = end
         folds = Self.folds(spans, start, end)
         foldWidth = 90 / Double(folds.count + 2)
         let rest = folds.reduce(end - start) { $0 - $1.length }
@@ -25,7 +26,8 @@ struct TimeScale: Sendable {
     }
 
     func position(_ time: Double) -> Double {
-        var (seconds, folded) = (time - start, 0.0)
+        var seconds = time - start
+        var folded = 0.0
         for fold in folds where time > fold.lowerBound {
             let inside = min(time, fold.upperBound) - fold.lowerBound
             seconds -= inside
@@ -47,7 +49,8 @@ struct TimeScale: Sendable {
     }
 
     private static func folds(_ spans: [RunSpan], _ start: Double, _ end: Double) -> [ClosedRange<Double>] {
-        var (idle, reached) = ([ClosedRange<Double>](), start)
+        var idle = [ClosedRange<Double>]()
+        var reached = start
         for span in spans.filter({ $0.kind != .waiting }).sorted(by: { $0.from < $1.from }) {
             if span.from - reached >= shortestFold { idle.append(reached...span.from) }
             reached = max(reached, span.to)

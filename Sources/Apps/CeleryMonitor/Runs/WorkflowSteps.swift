@@ -46,9 +46,8 @@ enum WorkflowSteps {
     }
 
     private static func group(_ steps: [RunStep]) -> RunStep {
-        let (failed, unfinished) = (
-            steps.count { $0.state.phase == .failed }, steps.count { $0.state.phase == .unfinished }
-        )
+        let failed = steps.count { $0.state.phase == .failed }
+        let unfinished = steps.count { $0.state.phase == .unfinished }
         let counts = [(failed, "failed"), (unfinished, "unfinished")].filter { $0.0 > 0 }
         let states = ["FAILURE": failed, "STARTED": unfinished]
         return RunStep(
@@ -67,7 +66,9 @@ enum WorkflowSteps {
 extension RunStep {
     /// The task that starts a process has no result of its own, so its row shows the process.
     fileprivate mutating func show(_ process: ProcessSummary, now: Double) {
-        (name, detail, state) = (process.name, "durable process", ProcessFormat.state(process))
+        name = process.name
+        detail = "durable process"
+        state = ProcessFormat.state(process)
         let kind: RunSpan.Kind =
             !process.status.isOver ? .running : process.status == .completed ? .succeeded : .failed
         spans = [RunSpan(kind, process.started.secondsSince1970, process.ended?.secondsSince1970 ?? now)]

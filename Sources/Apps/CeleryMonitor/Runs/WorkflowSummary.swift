@@ -26,10 +26,12 @@ struct WorkflowSummary: Sendable {
     ) {
         let first = row.root.name ?? "unknown task"
         name = first + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? "")
-        (kind, state) = (mayBeChord ? "chain or chord" : row.shape, RunState(states: states))
+        kind = mayBeChord ? "chain or chord" : row.shape
+        state = RunState(states: states)
         if let id = row.processID {
             let process = processes[id]
-            (name, kind) = (process?.name ?? first, "process")
+            name = process?.name ?? first
+            kind = "process"
             state = process.map { ProcessFormat.state($0) } ?? RunState("unknown", "off", .unfinished)
             processPath = process.map(ProcessFormat.path)
         } else if state.phase != .failed,

@@ -38,7 +38,8 @@ struct SendEndpoint: Sendable {
             let text = "Sent \(action.subject) as \(id)." + (isRepeated ? RecentRequests.repeatedNote : "")
             return actions.answer(text, status: .ok, "\(monitor.settings.urlPrefix)/tasks/\(Format.path(id))", request)
         } catch {
-            let (text, status) = (monitor.redaction.text(ActionRunner.text(error)), ActionRunner.status(error))
+            let text = monitor.redaction.text(ActionRunner.text(error))
+            let status = ActionRunner.status(error)
             if request.wantsJSON { return actions.answer(text, status: status, "", request) }
             let model = SendPage.Model(SendForm(fields), monitor, problem: text)
             var response = try pages.plain(SendPage.template, model, title: SendPage.title, request, context)

@@ -71,7 +71,8 @@ struct SendPage: Page {
 
 extension SendPage.Model {
     init(_ form: SendForm, _ monitor: Monitor, problem: String? = nil) {
-        let (name, all) = (form.name, monitor.sendableNames)
+        let name = form.name
+        let all = monitor.sendableNames
         let isKnown = all.contains(name)
         self.init(
             objection: monitor.objectionToSending,
@@ -89,7 +90,8 @@ extension SendPage.Model {
         )
         offersIncomplete = problem?.hasPrefix(SendForm.missingStart) == true
         guard let task = monitor.catalog.description(of: name), !task.allParameters.isEmpty || !task.isVariadic else {
-            (isJSON, asksKeywords) = (true, true)
+            isJSON = true
+            asksKeywords = true
             return
         }
         isSignatureKnown = true
@@ -97,7 +99,8 @@ extension SendPage.Model {
         asksKeywords = isJSON || task.acceptsOtherArguments
         otherFormPath = SendPage.link(name) + (isJSON ? "" : "&form=json")
         parameters = (isJSON ? [] : task.allParameters).map { parameter in
-            let (field, isSecret) = (SendForm.parameterPrefix + parameter, monitor.redaction.isSecret(parameter.utf8))
+            let field = SendForm.parameterPrefix + parameter
+            let isSecret = monitor.redaction.isSecret(parameter.utf8)
             return SendPage.Parameter(
                 parameterName: parameter,
                 fieldName: field,

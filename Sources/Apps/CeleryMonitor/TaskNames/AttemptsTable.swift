@@ -14,9 +14,12 @@ struct AttemptsTable: Sendable {
         var isBad: Bool
 
         init(_ label: String, path: String? = nil, version: String? = nil, _ attempts: AttemptCounts) {
-            (self.label, labelPath, self.version) = (label, path, version)
+            self.label = label
+            labelPath = path
+            self.version = version
             succeeded = Format.count(attempts.succeeded)
-            (failed, retried) = (Format.count(attempts.failed), Format.count(attempts.retried))
+            failed = Format.count(attempts.failed)
+            retried = Format.count(attempts.retried)
             errorRate = attempts.errorRate.map(Format.percent) ?? "–"
             isBad = attempts.isBad
         }
@@ -31,7 +34,8 @@ struct AttemptsTable: Sendable {
     /// The workers with the most errors, and one row for the rest of `total`. Nil without attempts.
     init?(byWorker all: [WorkerAttempts], total: AttemptCounts) {
         let shown = all.filter { $0.worker != nil }.sorted().prefix(Self.maxRows)
-        (tableTitle, labelTitle) = ("By worker", "Worker")
+        tableTitle = "By worker"
+        labelTitle = "Worker"
         attemptRows = shown.map { one in
             let worker = one.worker ?? ""
             return Row(worker, path: "/workers/\(Format.path(worker))", version: one.version, one.attempts)
@@ -53,7 +57,8 @@ struct AttemptsTable: Sendable {
             WorkerAttempts(worker: nil, version: version, attempts: rows.reduce(into: .init()) { $0.add($1.attempts) })
         }
         guard versions.count > 1 else { return nil }
-        (tableTitle, labelTitle) = ("By app version", "Version")
+        tableTitle = "By app version"
+        labelTitle = "Version"
         attemptRows = versions.sorted().prefix(Self.maxRows).map { Row($0.version ?? "Not reported", $0.attempts) }
     }
 }

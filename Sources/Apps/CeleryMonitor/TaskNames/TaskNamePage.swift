@@ -55,7 +55,9 @@ struct TaskNamePage: Page {
     func title(_ model: Model) -> String { name }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        let (now, history, held) = (Format.now, monitor.history, monitor.holds.current)
+        let now = Format.now
+        let history = monitor.history
+        let held = monitor.holds.current
         let from = range.start(now: now)
         async let settings = TaskNameSettings(name, monitor)
         let totals = try await history.totals(ofName: name, from: from)
@@ -123,7 +125,9 @@ struct TaskNamePage: Page {
 
     /// - Parameter seconds: How much of the range the history covers.
     private func figures(_ totals: TaskNameTotals, seconds: Double) -> [Figure] {
-        let (bucket, attempts, usage) = (totals.bucket, totals.attempts, totals.bucket.usage)
+        let bucket = totals.bucket
+        let attempts = totals.attempts
+        let usage = totals.bucket.usage
         let wait = WaitingTime([bucket])
         let waiting = bucket.queueTime ?? bucket.waiting
         let kills = usage.outOfMemory ?? 0
@@ -174,7 +178,8 @@ struct TaskNamePage: Page {
         let window = await ChartWindow(range, history, now: now)
         let filter = SeriesFilter(name: name)
         let buckets = try await history.series(from: window.from, to: window.to, step: window.step, filter)
-        let (link, since) = ("\(tasksPath)&", try await history.listenedSince())
+        let link = "\(tasksPath)&"
+        let since = try await history.listenedSince()
         var charts: [ChartModel] = [
             .throughput(buckets, step: window.step, range, since: since, link: link),
             .latency(buckets, range, link: link),

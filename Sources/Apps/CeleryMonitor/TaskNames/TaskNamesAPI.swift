@@ -17,7 +17,8 @@ enum TaskNamesAPI: API {
     private static let sorts = TaskNameRanking.allCases.map(\.rawValue).joined(separator: ", ")
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        let (range, now) = (try TimeRange(request), Format.now)
+        let range = try TimeRange(request)
+        let now = Format.now
         guard let ranking = TaskNameRanking(rawValue: request.text("sort") ?? TaskNameRanking.standard.rawValue) else {
             throw APIError.badRequest("sort must be one of \(sorts)")
         }

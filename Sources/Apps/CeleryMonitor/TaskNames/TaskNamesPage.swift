@@ -118,7 +118,8 @@ struct TaskNamesPage: Page {
     }
 
     private func row(_ totals: TaskNameTotals) -> Row {
-        let (bucket, usage) = (totals.bucket, totals.bucket.usage)
+        let bucket = totals.bucket
+        let usage = totals.bucket.usage
         return Row(
             taskName: totals.name,
             path: link(totals.name),

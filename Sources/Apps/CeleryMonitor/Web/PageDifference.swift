@@ -13,7 +13,8 @@ struct PageDifference: Encodable, Sendable {
     private(set) var parts: [Part] = []
 
     init(from old: String, to new: String) {
-        let (known, wanted) = (Self.pieces(old), Self.pieces(new))
+        let known = Self.pieces(old)
+        let wanted = Self.pieces(new)
         var places: [Substring: Int] = [:]
         var repeated: Set<Substring> = []
         for (place, piece) in known.enumerated() where places.updateValue(place, forKey: piece) != nil {

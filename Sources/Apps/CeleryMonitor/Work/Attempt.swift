@@ -38,7 +38,9 @@ struct Attempt: Sendable {
         case "task-rejected" where event["out_of_memory"]?.boolValue == true: outcome = .failed
         default: return nil
         }
-        (self.id, self.name, self.time) = (id, name, time)
+        self.id = id
+        self.name = name
+        self.time = time
         worker = TaskEventReading.cut(named.hostname, to: 255)
         usage = RunUsage(event)
         findCause(text, event["traceback"]?.stringValue)
@@ -60,7 +62,10 @@ struct Attempt: Sendable {
         case "RETRY": outcome = .retried
         default: return nil
         }
-        (id, self.name, worker, time) = (task.id, name, task.worker ?? "", task.timestamp)
+        id = task.id
+        self.name = name
+        worker = task.worker ?? ""
+        time = task.timestamp
         findCause(task.exception, task.traceback)
     }
 

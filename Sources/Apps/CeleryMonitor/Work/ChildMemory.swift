@@ -95,7 +95,8 @@ struct ChildMemory: Sendable {
         if before != nil || child.tasks.count < Self.maxNames {
             child.tasks[attempt.name] = (memory, Self.sum(before?.growth ?? 0, growth))
         }
-        (child.memory, child.time) = (memory, attempt.time)
+        child.memory = memory
+        child.time = attempt.time
         children[id] = child
         // A task's first run in a child imports modules and fills caches.
         guard let before else { return }

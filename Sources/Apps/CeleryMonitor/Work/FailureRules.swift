@@ -33,7 +33,8 @@ struct FailureRules {
         let all = Array(counts.cells.keys)
         let current = all.filter { online[$0.worker] == .some($0.version) }
         var ofWorkers = outliers(among: current, by: { $0.worker }, comparesWithPast: false)
-        var (findings, explained) = ([Finding](), Set<Key>())
+        var findings = [Finding]()
+        var explained = Set<Key>()
         for (version, outlier) in outliers(among: all, by: { $0.version }, comparesWithPast: true) {
             // If the version works on other workers, the fault is with those that stand out.
             let others = outlier.keys.filter { ofWorkers[$0.worker] == nil && outlier.names.contains($0.name) }
@@ -92,7 +93,8 @@ struct FailureRules {
 
     /// The lower end of Wilson's interval, at two standard deviations.
     private static func lowerBound(_ count: Int, of total: Int) -> Double {
-        let (k, n) = (Double(count), Double(total))
+        let k = Double(count)
+        let n = Double(total)
         return (k + 2 - 2 * (k * (n - k) / n + 1).squareRoot()) / (n + 4)
     }
 
@@ -198,7 +200,8 @@ struct FailureRules {
     }
 
     private func finding(_ outlier: Outlier, subject: String, key: String, others: String, fix: String) -> Finding {
-        let (tally, names) = (outlier.tally, outlier.names)
+        let tally = outlier.tally
+        let names = outlier.names
         let cause = counts.cause(outlier.keys.filter { names.contains($0.name) }, now: now)
         let what = names.count > 2 ? "\(names[0]) and \(names.count - 1) other tasks" : FindingRules.list(names)
         var finding = Finding(
@@ -227,9 +230,10 @@ private struct Comparison {
     /// Nil unless both sides have run it.
     init?(_ name: String, _ own: RecentAttempts.Tally, othersBad: Int, of others: Int) {
         guard own.total > 0, others > 0 else { return nil }
-        (self.name, self.own, self.others, othersShare) = (
-            name, own, Double(others), Double(othersBad) / Double(others)
-        )
+        self.name = name
+        self.own = own
+        self.others = Double(others)
+        othersShare = Double(othersBad) / Double(others)
     }
 
     /// The share of the group's attempts that would fail elsewhere.

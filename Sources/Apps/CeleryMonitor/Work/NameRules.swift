@@ -38,7 +38,8 @@ struct NameRules {
     }
 
     private func finding(_ rule: String, _ text: String, _ advice: String, seen: Double) -> Finding {
-        let (link, key) = (TaskNamePage.link(name), AlertKey(rule: rule, subject: name))
+        let link = TaskNamePage.link(name)
+        let key = AlertKey(rule: rule, subject: name)
         return Finding(
             severity: .warning,
             text: "Task \(name) \(text).",
@@ -54,8 +55,10 @@ struct NameRules {
     /// When its failures since its last success began, if they are too many for chance and it is still being sent.
     var streak: (count: Int, since: Double)? {
         let lastSuccess = periods.lastIndex { $0.attempts.succeeded > 0 } ?? -1
-        let (before, after) = (Self.sum(periods[..<(lastSuccess + 1)]), periods[(lastSuccess + 1)...])
-        let (sum, failing) = (Self.sum(after), after.filter { $0.attempts.failed > 0 })
+        let before = Self.sum(periods[..<(lastSuccess + 1)])
+        let after = periods[(lastSuccess + 1)...]
+        let sum = Self.sum(after)
+        let failing = after.filter { $0.attempts.failed > 0 }
         guard sum.failed >= 3, let first = failing.first, let last = failing.last else { return nil }
         // Runs that raise `Ignore` report no end, and may be its successes.
         guard after.reduce(0, { $0 + $1.started }) - sum.total <= sum.failed / 2 else { return nil }

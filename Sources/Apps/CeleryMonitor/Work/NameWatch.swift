@@ -28,7 +28,9 @@ struct NameWatch: Sendable {
         _ broker: BrokerPicture,
         _ reports: [String: WorkerReport]
     ) async throws {
-        let (history, now, workers) = (monitor.history, monitor.now, monitor.fleet.workers.filter(\.isAlive))
+        let history = monitor.history
+        let now = monitor.now
+        let workers = monitor.fleet.workers.filter(\.isAlive)
         if now - known.time >= Self.interval { known = (try await history.countedNames(since: now - 90 * 86_400), now) }
         let versions = Set(workers.compactMap(\.appVersion))
         let deploys = monitor.fleet.deploys.filter { versions.contains($0.key) && now - $0.value < Self.deployAge }

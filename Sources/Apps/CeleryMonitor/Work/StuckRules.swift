@@ -20,7 +20,8 @@ struct StuckRules {
     /// One finding for each task name.
     var findings: [Finding] {
         let long = running.filter { $0.elapsed >= threshold }
-        var (stuck, blocked) = ([RunningTask](), Set<String>())
+        var stuck = [RunningTask]()
+        var blocked = Set<String>()
         for (worker, tasks) in Dictionary(grouping: long, by: \.worker) {
             // Without a usual run time, it takes a full worker and waiting tasks to raise an alarm.
             let suspects = tasks.filter { $0.isOverdue || !$0.hasPrecedent && !$0.isMoving }

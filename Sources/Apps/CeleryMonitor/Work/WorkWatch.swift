@@ -45,7 +45,10 @@ final class WorkWatch: Sendable {
     private let state = Mutex(State())
 
     init(fleet: Fleet, catalog: TaskCatalog, clock: any EngineClock) {
-        (self.fleet, self.catalog, self.clock, began) = (fleet, catalog, clock, clock.seconds)
+        self.fleet = fleet
+        self.catalog = catalog
+        self.clock = clock
+        began = clock.seconds
     }
 
     var findings: [Finding] { state.withLock { $0.findings } }
@@ -118,7 +121,9 @@ final class WorkWatch: Sendable {
     func look(_ monitor: Monitor, broker: BrokerPicture, reports: [String: WorkerReport]) async throws {
         // Heartbeats give the restored tasks their versions.
         if !state.withLock({ $0.isRestored }), !monitor.mayNotHaveHeardWorkers { try await restore(monitor.history) }
-        let (workers, now, isListening) = (fleet.workers, clock.seconds, fleet.isListening)
+        let workers = fleet.workers
+        let now = clock.seconds
+        let isListening = fleet.isListening
         let running = isListening ? try await runningTasks(monitor.history, workers, now) : []
         let holding = try await monitor.history.workersHoldingDueTasks(among: Set(running.map(\.worker)))
         let limited = rateLimitedQueues(monitor, broker)

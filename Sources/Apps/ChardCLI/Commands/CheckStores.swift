@@ -32,9 +32,8 @@ enum CheckStores {
         isDiscovered: Bool,
         _ configuration: WorkerConfiguration
     ) async -> SettingsCheck.Finding {
-        let (subject, address) = (
-            server.name.prefix(1).lowercased() + server.name.dropFirst(), server.server?.address ?? ""
-        )
+        let subject = server.name.prefix(1).lowercased() + server.name.dropFirst()
+        let address = server.server?.address ?? ""
         do {
             let condition = try await within(.seconds(10), server.check)
             if let problem = condition.problem { return .init(.problem, subject, "\(problem) \(condition.advice)") }

@@ -82,7 +82,8 @@ struct ProbeCommand: AsyncParsableCommand {
 
     /// One call for each client certificate to try: the server's own, and then the shared one.
     private func calls(to server: Server, _ configuration: WorkerConfiguration) throws -> [HTTPCall] {
-        let (health, monitor) = (configuration.health, configuration.section(MonitorSettings.self))
+        let health = configuration.health
+        let monitor = configuration.section(MonitorSettings.self)
         let gateway = configuration.section(GatewaySettings.self)
         let (address, ownPort, prefix, tls): (String, Int?, String, TLSSettings?) =
             switch server {

@@ -18,7 +18,10 @@ final class Endpoint: Sendable {
         var contentType: String
 
         init(_ status: Int, _ description: String, _ schema: Schema? = nil, contentType: String = "application/json") {
-            (self.status, self.description, self.schema, self.contentType) = (status, description, schema, contentType)
+            self.status = status
+            self.description = description
+            self.schema = schema
+            self.contentType = contentType
         }
     }
 
@@ -46,9 +49,15 @@ final class Endpoint: Sendable {
         problems: [Problem.Kind] = [],
         handler: @escaping Handler
     ) {
-        (self.method, self.path, self.id, self.summary) = (method, path, id, summary)
-        (self.parameters, self.body, self.responses) = (parameters, body, responses)
-        (self.problems, self.handler) = (problems, handler)
+        self.method = method
+        self.path = path
+        self.id = id
+        self.summary = summary
+        self.parameters = parameters
+        self.body = body
+        self.responses = responses
+        self.problems = problems
+        self.handler = handler
     }
 }
 

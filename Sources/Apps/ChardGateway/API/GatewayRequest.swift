@@ -14,7 +14,11 @@ final class RequestHead: Sendable {
     let peer: SocketAddress?
 
     init(id: String, method: String, path: String, headers: HTTPHeaders, peer: SocketAddress?) {
-        (self.id, self.method, self.path, self.headers, self.peer) = (id, method, path, headers, peer)
+        self.id = id
+        self.method = method
+        self.path = path
+        self.headers = headers
+        self.peer = peer
     }
 
     func header(_ name: String) -> String? { headers.first(name: name) }
@@ -42,8 +46,12 @@ final class GatewayRequest: Sendable {
         body: CeleryValue,
         waits: Waits
     ) {
-        (self.gateway, self.head, self.client) = (gateway, head, client)
-        (self.parameters, self.body, self.waits) = (parameters, body, waits)
+        self.gateway = gateway
+        self.head = head
+        self.client = client
+        self.parameters = parameters
+        self.body = body
+        self.waits = waits
     }
 
     /// Runs `body` in a task of its own if the request may wait afterwards. A task keeps the memory of its deepest call

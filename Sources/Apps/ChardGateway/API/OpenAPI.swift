@@ -6,10 +6,12 @@ package struct OpenAPI {
     private var components = CeleryMap()
 
     package static func document() -> CeleryValue {
-        var (api, writer) = (OpenAPI(), OpenAPIWriter())
+        var api = OpenAPI()
+        var writer = OpenAPIWriter()
         for endpoint in Endpoints.all {
             let tag = String(endpoint.path.split(separator: "/").dropFirst().first ?? "")
-            let (method, fields) = (endpoint.method.rawValue, api.operation(endpoint))
+            let method = endpoint.method.rawValue
+            let fields = api.operation(endpoint)
             writer.add(method, endpoint.path, id: endpoint.id, summary: endpoint.summary, tag: tag, fields)
         }
         var webhooks: CeleryMap = [:]
@@ -32,7 +34,8 @@ package struct OpenAPI {
 
     private mutating func operation(_ endpoint: Endpoint) -> CeleryMap {
         let parameters = endpoint.parameters.map {
-            let (place, schema) = ($0.place, value($0.schema, isInput: true))
+            let place = $0.place
+            let schema = value($0.schema, isInput: true)
             return OpenAPIWriter.parameter(
                 $0.name,
                 in: place.rawValue,
@@ -47,7 +50,8 @@ package struct OpenAPI {
         ]
         if endpoint.parameters.contains(where: { $0.place == .path }) { problems.append(.notFound) }
         if let body = endpoint.body {
-            let (schema, isRequired) = (value(body, isInput: true), body.violation(in: [:]) != nil)
+            let schema = value(body, isInput: true)
+            let isRequired = body.violation(in: [:]) != nil
             operation["requestBody"] = OpenAPIWriter.body(schema, as: "application/json", isRequired: isRequired)
             problems += [.requestTimeout, .tooLarge, .unsupportedMediaType]
         }

@@ -57,9 +57,11 @@ enum PortableJSON {
 
     /// - Parameter string: A valid JSON string, with its quotes.
     private static func hasLoneSurrogate(_ string: ArraySlice<UInt8>) -> Bool {
-        var (index, followsHigh) = (string.startIndex, false)
+        var index = string.startIndex
+        var followsHigh = false
         while index < string.endIndex {
-            var (length, unit): (Int, UInt16) = (string[index] == UInt8(ascii: "\\") ? 2 : 1, 0)
+            var length: Int = string[index] == UInt8(ascii: "\\") ? 2 : 1
+            var unit: UInt16 = 0
             if length == 2, string[index + 1] == UInt8(ascii: "u") {
                 length = 6
                 unit = UInt16(String(decoding: string[index + 2..<index + 6], as: UTF8.self), radix: 16) ?? 0

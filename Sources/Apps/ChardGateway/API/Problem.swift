@@ -9,7 +9,9 @@ struct Problem: Error, Sendable {
         let title: String
 
         init(_ status: Int, _ code: String, _ title: String) {
-            (self.status, self.code, self.title) = (status, code, title)
+            self.status = status
+            self.code = code
+            self.title = title
         }
     }
 
@@ -21,7 +23,10 @@ struct Problem: Error, Sendable {
     var pointer: String?
 
     init(_ kind: Kind, _ detail: String, retryAfter: Duration? = nil, pointer: String? = nil) {
-        (self.kind, self.detail, self.retryAfter, self.pointer) = (kind, detail, retryAfter, pointer)
+        self.kind = kind
+        self.detail = detail
+        self.retryAfter = retryAfter
+        self.pointer = pointer
     }
 
     static let schema = Schema.named(

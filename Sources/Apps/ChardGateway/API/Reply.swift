@@ -20,12 +20,16 @@ struct Reply: Sendable {
     }
 
     init(_ status: Int, bytes: [UInt8] = [], contentType: String? = nil) {
-        (self.status, self.contentType, body) = (status, contentType, .bytes(bytes))
+        self.status = status
+        self.contentType = contentType
+        body = .bytes(bytes)
     }
 
     /// Server-sent events.
     init(events: @escaping @Sendable (EventStream) async throws -> Void) {
-        (status, contentType, body) = (200, "text/event-stream", .events(events))
+        status = 200
+        contentType = "text/event-stream"
+        body = .events(events)
         // Otherwise nginx holds events back.
         headers = [("X-Accel-Buffering", "no")]
     }

@@ -24,7 +24,8 @@ struct Routes: Sendable {
     }
 
     func match(_ method: String, _ path: String) -> Match {
-        let (parts, wanted) = (Self.split(path), method == "HEAD" ? "GET" : method)
+        let parts = Self.split(path)
+        let wanted = method == "HEAD" ? "GET" : method
         var methods: [String] = []
         for (segments, endpoint) in routes where segments.count == parts.count {
             guard let arguments = Self.arguments(parts, segments) else { continue }

@@ -31,7 +31,8 @@ enum VerbatimResult {
     /// The text of each member of a valid JSON object. Empty for any other valid JSON.
     private static func members(of bytes: [UInt8]) -> OrderedDictionary<String, [UInt8]> {
         var members: OrderedDictionary<String, [UInt8]> = [:]
-        var (depth, previous) = (0, 0..<0)
+        var depth = 0
+        var previous = 0..<0
         var member: (key: String, start: Int)?
         for token in JSONTokens(bytes) {
             let first = Unicode.Scalar(bytes[token.lowerBound])
@@ -51,7 +52,8 @@ enum VerbatimResult {
     private static func strictText(_ bytes: [UInt8]) -> [UInt8]? {
         var text: [UInt8] = []
         var open: [Unicode.Scalar] = []
-        var (expected, previous): (Expected, Unicode.Scalar) = (.value, " ")
+        var expected: Expected = .value
+        var previous: Unicode.Scalar = " "
         for token in JSONTokens(bytes) {
             let first = Unicode.Scalar(bytes[token.lowerBound])
             var part = bytes[token]

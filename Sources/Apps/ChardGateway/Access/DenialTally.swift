@@ -52,7 +52,9 @@ struct DenialTally {
         for (denial, count) in repeats where count > 0 {
             entries.append(Self.entry(denial, details: "\(count) more within a minute", now: now))
         }
-        (repeats, kinds, windowEnd) = ([:], [:], nil)
+        repeats = [:]
+        kinds = [:]
+        windowEnd = nil
         return entries
     }
 

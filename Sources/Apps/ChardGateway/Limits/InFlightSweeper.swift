@@ -55,7 +55,8 @@ actor InFlightSweeper {
 
     /// - Returns: The number of tasks that remain in flight.
     private func releaseAll(_ backends: Backends, _ inApp: AppStates) async throws -> Int {
-        var (cursor, remaining) = ("0", 0)
+        var cursor = "0"
+        var remaining = 0
         repeat {
             let reply = try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", 1000)).array ?? []
             cursor = reply.first?.text ?? "0"
@@ -81,7 +82,8 @@ actor InFlightSweeper {
         guard let celery, let results = celery.results else { return tasks.map(\.id) }
         async let purges = celery.purgeTimes()
         let progress = if let known { known } else { try await Self.progress(of: tasks, in: celery, results) }
-        let (purged, now) = (try await purges, Int(clock.wallTime / 1000))
+        let purged = try await purges
+        let now = Int(clock.wallTime / 1000)
         return zip(tasks, progress).filter { task, progress in
             task.isOver(progress, purged: purged[task.queue], timeout: timeout, now: now)
         }.map { $0.0.id }

@@ -92,7 +92,8 @@ enum ProcessEndpoints {
         if first.summary.status.isOver, resumed == first.eventID { return Reply(204) }
         return Reply(events: { stream in
             var changes = processes.watch.changes(after: first.summary).makeAsyncIterator()
-            var (details, sent) = (first, resumed)
+            var details = first
+            var sent = resumed
             while true {
                 if details.eventID != sent {
                     try await stream.send("state", ProcessResource.full(details), id: details.eventID)

@@ -27,7 +27,8 @@ struct ProcessStarter: Sendable {
     )
 
     init(_ request: GatewayRequest) throws {
-        let (client, body) = (request.client, request.body)
+        let client = request.client
+        let body = request.body
         let name = body["process"]?.stringValue ?? ""
         var input = body["input"] ?? [:]
         try client.policy.authorize(process: name)
@@ -51,7 +52,8 @@ struct ProcessStarter: Sendable {
     }
 
     func start() async throws -> ProcessDetails {
-        let (gateway, client) = (request.gateway, request.client)
+        let gateway = request.gateway
+        let client = request.client
         if request.idempotencyKey != nil {
             if let existing = try await processes.details(id) {
                 // After `gateway.retention` Redis has forgotten the request, and the engine still compares the input.

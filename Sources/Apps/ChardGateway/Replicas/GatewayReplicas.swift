@@ -50,7 +50,8 @@ package enum GatewayReplicas {
     /// Reports until it is cancelled, and then removes the report.
     static func report(_ source: any HealthSource, of gateway: Gateway) async {
         let context = gateway.context
-        let (key, id) = (context.prefix + "replicas", TaskID.make())
+        let key = context.prefix + "replicas"
+        let id = TaskID.make()
         let connected = ContinuousClock.now + .seconds(5)
         await BackgroundLoop("reporting the gateway's health to Redis", every: .seconds(5), for: context.celery) { _ in
             let problem = await source.health().checks.lazy.compactMap(\.problem).first

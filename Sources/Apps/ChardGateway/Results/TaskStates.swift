@@ -16,7 +16,9 @@ final class TaskStates: Sendable {
     private var timeout: Duration { context.settings.timeout }
 
     init(_ results: RedisResults, app: AppProcess?, context: GatewayContext) {
-        (self.results, self.app, self.context) = (results, app, context)
+        self.results = results
+        self.app = app
+        self.context = context
         sharesBackend = context.celery.configuration.python?.sharesBackend == true
         subscriber = RedisSubscriber(url: results.client.url)
     }

@@ -74,7 +74,8 @@ final class WorkerSurvey: Sendable {
         in state: inout State
     ) -> [String] {
         var lines: OrderedDictionary<String, String> = [:]
-        (state.findings, state.hidden) = ([], [])
+        state.findings = []
+        state.hidden = []
         for (name, tasks, settings) in workers {
             let isSeen = tasks.contains { state.seen[$0].map { .now < $0.advanced(by: .seconds(300)) } == true }
             if let obstacle = settings.obstacle(for: celery.configuration.resultBackend, hasSeenResults: isSeen) {

@@ -30,7 +30,10 @@ final class ConnectionSet: @unchecked Sendable {
         maxConnections: Int,
         respond: @escaping @Sendable (Exchange) async -> Void
     ) {
-        (executor, self.load, self.maxConnections, self.respond) = (LoopExecutor(loop), load, maxConnections, respond)
+        executor = LoopExecutor(loop)
+        self.load = load
+        self.maxConnections = maxConnections
+        self.respond = respond
         loop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { [weak self] timer in
             guard let self else { return timer.cancel() }
             date = HTTPDate.text(seconds: Int(WallClock.seconds))

@@ -74,7 +74,8 @@ final class GatewayHealth: HealthSource {
             }
             return HealthMetric.Distribution(labels: [("operation", operation)], counts: counts, sum: durations.sum)
         }
-        let (connections, open) = (load.connections.load(ordering: .relaxed), load.requests.load(ordering: .relaxed))
+        let connections = load.connections.load(ordering: .relaxed)
+        let open = load.requests.load(ordering: .relaxed)
         var own = [
             HealthMetric("chard_gateway_requests_total", isCounter: true, "API requests that were answered", requests),
             HealthMetric("chard_gateway_connections", "Open connections", Double(connections)),

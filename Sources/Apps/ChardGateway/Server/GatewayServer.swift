@@ -104,7 +104,8 @@ package final class GatewayServer: Sendable {
     }
 
     private func drain(_ channel: any Channel, _ sets: [ConnectionSet]) async {
-        let (load, context) = (status.load, gateway.context)
+        let load = status.load
+        let context = gateway.context
         announceShutdown()
         context.logger.info("gateway: shutting down; finishing the requests in progress")
         try? await context.clock.sleep(for: context.settings.drainDelay)
@@ -123,7 +124,8 @@ package final class GatewayServer: Sendable {
 
     /// The usual soft limit of 1,024 open files is far below `gateway.max_connections`.
     private func raiseFileLimit() {
-        let (resource, wanted) = (Int32(RLIMIT_NOFILE.rawValue), rlim_t(gateway.context.settings.maxConnections + 200))
+        let resource = Int32(RLIMIT_NOFILE.rawValue)
+        let wanted = rlim_t(gateway.context.settings.maxConnections + 200)
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0, limit.rlim_cur < wanted else { return }
         limit.rlim_cur = min(wanted, limit.rlim_max)

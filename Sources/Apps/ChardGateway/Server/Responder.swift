@@ -49,7 +49,8 @@ final class Responder: Sendable {
     }
 
     private func call(_ endpoint: Endpoint, _ arguments: [String: Substring], _ exchange: Exchange) async -> Reply {
-        let (head, start) = (exchange.head, MonotonicTime.now)
+        let head = exchange.head
+        let start = MonotonicTime.now
         var known: GatewayClient?
         let reply: Reply
         do {

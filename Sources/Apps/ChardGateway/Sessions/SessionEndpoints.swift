@@ -89,7 +89,8 @@ enum SessionEndpoints {
         problems: [.versionMismatch]
     ) { request in
         let (id, value) = (request["id"], request.body["value"] ?? .null)
-        let (conditions, ttl) = (try Preconditions(request.head.headers), try expiry(request))
+        let conditions = try Preconditions(request.head.headers)
+        let ttl = try expiry(request)
         let version = try await using(id, request) { store in
             if conditions.isEmpty { return try await store.write(id, value, ttl: ttl) }
             return try await changing(id, in: store) { version in

@@ -25,7 +25,8 @@ final class RegisteredNames: Sendable {
 
         /// Both arguments are by worker.
         mutating func add(names registered: [String: [String]], queues consumed: [String: [String]]) {
-            (queues, unplaced) = ([], [])
+            queues = []
+            unplaced = []
             for (worker, own) in registered {
                 if consumed[worker] == nil { unplaced.formUnion(own) }
                 for queue in consumed[worker] ?? [] {
@@ -83,7 +84,8 @@ final class RegisteredNames: Sendable {
     func refresh() {
         guard !state.withLock({ exchange(&$0.isSurveying, with: true) }) else { return }
         Task {
-            let (control, options) = (celery.control, ControlClient.Options(timeout: .seconds(1)))
+            let control = celery.control
+            let options = ControlClient.Options(timeout: .seconds(1))
             async let active = try? control.broadcast("active_queues", options)
             let registered = try? await control.broadcast("registered", arguments: ["builtins": true], options) {
                 reply in
@@ -94,7 +96,8 @@ final class RegisteredNames: Sendable {
             let queues = Self.byWorker(await active) { $0["name"]?.stringValue }
             state.withLock { state in
                 state.evidence.add(names: names, queues: queues)
-                (state.surveyed, state.isSurveying) = (.now, false)
+                state.surveyed = .now
+                state.isSurveying = false
             }
         }
     }

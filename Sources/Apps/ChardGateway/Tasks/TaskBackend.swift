@@ -37,15 +37,20 @@ final class TaskBackend: Sendable {
                 "cannot start the gateway: the environment \(environment.name) has no Redis result backend"
             )
         }
-        (name, celery, self.results, self.isOwn) = (environment.name, environment.celery, results, isOwn)
+        name = environment.name
+        celery = environment.celery
+        self.results = results
+        self.isOwn = isOwn
         timeout = context.settings.timeout
         let urls = context.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
         let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
         if let python = context.celery.configuration.python, let request = python.gatewayRequest(in: other) {
             let process = AppProcess(.new(request), for: context.celery, clock: context.clock, timeout: timeout)
-            (app, sender) = (process, AppSender(python) { try await process.build($0, setting: "gateway.timeout") })
+            app = process
+            sender = AppSender(python) { try await process.build($0, setting: "gateway.timeout") }
         } else {
-            (app, sender) = (nil, nil)
+            app = nil
+            sender = nil
         }
         states = TaskStates(results, app: app, context: context)
         survey =
@@ -162,7 +167,8 @@ final class TaskBackend: Sendable {
     }
 
     private func probe() async {
-        let (before, storesProbe) = (status.withLock { $0 }, !celery.broker.capabilities.contains(.declaredQueues))
+        let before = status.withLock { $0 }
+        let storesProbe = !celery.broker.capabilities.contains(.declaredQueues)
         do throws(BrokerError) {
             if before.broker != nil {
                 // Only a publish shows whether the broker still blocks. This one reaches no queue.

@@ -14,7 +14,8 @@ struct TaskCanceller: Sendable {
     /// - Parameter remaining: The lifetime of the task's record.
     func cancel(_ view: TaskView, remaining: Duration) async throws {
         if let outage = backend.outage { throw outage }
-        let (record, worker) = (view.record, celery.configuration.worker)
+        let record = view.record
+        let worker = celery.configuration.worker
         let store = RevocationStore(
             backend.results,
             limit: worker.revokesMax,

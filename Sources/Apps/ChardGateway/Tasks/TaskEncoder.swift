@@ -99,17 +99,21 @@ struct TaskEncoder {
         id: String,
         _ textHeaders: [(name: String, value: String)]
     ) async throws -> TaskMessages? {
-        var (call, headers) = (submission.call, submission.call.options.headers)
+        var call = submission.call
+        var headers = submission.call.options.headers
         if let session = call.options.sessionID { headers[ClientPolicy.sessionKey] = .string(session) }
         for (name, value) in textHeaders { headers[name] = .string(value) }
         // A stored end and no TTL, as above.
-        (call.options.ignoreResult, call.options.appRole) = (false, .decides)
+        call.options.ignoreResult = false
+        call.options.appRole = .decides
         var appCall = AppCall(call, id: id, headers: headers, queue: try queue(of: call))
-        (appCall.keepsTTL, appCall.passesQueueToApp) = (false, true)
+        appCall.keepsTTL = false
+        appCall.passesQueueToApp = true
         switch try await backend.sender?.build([appCall], for: backend.celery).first {
         case .failure(let refusal)?: throw Problem(refusal.isConflict ? .conflict : .invalid, "\(refusal)")
         case .success(let built?)?:
-            let (messages, topologies) = (built.messages, built.topologies)
+            let messages = built.messages
+            let topologies = built.topologies
             return TaskMessages(queue: built.queue, messages: messages, topologies: topologies, events: built.events)
         default: return nil
         }

@@ -115,7 +115,8 @@ enum TaskEndpoints {
         let first = try await find(request)
         let last = request.parameters[lastEventID.name]?.stringValue
         guard last != TaskEvents.endID else { return Reply(204) }
-        let (states, tasks) = (try request.gateway.tasks.backend(of: first.record).states, request.gateway.tasks)
+        let states = try request.gateway.tasks.backend(of: first.record).states
+        let tasks = request.gateway.tasks
         return Reply { stream in
             var events = TaskEvents(after: last)
             func send(_ view: TaskView) async throws {
@@ -143,7 +144,8 @@ enum TaskEndpoints {
 
     /// The tasks that an earlier request with the same key has created.
     private static func repeated(_ records: [TaskRecord], _ request: GatewayRequest) async throws -> [TaskView] {
-        let (gateway, ids) = (request.gateway, records.map(\.id))
+        let gateway = request.gateway
+        let ids = records.map(\.id)
         return try zip(ids, try await gateway.tasks.views(of: ids, client: request.client.name, in: gateway)).map {
             id,
             view in
@@ -180,7 +182,8 @@ enum TaskEndpoints {
 
     /// Reads the records again too, because another request may have settled them.
     private static func current(_ views: [TaskView], _ request: GatewayRequest) async throws -> [TaskView] {
-        let (gateway, ids) = (request.gateway, views.map(\.record.id))
+        let gateway = request.gateway
+        let ids = views.map(\.record.id)
         return zip(try await gateway.tasks.views(of: ids, client: request.client.name, in: gateway), views).map {
             $0 ?? $1
         }

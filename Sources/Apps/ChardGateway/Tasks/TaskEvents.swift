@@ -22,7 +22,8 @@ struct TaskEvents {
         guard let parts = id?.split(separator: "-"), parts.count == 2, let length = Int(parts[0]), length >= 0,
             let hash = UInt64(parts[1], radix: 16)
         else { return }
-        (self.length, self.hash) = (length, hash)
+        self.length = length
+        self.hash = hash
     }
 
     private var position: String { "\(length)-\(String(hash, radix: 16))" }
@@ -52,12 +53,14 @@ struct TaskEvents {
     private mutating func tokens(_ text: [UInt8]) -> [Event] {
         var events: [Event] = []
         if !continues(text) {
-            (length, hash) = (0, Self.hash([]))
+            length = 0
+            hash = Self.hash([])
             events.append(Event(name: "reset", data: [:], id: position))
         }
         guard text.count > length else { return events }
         let new = String(decoding: text[length...], as: UTF8.self)
-        (length, hash) = (text.count, Self.hash(text[...]))
+        length = text.count
+        hash = Self.hash(text[...])
         return events + [Event(name: "token", data: ["text": .string(new)], id: position)]
     }
 

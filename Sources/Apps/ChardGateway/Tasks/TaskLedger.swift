@@ -39,7 +39,9 @@ final class TaskLedger: Sendable {
     private let context: GatewayContext
 
     init(_ context: GatewayContext, retention: Duration) {
-        (self.context, self.retention, lease) = (context, retention, context.settings.timeout + .seconds(1))
+        self.context = context
+        self.retention = retention
+        lease = context.settings.timeout + .seconds(1)
     }
 
     func admit(_ entries: [Entry], key: IdempotencyKey?, client: String, limits: String) async throws -> Decision {
@@ -49,7 +51,8 @@ final class TaskLedger: Sendable {
             lease.wholeMilliseconds,
         ]
         for entry in entries {
-            let (lifetime, due) = (entry.lifetime.wholeMilliseconds, Int(entry.due.microsecondsSince1970 / 1000))
+            let lifetime = entry.lifetime.wholeMilliseconds
+            let due = Int(entry.due.microsecondsSince1970 / 1000)
             arguments += [entry.id, entry.environment, entry.task, lifetime, entry.queue, due] as [any RedisArgument]
         }
         let reply = try await context.redis.evaluate(TaskScripts.admit, keys: [prefix + "tasks"], arguments: arguments)
@@ -181,7 +184,8 @@ final class TaskLedger: Sendable {
         limit: Int
     ) async throws -> (records: [TaskRecord], next: String?) {
         if let position, position.wholeMatch(of: /[0-9]{13} [0-9a-f\-]{36}/) == nil { throw Cursor.invalid }
-        let (key, start) = (context.prefix(of: client) + "tasks", position.map { "(" + $0 } ?? "+")
+        let key = context.prefix(of: client) + "tasks"
+        let start = position.map { "(" + $0 } ?? "+"
         let reply = try await context.redis.send(
             RedisCommand("ZREVRANGEBYLEX", key: key, start, "-", "LIMIT", 0, limit + 1)
         )

@@ -80,7 +80,9 @@ extension TaskSubmission {
     init(_ body: CeleryValue, now: Timestamp) throws(Problem) {
         var options = SendOptions()
         var fields: (name: String, args: [CeleryValue], kwargs: CeleryMap) = ("", [], [:])
-        var (tenant, webhook, environment): (CeleryValue?, String?, String?) = (nil, nil, nil)
+        var tenant: CeleryValue? = nil
+        var webhook: String? = nil
+        var environment: String? = nil
         for (key, value) in body.mapValue ?? [:] {
             switch key {
             case "task": fields.name = value.stringValue ?? ""

@@ -191,7 +191,8 @@ struct TaskSender {
         isBatch: Bool
     ) async throws -> [Prepared] {
         let received = attempt > 1 ? try await self.received(records) : []
-        var (unsent, hasMoved): ([Prepared], Bool) = ([], false)
+        var unsent: [Prepared] = []
+        var hasMoved: Bool = false
         for (index, record) in records.enumerated() where !received.contains(record.id) {
             var task = tasks[index]
             (task.entry.id, task.entry.environment) = (record.id, record.environment)
@@ -201,7 +202,8 @@ struct TaskSender {
                 }
             }
             if let queue = task.messages?.queue, queue != task.entry.queue {
-                (task.entry.queue, hasMoved) = (queue, true)
+                task.entry.queue = queue
+                hasMoved = true
             }
             unsent.append(task)
         }

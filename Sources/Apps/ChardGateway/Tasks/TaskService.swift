@@ -20,7 +20,8 @@ final class TaskService: GatewayPart {
                     + "results are kept; shorten it or raise result_backend.expires"
             )
         }
-        (self.backends, timeout) = (backends, settings.timeout)
+        self.backends = backends
+        timeout = settings.timeout
         ledger = TaskLedger(context, retention: settings.retention)
         expiry = ExpiryWatch(context: context) { backends.compactMap(\.resultLifetime).min() }
     }

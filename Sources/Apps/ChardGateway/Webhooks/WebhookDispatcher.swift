@@ -14,7 +14,10 @@ final class WebhookDispatcher: Sendable {
     private static let concurrency = 32
 
     init(client: GatewayClient, policy: WebhookPolicy, queue: WebhookQueue, gateway: Gateway, counts: Webhooks.Counts) {
-        (self.client, self.queue, self.gateway, self.counts) = (client, queue, gateway, counts)
+        self.client = client
+        self.queue = queue
+        self.gateway = gateway
+        self.counts = counts
         sender = WebhookSender(policy: policy)
     }
 

@@ -40,7 +40,8 @@ struct WebhookPolicy: Sendable {
     /// Nil if the client has no such section.
     init?(reading client: SettingsReader) {
         let reader = client.section(Self.key, known: Keys.all)
-        let (destinations, secrets) = (reader.values(Keys.allow) ?? [], reader.values(Keys.secret) ?? [])
+        let destinations = reader.values(Keys.allow) ?? []
+        let secrets = reader.values(Keys.secret) ?? []
         for value in destinations {
             if let url = WebhookURL(value.text, isPattern: true), !url.hasQuery, !url.path.contains("*") {
                 allowed.append(url)

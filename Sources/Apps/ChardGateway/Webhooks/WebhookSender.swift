@@ -29,7 +29,8 @@ struct WebhookSender: Sendable {
         var call = request(body, id: id, to: text)
         for address in addresses where ContinuousClock.now < deadline {
             // libcurl must not look the name up again: the second answer could differ from the checked one.
-            (call.address, call.timeout) = (address, deadline - .now)
+            call.address = address
+            call.timeout = deadline - .now
             call.connectTimeout = policy.timeout / min(addresses.count, 3)
             do {
                 return Self.outcome(of: try await call.send())
@@ -70,7 +71,10 @@ struct WebhookSender: Sendable {
             timeout: policy.timeout,
             maxBytes: 4096
         )
-        (call.isCut, call.isUnpacked, call.isTraced, call.followsRedirects) = (true, false, false, false)
+        call.isCut = true
+        call.isUnpacked = false
+        call.isTraced = false
+        call.followsRedirects = false
         call.use(policy.http)
         return call
     }

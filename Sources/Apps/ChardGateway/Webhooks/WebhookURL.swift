@@ -49,7 +49,8 @@ struct WebhookURL: Sendable, Hashable {
         let host: String
         let rest: Substring
         if authority.hasPrefix("["), let end = authority.firstIndex(of: "]") {
-            (host, rest) = (String(authority[..<end].dropFirst()), authority[end...].dropFirst())
+            host = String(authority[..<end].dropFirst())
+            rest = authority[end...].dropFirst()
             guard host.contains(":"), HostResolver.isNumeric(host) else { return nil }
         } else {
             host = String(authority.prefix { $0 != ":" })

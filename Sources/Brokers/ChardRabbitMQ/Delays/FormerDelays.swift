@@ -54,7 +54,8 @@ package enum FormerDelays {
                 )
             )
             if gates.insert(target).inserted { try gate(to: target, connection, channel: channel + 1) }
-            (tag, size) = (delivery.deliveryTag, size + delivery.body.count)
+            tag = delivery.deliveryTag
+            size = size + delivery.body.count
         }
         guard !messages.isEmpty else { return 0 }
         try connection.selectConfirms(channel: channel)

@@ -49,7 +49,8 @@ final class RedisBrokerClient: BrokerClient {
     }
 
     private func begin(_ items: [RedisPublisher.Item], timeout: Duration) -> PublishConfirms {
-        let (confirms, deadline) = (PublishConfirms(count: items.count), MonotonicTime.now.advanced(by: timeout))
+        let confirms = PublishConfirms(count: items.count)
+        let deadline = MonotonicTime.now.advanced(by: timeout)
         submit(items.enumerated().map { .publish(.init(item: $1, index: $0, confirms: confirms, deadline: deadline)) })
         return confirms
     }

@@ -59,7 +59,8 @@ final class RedisClientLoop: ReactorSource {
     private var nextRenewal = MonotonicTime.distantFuture
 
     init(_ connector: RedisConnector, inbox: RedisBrokerClient.Inbox) {
-        (self.connector, self.inbox) = (connector, inbox)
+        self.connector = connector
+        self.inbox = inbox
     }
 
     /// An idle connection becomes readable when the server closes it.
@@ -92,7 +93,10 @@ final class RedisClientLoop: ReactorSource {
     func shutDown() {
         try? reader?.queues?.release()
         for request in waiting + blocked.map(Request.publish) { request.fail(Self.stopped) }
-        (waiting, blocked, reader, publisher) = ([], [], nil, nil)
+        waiting = []
+        blocked = []
+        reader = nil
+        publisher = nil
     }
 
     // MARK: Calls
@@ -123,7 +127,8 @@ final class RedisClientLoop: ReactorSource {
     func closeReader(_ id: Int) throws(BrokerError) {
         guard reader?.id == id else { return }
         try reader?.queues?.release()
-        (reader, nextRenewal) = (nil, .distantFuture)
+        reader = nil
+        nextRenewal = .distantFuture
     }
 
     // MARK: Working
@@ -132,7 +137,8 @@ final class RedisClientLoop: ReactorSource {
 
     private func connect() {
         do throws(BrokerError) {
-            (publisher, lastError) = (RedisPublisher(try connector.connect()), nil)
+            publisher = RedisPublisher(try connector.connect())
+            lastError = nil
             connector.succeeded()
         } catch {
             lastError = error
@@ -145,7 +151,8 @@ final class RedisClientLoop: ReactorSource {
     private func disconnect() {
         if let lease = reader?.queues?.lease { connector.abandon(lease) }
         reader?.queues = nil
-        (publisher, nextRenewal) = (nil, .distantFuture)
+        publisher = nil
+        nextRenewal = .distantFuture
     }
 
     /// Does one step, so that new requests and a stop are noticed.
@@ -186,7 +193,8 @@ final class RedisClientLoop: ReactorSource {
     /// Returns the messages that a full server has refused.
     private func send(_ batch: [Publish], with publisher: RedisPublisher) throws(BrokerError) -> [Publish] {
         let failures: [Int: BrokerError]
-        let (stream, timeout) = (publisher.link.stream, publisher.link.stream.timeout)
+        let stream = publisher.link.stream
+        let timeout = publisher.link.stream.timeout
         defer { stream.timeout = timeout }
         // The server has just accepted this connection, so the last attempt may have failed for a slow link.
         if exchange(&hasFailed, with: false) {
@@ -208,7 +216,8 @@ final class RedisClientLoop: ReactorSource {
         for (index, publish) in batch.enumerated() {
             if let error = failures[index], error.kind == .blocked {
                 refused.append(publish)
-                (lastError, retryAt) = (error, .now.advanced(by: Self.pause))
+                lastError = error
+                retryAt = .now.advanced(by: Self.pause)
             } else {
                 publish.confirms.note(failures[index], of: publish.index)
             }

@@ -10,7 +10,8 @@ struct RedisQueueDiscovery: Sendable {
     private var exchanges: Set<String> = []
 
     mutating func advance(on link: RedisBrokerLink) throws(BrokerError) -> Set<String> {
-        let (keys, configuration) = (link.broker.keys, link.broker.configuration)
+        let keys = link.broker.keys
+        let configuration = link.broker.configuration
         let start = keys.bindings(of: "")
         let pattern = RedisKeys.escaped(start)
         // Without the permission to scan, the other sources of names remain.

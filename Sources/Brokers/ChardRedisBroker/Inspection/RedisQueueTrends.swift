@@ -27,7 +27,8 @@ struct RedisQueueTrends: Sendable {
         return queues.map { queue in
             var metrics = QueueMetrics(name: queue.name)
             (metrics.ready, metrics.unacknowledged, metrics.consumers) = (queue.ready, queue.held, queue.consumers)
-            (metrics.delayed, metrics.uncounted) = (queue.delayed, .init())
+            metrics.delayed = queue.delayed
+            metrics.uncounted = .init()
             guard let ready = queue.ready else { return metrics }
             var trend = earlier[queue.name] ?? Trend()
             // The queue was deleted, or the server has lost its data.
@@ -37,7 +38,8 @@ struct RedisQueueTrends: Sendable {
                 func rate(_ count: Int) -> Double { Double(count) / (now - then.time) }
                 let finished = rate(queue.finished - then.finished)
                 let growth = rate(ready + queue.held - then.ready - then.held)
-                (metrics.finishRate, metrics.arrivalRate) = (finished, max(0, finished + growth))
+                metrics.finishRate = finished
+                metrics.arrivalRate = max(0, finished + growth)
                 metrics.deliveryRate = max(0, finished + rate(queue.held - then.held))
                 metrics.uncounted?.growthRate = growth
             }

@@ -87,9 +87,11 @@ struct RedisReading {
             return reply.firstError?.code == "WRONGTYPE" ? .null : try link.checked(reply, Self.attempt)
         }
 
-        let (finished, unackedBefore) = (try next().numbersByName, try next().integer ?? 0)
+        let finished = try next().numbersByName
+        let unackedBefore = try next().integer ?? 0
         // The next Chard worker returns abandoned messages, so the autoscaler must see them as ready.
-        var (held, abandoned) = ([String: Int](), [String: Int]())
+        var held = [String: Int]()
+        var abandoned = [String: Int]()
         for end in leases.values {
             for list in try next().texts {
                 if end > Double(time) { held[list, default: 0] += 1 } else { abandoned[list, default: 0] += 1 }
@@ -107,7 +109,8 @@ struct RedisReading {
                 queue.held += held[list] ?? 0
                 if awaitsWorker, length ?? 0 > 0 { filled.append((queues.count, list)) }
             }
-            let (delayed, due) = (try next().integer ?? 0, try next().integer ?? 0)
+            let delayed = try next().integer ?? 0
+            let due = try next().integer ?? 0
             queue.ready? += due
             queue.delayed = max(0, delayed - due)
             queue.overdue = try next().numbersByName.values.first.map { max(0, Double(time) - $0) / 1000 } ?? 0

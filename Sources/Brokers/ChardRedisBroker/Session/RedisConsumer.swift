@@ -49,8 +49,11 @@ final class RedisConsumer {
     var nextPoll = MonotonicTime.distantFuture
 
     init(_ queue: String, tag: String, channel: RedisChannel, keys: RedisKeys) {
-        (self.queue, self.tag, self.channel) = (queue, tag, channel)
-        (recordEnd, lists) = (RedisLease.recordEnd(for: queue), keys.lists(of: queue))
+        self.queue = queue
+        self.tag = tag
+        self.channel = channel
+        recordEnd = RedisLease.recordEnd(for: queue)
+        lists = keys.lists(of: queue)
         prefetch = channel.prefetch == 0 ? Self.maxPrefetch : channel.prefetch
     }
 

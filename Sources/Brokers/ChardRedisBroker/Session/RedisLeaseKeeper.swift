@@ -18,7 +18,9 @@ final class RedisLeaseKeeper {
         private var link: RedisBrokerLink?
 
         init(_ connector: RedisConnector, lease: String, last: LastRenewal) {
-            (self.connector, self.lease, self.last) = (connector, lease, last)
+            self.connector = connector
+            self.lease = lease
+            self.last = last
         }
 
         var interest: ReactorInterest? { nil }

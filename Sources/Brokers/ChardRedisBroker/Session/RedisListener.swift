@@ -83,7 +83,8 @@ final class RedisListener {
         let parts = reply.array ?? []
         switch (parts.first?.text, parts.count) {
         case ("pmessage", 4):
-            let (pattern, channel) = (parts[1].text ?? "", parts[2].text ?? "")
+            let pattern = parts[1].text ?? ""
+            let channel = parts[2].text ?? ""
             notices.append(.broadcast(pattern: pattern, channel: channel, json: parts[3].bytes ?? []))
         case ("message", 3) where parts[1].text == Self.invalidations:
             notices.append(.changed(keys: parts[2].array?.compactMap(\.text)))

@@ -16,7 +16,9 @@ final class RedisSession: BrokerSession {
     private var isClosed = false
 
     init(_ connector: RedisConnector, logger: Logger, waker: Waker) {
-        (self.connector, self.logger, self.waker) = (connector, logger, waker)
+        self.connector = connector
+        self.logger = logger
+        self.waker = waker
     }
 
     var connection: (any BrokerConnection)? { current }

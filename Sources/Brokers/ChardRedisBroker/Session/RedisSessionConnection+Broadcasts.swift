@@ -10,7 +10,10 @@ struct RedisSubscriber {
     var name = ""
 
     init(_ exchange: String, keys: [String], channel: RedisChannel, queue: String?) {
-        (self.exchange, self.keys, self.channel, self.queue) = (exchange, keys, channel, queue)
+        self.exchange = exchange
+        self.keys = keys
+        self.channel = channel
+        self.queue = queue
     }
 
     /// Redis sends a message once for each pattern that matches. A key without wildcards takes precedence.
@@ -123,7 +126,8 @@ extension RedisSessionConnection {
             switch notice {
             case .wake(let queue):
                 for consumer in consumers where consumer.queue == queue {
-                    (consumer.wantsFetch, consumer.hasDueMessages) = (true, true)
+                    consumer.wantsFetch = true
+                    consumer.hasDueMessages = true
                 }
             case .changed(let keys):
                 for consumer in consumers

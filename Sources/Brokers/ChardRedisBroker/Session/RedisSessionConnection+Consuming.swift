@@ -2,7 +2,8 @@ import ChardRedis
 
 extension RedisSessionConnection {
     func prepare(for worker: ConsumerSetup) throws(BrokerError) {
-        (isWorker, partitions) = (true, worker.partitions)
+        isWorker = true
+        partitions = worker.partitions
         // Celery's senders drop a message for a partition that has no binding.
         for partition in worker.partitions { try queues.declare(partition) }
     }
@@ -47,7 +48,8 @@ extension RedisSessionConnection {
             if try write(ScriptCall(broker.scripts.queue, "exists", queue), attempt)?.isNull == true {
                 throw .missingQueue(queue, attempt: attempt)
             }
-            let (consumer, settings) = (makeConsumer(queue, consumerTag, channel), prepared[queue])
+            let consumer = makeConsumer(queue, consumerTag, channel)
+            let settings = prepared[queue]
             (consumer.isExclusive, consumer.concurrency) = (settings?.partition != nil, settings?.concurrency)
             if channel.sharingQueue == queue {
                 (consumer.window, consumer.priority) = (sharedWindow, settings?.priority ?? 0)

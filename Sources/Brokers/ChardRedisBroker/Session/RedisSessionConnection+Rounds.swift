@@ -123,8 +123,11 @@ extension RedisSessionConnection {
         call.add(consumer.recordEnd)
         if let window = consumer.window { call.add(window.room) } else { call.add("") }
         if consumer.window?.keepsKombuOrder == true { call.add(consumer.priority) } else { call.add("") }
-        (consumer.wantsFetch, consumer.hasDueMessages, consumer.isWatching) = (false, false, false)
-        (consumer.nextLook, consumer.nextPoll) = (.distantFuture, .distantFuture)
+        consumer.wantsFetch = false
+        consumer.hasDueMessages = false
+        consumer.isWatching = false
+        consumer.nextLook = .distantFuture
+        consumer.nextPoll = .distantFuture
         consumer.isHeldBack = false
         return (consumer, first, wanted)
     }
@@ -181,7 +184,8 @@ extension RedisSessionConnection {
             }
             try receiveBroadcasts(isReadable: isReadable)
             for consumer in consumers where consumer.nextLook <= now {
-                (consumer.hasDueMessages, consumer.nextLook) = (true, .distantFuture)
+                consumer.hasDueMessages = true
+                consumer.nextLook = .distantFuture
             }
             guard now >= upkeep.nextRestore else { return }
             do throws(BrokerError) {
@@ -247,7 +251,9 @@ extension RedisSessionConnection {
 
     private func received(_ reply: [RedisValue], _ fetch: Fetch) {
         guard reply.count >= 3 else { return }
-        let (consumer, count, dueCount) = (fetch.consumer, reply.count - 3, reply[2].integer ?? 0)
+        let consumer = fetch.consumer
+        let count = reply.count - 3
+        let dueCount = reply[2].integer ?? 0
         guard !consumer.isCancelled else {
             answers.front += fetch.firstSerial..<fetch.firstSerial + count
             return
@@ -279,7 +285,8 @@ extension RedisSessionConnection {
             if reply[1].integer ?? -1 >= 0 { consumer.nextLook = .now.advanced(by: pause) }
         case .wait: break
         case .watch:
-            (consumer.isWatching, consumer.isTracked) = (true, false)
+            consumer.isWatching = true
+            consumer.isTracked = false
             if listener?.isTracking != true { consumer.nextPoll = nextPoll }
             consumer.nextLook = .now.advanced(by: pause)
         case .cancel:
@@ -291,7 +298,8 @@ extension RedisSessionConnection {
     func deliver(_ json: [UInt8], from queue: String, on channel: RedisChannel, held: RedisChannel.Held?) {
         let parts = reader.append(json, from: queue, to: &bytes)
         if let held { copies[held.serial] = Copy(json: json, consumer: held.consumer, priority: parts.priority) }
-        let (tag, receipt) = (channel.nextTag(for: held), held.map { lease.receipt($0.serial) })
+        let tag = channel.nextTag(for: held)
+        let receipt = held.map { lease.receipt($0.serial) }
         var delivery = BrokerDelivery(parts, channel: channel.number, tag: tag, receipt: receipt)
         if let held { delivery.origin = held.consumer.fetchID.map { .fetch(id: $0) } ?? (held.isDue ? .due : .queue) }
         deliveries.append(delivery)

@@ -63,7 +63,8 @@ extension RedisSessionConnection {
         if isBusy {
             append(RedisCommand("INFO", "commandstats"), .statistics, to: link)
         } else {
-            (upkeep.watchCount, upkeep.givesWay) = (nil, false)
+            upkeep.watchCount = nil
+            upkeep.givesWay = false
         }
         if case .sentinel? = url.redis?.endpoint { append(RedisCommand("ROLE"), .role, to: link) }
     }
@@ -135,7 +136,8 @@ extension RedisSessionConnection {
     func restoreOverdueMessages(_ now: MonotonicTime) throws(BrokerError) {
         upkeep.nextRestore = now.advanced(by: .seconds(10))
         guard keepsDeliveries else { return }
-        let (link, attempt) = (try settledPublisher().link, "restoring the messages of Celery's workers")
+        let link = try settledPublisher().link
+        let attempt = "restoring the messages of Celery's workers"
         let timeout = Int(broker.keys.settings.visibilityTimeout.components.seconds)
         // One command shows whether the script is needed, once Redis's clock is known.
         let oldest = upkeep.serverTime(at: now) / 1000 - timeout
@@ -143,7 +145,8 @@ extension RedisSessionConnection {
         if upkeep.renewed > 0, try link.call(overdue, attempt).integer == 0 { return }
         let call = ScriptCall(broker.scripts.queue, "overdue", "", timeout, upkeep.restoreRank)
         let reply = try link.call(call, attempt).array ?? []
-        var (router, count) = (RedisRouter(link), 0)
+        var router = RedisRouter(link)
+        var count = 0
         for index in stride(from: 1, to: reply.count - 1, by: 2) {
             guard let tag = reply[index].bytes, let record = KombuMessage.parts(ofRecord: reply[index + 1].bytes ?? []),
                 case .queues(let names) = try router.route(exchange: record.exchange, key: record.routingKey),

@@ -75,8 +75,12 @@ final class RedisSessionConnection: BrokerConnection {
     private var events: [BrokerEvent] = []
 
     init(_ link: RedisBrokerLink, name: String, logger: Logger, waker: Waker) {
-        (broker, url, publisher) = (link.broker, link.url, RedisPublisher(link))
-        (self.name, self.logger, self.waker) = (name, logger, waker)
+        broker = link.broker
+        url = link.url
+        publisher = RedisPublisher(link)
+        self.name = name
+        self.logger = logger
+        self.waker = waker
         upkeep = Upkeep(link.broker)
         sharedWindow = RedisWindow(keepsKombuOrder: link.broker.configuration.python?.keepsKombuOrder == true)
     }
@@ -188,7 +192,8 @@ final class RedisSessionConnection: BrokerConnection {
             // Others wake the lease's owner from now on, and take silence for its end.
             try openListener()
             _ = try write(ScriptCall(broker.scripts.lease, "begin", lease.id), "registering with the broker")
-            (hasLease, upkeep.next) = (true, .now)
+            hasLease = true
+            upkeep.next = .now
         }
         let reply = try write(leaseCall("acquire", property), "registering with the broker")
         guard reply?.integer != 0 else { return false }
@@ -212,7 +217,10 @@ final class RedisSessionConnection: BrokerConnection {
     /// Drops the sockets. Whatever has had no reply is sent again if the session resumes.
     func fail(_ error: BrokerError) {
         guard publisher != nil else { return }
-        (publisher, listener, failure, requests) = (nil, nil, error, [])
+        publisher = nil
+        listener = nil
+        failure = error
+        requests = []
         var unanswered: [ScriptCall] = []
         for step in exchange(&round, with: []) {
             if case .settle(let sent, _) = step { answers.merge(sent) }
@@ -251,7 +259,9 @@ final class RedisSessionConnection: BrokerConnection {
             }
             hasLease = (try? link.call(releaseCall, "returning messages")) == nil
         }
-        (publisher, listener, keeper) = (nil, nil, nil)
+        publisher = nil
+        listener = nil
+        keeper = nil
     }
 
     // MARK: Input

@@ -23,7 +23,11 @@ package struct AppCall: Sendable {
     ///   - queue: The queue by Chard's settings.
     package init(_ call: TaskCall, id: String, headers: CeleryMap, queue: String) {
         let given = call.options
-        (task, args, kwargs, self.headers, self.queue) = (call.name, call.args, call.kwargs, headers, queue)
+        task = call.name
+        args = call.args
+        kwargs = call.kwargs
+        self.headers = headers
+        self.queue = queue
         isQueueChosen = given.queue != nil || given.appRole == .buildsForKnownQueue
         mayBeRefused = given.appRole == .decides
         options = ["task_id": .string(id)]
@@ -42,9 +46,14 @@ package struct AppCall: Sendable {
 
     /// - Parameter draft: The message that Chard would send for the signature.
     init(_ signature: Signature, _ draft: TaskMessage.Draft, queue: String?, parentPriority: UInt8?) {
-        (task, args, kwargs, headers) = (signature.task, signature.args, signature.kwargs, draft.customHeaders)
+        task = signature.task
+        args = signature.args
+        kwargs = signature.kwargs
+        headers = draft.customHeaders
         options = signature.options.filter { !$0.value.isNull }
-        (self.queue, isQueueChosen, mayBeRefused) = (queue, options["queue"] != nil, false)
+        self.queue = queue
+        isQueueChosen = options["queue"] != nil
+        mayBeRefused = false
         for name in ["queue", "headers", "countdown"] { options[name] = nil }
         options["task_id"] = .string(draft.id)
         options["reply_to"] = .string(draft.replyTo)

@@ -14,7 +14,8 @@ package struct AppMessages: Sendable {
 
     /// - Parameter rows: From `chard_worker/outbox/rows.py`.
     init(_ rows: [CeleryValue], ownQueue: String?, keepsTTL: Bool, for celery: Celery) throws {
-        (queue, isOwnQueue) = (ownQueue ?? rows.first?["queue"]?.stringValue ?? "", ownQueue != nil)
+        queue = ownQueue ?? rows.first?["queue"]?.stringValue ?? ""
+        isOwnQueue = ownQueue != nil
         for row in rows {
             let ttl = keepsTTL ? row["ttl"]?.doubleValue.map { Duration.seconds($0) } : nil
             guard let recorded = try RecordedMessage(row["envelope"] ?? .null, ttl: ttl, for: celery) else {

@@ -24,8 +24,11 @@ package final class AppSender: Sendable {
 
     /// - Parameter swiftTasks: Tasks that this program runs itself, also if the app has one of that name.
     package init(_ app: AppSettings, swiftTasks: Set<String> = [], _ connection: @escaping Connection) {
-        (routes, tasks, hasRoutes) = (app.catalogue, app.manifest.taskNames, app.manifest.hasRoutes)
-        (self.swiftTasks, self.connection) = (swiftTasks, connection)
+        routes = app.catalogue
+        tasks = app.manifest.taskNames
+        hasRoutes = app.manifest.hasRoutes
+        self.swiftTasks = swiftTasks
+        self.connection = connection
     }
 
     package func has(_ task: String) -> Bool { tasks.contains(task) }

@@ -23,7 +23,8 @@ package enum MessageTopology: Sendable, Hashable {
             try await celery.publisher.perform { (broker) throws(BrokerError) in
                 for binding in exchanges {
                     var exchange = Exchange(binding.exchange, type: binding.type, isDurable: binding.isDurable)
-                    (exchange.isAutoDeleted, exchange.arguments) = (binding.isAutoDeleted, binding.exchangeArguments)
+                    exchange.isAutoDeleted = binding.isAutoDeleted
+                    exchange.arguments = binding.exchangeArguments
                     exchange.acceptsExisting = true
                     try broker.declare(exchange)
                 }

@@ -24,11 +24,13 @@ struct MessageCipher: Sendable {
             guard let text = message.properties.headers?[name]?.stringValue else { continue }
             message.properties.headers?[name] = .string(keys.hiding(arguments: text))
         }
-        let (type, encoding) = (message.properties.contentType ?? "", message.properties.contentEncoding ?? "")
+        let type = message.properties.contentType ?? ""
+        let encoding = message.properties.contentEncoding ?? ""
         message.body = keys.encrypt(
             type == Self.json ? message.body : Array("\0\(type)\0\(encoding)\0".utf8) + message.body
         )
-        (message.properties.contentType, message.properties.contentEncoding) = (Ciphertext.contentType, "utf-8")
+        message.properties.contentType = Ciphertext.contentType
+        message.properties.contentEncoding = "utf-8"
     }
 
     /// The same for a draft, without decoding its headers again, which would cost more than the encryption.
@@ -44,7 +46,8 @@ struct MessageCipher: Sendable {
         else { return nil }
         var draft = draft
         let printed = keys.hiding(TaskEvent.Description(draft))
-        (draft.argsRepr, draft.kwargsRepr) = (printed.args, printed.kwargs)
+        draft.argsRepr = printed.args
+        draft.kwargsRepr = printed.kwargs
         var publication = try draft.publication(exchange: exchange, routingKey: routingKey, now: now)
         let plain = RawMessage(properties: publication.properties, body: [])
         var parts = MessageParts(properties: plain.content, body: publication.body)
@@ -64,7 +67,8 @@ struct MessageCipher: Sendable {
             throw MissingKey(description: error.description)
         }
         guard message.body.first == 0 else {
-            (message.properties.contentType, message.properties.contentEncoding) = (Self.json, "utf-8")
+            message.properties.contentType = Self.json
+            message.properties.contentEncoding = "utf-8"
             return
         }
         let fields = message.body.split(separator: 0, maxSplits: 3, omittingEmptySubsequences: false)

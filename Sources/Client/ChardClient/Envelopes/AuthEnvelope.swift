@@ -25,7 +25,8 @@ extension AuthEnvelope {
     /// Nil if the bytes have another format.
     init?(_ bytes: [UInt8]) {
         guard let packed = [UInt8](base64: bytes) else { return nil }
-        var (fields, rest) = ([[UInt8]](), packed[...])
+        var fields = [[UInt8]]()
+        var rest = packed[...]
         while fields.count < 4 {
             guard let end = rest.firstIndex(of: 0), rest[end...].starts(with: Self.separator) else { return nil }
             fields.append(Array(rest[..<end]))

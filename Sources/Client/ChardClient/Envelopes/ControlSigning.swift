@@ -69,7 +69,8 @@ package struct ControlSigning: Sendable {
         do {
             var parts = MessageParts(properties: try BasicProperties(decoding: message.properties), body: message.body)
             try settings.wrap(&parts)
-            (message.properties, message.body) = (try parts.properties.encoded(), parts.body)
+            message.properties = try parts.properties.encoded()
+            message.body = parts.body
             if let lifetime { try settings.signHeaders(of: &message, lifetime: lifetime) }
         } catch {
             throw BrokerError(kind: .invalid, attempt: "publishing to \(message.exchange)", reason: "\(error)")

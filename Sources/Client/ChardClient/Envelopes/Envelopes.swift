@@ -57,7 +57,8 @@ package final class Envelopes: Sendable {
             parts.properties.headers?["compression"] = .string(compression)
         }
         var message = plain
-        (message.properties, message.body) = (try parts.properties.encoded(), parts.body)
+        message.properties = try parts.properties.encoded()
+        message.body = parts.body
         try signing?.signHeaders(of: &message)
         return message
     }
@@ -78,7 +79,8 @@ package final class Envelopes: Sendable {
             do throws(UntrustedMessage) {
                 let headers = try signing.verifiedHeaders(of: message)
                 if let queues {
-                    let (exchange, key) = (deliveryInfo.exchange, deliveryInfo.routingKey)
+                    let exchange = deliveryInfo.exchange
+                    let key = deliveryInfo.routingKey
                     try headers.checkDestination(exchange: exchange, routingKey: key, queues: queues)
                 }
             } catch {

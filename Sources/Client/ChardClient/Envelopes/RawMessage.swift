@@ -12,7 +12,9 @@ package struct RawMessage: Sendable {
     private static let compressionName = Array("\u{0B}compression".utf8)
 
     package init(_ delivery: BrokerDelivery, in bytes: [UInt8]) {
-        (self.bytes, properties, body) = (bytes, delivery.properties, delivery.body)
+        self.bytes = bytes
+        properties = delivery.properties
+        body = delivery.body
     }
 
     package init(properties: [UInt8], body: [UInt8]) {
@@ -62,7 +64,8 @@ package struct RawMessage: Sendable {
     /// Content type and encoding are the first properties after the flags (AMQP 0-9-1 §4.2.6.1).
     private var leadingFields: (content: BasicProperties, rest: Int)? {
         guard properties.count >= 2 else { return nil }
-        var (content, at) = (BasicProperties(), properties.lowerBound + 2)
+        var content = BasicProperties()
+        var at = properties.lowerBound + 2
         for flag in [Self.typeFlag, Self.encodingFlag] where bytes[properties.lowerBound] & flag != 0 {
             guard at < properties.upperBound, at + Int(bytes[at]) < properties.upperBound else { return nil }
             let end = at + 1 + Int(bytes[at])

@@ -37,7 +37,8 @@ package struct SignedHeaders: Sendable {
         nonce = TaskID.make()
         time = Int(WallClock.seconds)
         until = max(time, Int(eta ?? 0)) + Int(lifetime.components.seconds)
-        (self.exchange, self.routingKey) = (exchange, routingKey)
+        self.exchange = exchange
+        self.routingKey = routingKey
         content = Self.content(properties, body)
         headers = Self.protected(properties.headers ?? [:])
     }
@@ -66,8 +67,13 @@ package struct SignedHeaders: Sendable {
             let exchange = map["exchange"]?.stringValue, let key = map["routing_key"]?.stringValue,
             let content = map["content"], let headers = map["headers"]?.mapValue
         else { return nil }
-        (self.nonce, self.time, self.until, self.exchange, routingKey) = (nonce, time, until, exchange, key)
-        (self.content, self.headers) = (content, Self.protected(headers))
+        self.nonce = nonce
+        self.time = time
+        self.until = until
+        self.exchange = exchange
+        routingKey = key
+        self.content = content
+        self.headers = Self.protected(headers)
     }
 
     func table() throws(AMQPFormatError) -> [UInt8] {

@@ -22,7 +22,9 @@ package struct FlowArguments: Sendable {
     private var recipient = KeyScope()
 
     package init(args: [CeleryValue], kwargs: CeleryMap, parameters: [String]) {
-        (self.args, self.kwargs, self.parameters) = (args, kwargs, parameters)
+        self.args = args
+        self.kwargs = kwargs
+        self.parameters = parameters
     }
 
     /// An undecodable body counts as having no arguments. Its run reports the error.
@@ -34,7 +36,8 @@ package struct FlowArguments: Sendable {
 
     package mutating func readHeaders(_ catalogue: QueueCatalogue, _ header: (String) -> CeleryValue?) {
         owner = KeyScope(KeyScope.ownerHeaders, header: header)
-        (duplicates, inherited) = (.ofDuplicates(header: header), InheritedOwner.names(header))
+        duplicates = .ofDuplicates(header: header)
+        inherited = InheritedOwner.names(header)
         let agentKey = (catalogue.partitions ?? PartitionSettings()).agentKey
         recipient = KeyScope([StateSettings.sessionKey, agentKey], header: header)
     }

@@ -94,7 +94,8 @@ package final class BrokerHoldingQueues: Sendable {
         of queue: String,
         only line: FlowLine?
     ) async throws(BrokerError) -> (count: Int, turns: [ParkedMessage.Turn]) {
-        var (count, turns) = (0, [ParkedMessage.Turn]())
+        var count = 0
+        var turns = [ParkedMessage.Turn]()
         do throws(BrokerError) {
             // Only the messages of a turn queue have slots, and have to be read.
             if line == nil, source != ParkedMessage.turns(of: queue) {
@@ -119,9 +120,12 @@ package final class BrokerHoldingQueues: Sendable {
         // A channel holds back what exceeds 32 commands for a quorum queue, and drops those acknowledgements when it closes.
         let perStep = celery.broker.capabilities.contains(.quorumQueues) ? 30 : 200
         return try await mover.perform { (queues) throws(BrokerError) in
-            var (kept, turns, tags) = ([(message: ParkedMessage, tag: UInt64)](), [ParkedMessage.Turn](), [UInt64]())
+            var kept = [(message: ParkedMessage, tag: UInt64)]()
+            var turns = [ParkedMessage.Turn]()
+            var tags = [UInt64]()
             for batch in try queues.take(perStep, from: source) {
-                let (message, tag) = (ParkedMessage(batch), batch.deliveries[0].deliveryTag)
+                let message = ParkedMessage(batch)
+                let tag = batch.deliveries[0].deliveryTag
                 if !isDeleted(message) {
                     kept.append((message, tag))
                 } else if let turn = message.turn {

@@ -39,7 +39,8 @@ package struct Claim: Sendable, Hashable {
     /// The claim of a message in the broker. Its token is its id, so that any worker can release it.
     package static func waiting(_ id: String, in queue: String, delay: Duration = .zero) -> Claim {
         var claim = Claim(id: id, token: id, state: .waiting)
-        (claim.queue, claim.delay) = (queue, delay)
+        claim.queue = queue
+        claim.delay = delay
         return claim
     }
 

@@ -21,7 +21,8 @@ extension FlowControl {
 
     /// - Parameter limit: The most claims to return.
     public func claims(limit: Int = 500) async throws -> [UniqueClaim] {
-        var (all, offset) = ([UniqueClaim](), 0)
+        var all = [UniqueClaim]()
+        var offset = 0
         while all.count < limit {
             let keys = try await store.claimKeys(from: offset, count: Self.page)
             for key in keys {
@@ -116,7 +117,8 @@ extension Celery {
     fileprivate func deleteParked(of queue: String, includingDelayed: Bool = false) async throws -> Int {
         let holdingQueues = BrokerHoldingQueues(self)
         defer { holdingQueues.close() }
-        var (count, turns) = (0, [ParkedMessage.Turn]())
+        var count = 0
+        var turns = [ParkedMessage.Turn]()
         for source in try await holdingQueues.sources(of: queue) {
             let discarded = try await holdingQueues.discard(from: source, of: queue, only: nil)
             count += discarded.count

@@ -148,7 +148,8 @@ public struct FlowControl: Sendable {
         for queue in Set(celery.configuration.catalogue.queues.map(\.name) + (try await store.queuesWithParkedTasks()))
             .sorted()
         {
-            var (cursor, lines) = (0, [(line: FlowLine, holdingQueue: Int)]())
+            var cursor = 0
+            var lines = [(line: FlowLine, holdingQueue: Int)]()
             repeat {
                 lines += try await store.lines(of: queue, from: &cursor, count: min(limit, 500))
             } while cursor != 0 && lines.count < limit
@@ -195,7 +196,8 @@ public struct FlowControl: Sendable {
             if try await refuses(slots) { line.reason = .slot }
         }
         if let scope = keyed.throttle, let time = try await store.throttling(of: scope) {
-            (line.reason, line.pause) = (.throttle, time > .zero ? (scope, time) : nil)
+            line.reason = .throttle
+            line.pause = time > .zero ? (scope, time) : nil
         }
         return line
     }

@@ -50,7 +50,8 @@ package struct FlowOverrides: Sendable {
 
     /// For the log.
     package var summary: String {
-        let (paused, set) = (pauses.map(\.subject), rules.map(\.pattern.text))
+        let paused = pauses.map(\.subject)
+        let set = rules.map(\.pattern.text)
         func list(_ title: String, _ names: [String]) -> [String] {
             let more = names.count > 5 ? " and \(names.count - 5) more" : ""
             return names.isEmpty ? [] : ["\(title): \(names.prefix(5).joined(separator: ", "))\(more)"]

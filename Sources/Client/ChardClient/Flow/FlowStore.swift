@@ -38,7 +38,8 @@ struct FlowStore: HoldStore {
     // MARK: Slots
 
     func take(_ request: SlotRequest) async throws -> SlotAcquisition {
-        let (line, queue) = (request.line, request.queue)
+        let line = request.line
+        let queue = request.queue
         let reply = try await client.evaluate(
             FlowScripts.take,
             keys: [slots(line), holdingQueues(queue), made(queue), quiet, waiter(line)],

@@ -12,7 +12,8 @@ package struct ParkedMessage {
             guard let token = token?.stringValue, let line = line?.stringValue.flatMap(FlowLine.init) else {
                 return nil
             }
-            (self.token, self.line) = (token, line)
+            self.token = token
+            self.line = line
         }
     }
 

@@ -33,8 +33,12 @@ public struct Pause: Sendable, Hashable {
         who: String = ""
     ) {
         id = String(TaskID.make().prefix(8))
-        (self.queue, self.task, self.arguments) = (queue, task, arguments)
-        (self.reason, self.until, self.who) = (reason, until, who)
+        self.queue = queue
+        self.task = task
+        self.arguments = arguments
+        self.reason = reason
+        self.until = until
+        self.who = who
         since = Timestamp(microsecondsSince1970: WallClock.microseconds)
     }
 

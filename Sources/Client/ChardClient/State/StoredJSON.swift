@@ -39,7 +39,10 @@ package struct StoredJSON: Sendable, Hashable {
 
     /// Why a reader would reject or misread this text, which was encoded from `value`.
     func problem(encoding value: some Encodable) -> String? {
-        var (deepest, digits, mostDigits, hasEnvelope) = (0, 0, 0, false)
+        var deepest = 0
+        var digits = 0
+        var mostDigits = 0
+        var hasEnvelope = false
         scan { index, depth in
             let byte = bytes[index]
             deepest = max(deepest, depth)
@@ -72,7 +75,9 @@ package struct StoredJSON: Sendable, Hashable {
     private func range(ofMember key: String) -> Range<Int>? {
         let quoted = Array("\"\(key)\"".utf8)
         var found: Range<Int>?
-        var (isKey, isMatch, start) = (true, false, 0)
+        var isKey = true
+        var isMatch = false
+        var start = 0
         scan { index, depth in
             guard depth == 1 else { return }
             switch bytes[index] {
@@ -80,7 +85,8 @@ package struct StoredJSON: Sendable, Hashable {
             case UInt8(ascii: ":"): (isKey, start) = (false, index + 1)
             case UInt8(ascii: ","), UInt8(ascii: "}"):
                 if isMatch, !isKey { found = start..<index }
-                (isKey, isMatch) = (true, false)
+                isKey = true
+                isMatch = false
             default: break
             }
         }
@@ -89,7 +95,9 @@ package struct StoredJSON: Sendable, Hashable {
 
     /// Visits the bytes outside strings, and each opening quote. A bracket counts as inside its list or map.
     private func scan(_ visit: (_ index: Int, _ depth: Int) -> Void) {
-        var (index, depth, isInString) = (0, 0, false)
+        var index = 0
+        var depth = 0
+        var isInString = false
         while index < bytes.count {
             let byte = bytes[index]
             if isInString {

@@ -73,9 +73,8 @@ enum UnknownFields {
     /// Whether the type has changed the order of the items, as a set does.
     private static func isReordered(_ stored: [CeleryValue], _ known: [CeleryValue]) -> Bool {
         (known.first?.mapValue ?? [:]).keys.contains { key in
-            let (before, after) = (
-                stored.map { unordered($0[key] ?? .null) }, known.map { unordered($0[key] ?? .null) }
-            )
+            let before = stored.map { unordered($0[key] ?? .null) }
+            let after = known.map { unordered($0[key] ?? .null) }
             return before != after && before.sorted() == after.sorted()
         }
     }

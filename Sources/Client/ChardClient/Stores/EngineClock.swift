@@ -47,7 +47,8 @@ package struct SystemClock: EngineClock {
     /// Sleeps in steps, because a cancelled `Task.sleep` keeps its memory until it would have ended. With a timeout of
     /// hours for each task, that adds up like a leak.
     package func sleep(for duration: Duration) async throws {
-        let (end, step) = (ContinuousClock.now + duration, Duration.seconds(10))
+        let end = ContinuousClock.now + duration
+        let step = Duration.seconds(10)
         while ContinuousClock.now + step < end { try await Task.sleep(for: step) }
         try await Task.sleep(until: end)
     }

@@ -119,7 +119,10 @@ package struct SlotRequest: Sendable {
     package var contender: String?
 
     package init(token: String, line: FlowLine, queue: String, limit: Int) {
-        (self.token, self.line, self.queue, self.limit) = (token, line, queue, limit)
+        self.token = token
+        self.line = line
+        self.queue = queue
+        self.limit = limit
     }
 }
 
@@ -142,7 +145,10 @@ package struct ClaimChange: Sendable {
     package var listedFor: Duration
 
     package init(_ key: String, to claim: Claim, lifetime: Duration, listedFor: Duration) {
-        (self.key, self.claim, self.lifetime, self.listedFor) = (key, claim, lifetime, listedFor)
+        self.key = key
+        self.claim = claim
+        self.lifetime = lifetime
+        self.listedFor = listedFor
     }
 }
 

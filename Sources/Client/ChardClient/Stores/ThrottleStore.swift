@@ -30,7 +30,10 @@ package struct ThrottleRequest: Sendable {
     package var reservesRoom = false
 
     package init(_ scope: KeyedLine.Scope, _ rates: [Throttle.Rate], cost: Int?, refund: ThrottleCharge? = nil) {
-        (self.scope, self.rates, self.cost, self.refund) = (scope, rates, cost, refund)
+        self.scope = scope
+        self.rates = rates
+        self.cost = cost
+        self.refund = refund
     }
 }
 

@@ -11,7 +11,9 @@ enum Base64 {
     /// Skips padding and white space. False for any other character outside the alphabet, and for a truncated text.
     static func decode(_ text: Span<UInt8>, into bytes: inout [UInt8]) -> Bool {
         let values = values
-        var (bits, count, isValid) = (UInt32(0), 0, true)
+        var bits = UInt32(0)
+        var count = 0
+        var isValid = true
         let most = text.count / 4 * 3 + 2
         // `append(addingCapacity:)` grows an array by just what it needs, which is quadratic over a batch.
         if bytes.capacity - bytes.count < most { bytes.reserveCapacity(max(bytes.capacity * 2, bytes.count + most)) }

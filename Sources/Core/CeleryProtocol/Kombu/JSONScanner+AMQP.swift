@@ -22,7 +22,8 @@ extension JSONScanner {
 
     /// Appends the string at the current position without its escapes, and returns where it is in `output`.
     mutating func appendString(to output: inout [UInt8]) throws(JSONError) -> Range<Int> {
-        let (quote, start) = (position, output.count)
+        let quote = position
+        let start = output.count
         if try skipString() {
             output += bytes[quote &+ 1..<position &- 1]
         } else {

@@ -202,7 +202,8 @@ package struct KombuReader {
             BigEndian.append(UInt32(clamping: custom.count), to: &headers)
             headers += custom
         }
-        let (raw, start) = (found.raw, bytes.count)
+        let raw = found.raw
+        let start = bytes.count
         if let exchange = found.exchange { bytes += texts[exchange] }
         let keyStart = bytes.count
         if let key = found.routingKey { bytes += texts[key] } else { bytes += queue.utf8 }

@@ -13,11 +13,15 @@ extension MessageError {
         self.init(.undecodable, reason)
         let headers = TaskHeaders(properties?.headers ?? [:])
         envelopeFault = fault
-        (id, task, rootID, parentID, group) = (
-            headers.id, headers.task, headers.rootID, headers.parentID, headers.group
-        )
-        (replyTo, correlationID) = (properties?.replyTo, properties?.correlationID)
-        (contentType, contentEncoding) = (properties?.contentType, properties?.contentEncoding)
+        id = headers.id
+        task = headers.task
+        rootID = headers.rootID
+        parentID = headers.parentID
+        group = headers.group
+        replyTo = properties?.replyTo
+        correlationID = properties?.correlationID
+        contentType = properties?.contentType
+        contentEncoding = properties?.contentEncoding
         bodyDump = Self.hiddenBody
     }
 

@@ -30,7 +30,8 @@ package struct TLSBlock: Sendable, Hashable {
     /// For destinations that a caller chooses. They must not be able to borrow the deployment's identity.
     package var withoutClientCertificate: TLSBlock {
         var block = self
-        (block.settings.certificatePath, block.settings.keyPath) = (nil, nil)
+        block.settings.certificatePath = nil
+        block.settings.keyPath = nil
         return block
     }
 }
@@ -47,9 +48,11 @@ extension TLSSettings {
         if let value = reader.given(keys.authority) {
             authorityPath = value.text == "system" ? nil : Self.file(reader, keys.authority)
         }
-        let (certificate, key) = (reader.given(keys.certificate), reader.given(keys.key))
+        let certificate = reader.given(keys.certificate)
+        let key = reader.given(keys.key)
         if certificate != nil || key != nil {
-            (certificatePath, keyPath) = (Self.file(reader, keys.certificate), Self.file(reader, keys.key))
+            certificatePath = Self.file(reader, keys.certificate)
+            keyPath = Self.file(reader, keys.key)
             if (certificate?.isNone == false) != (key?.isNone == false) {
                 let (given, missing) =
                     key?.isNone == false ? (keys.key, keys.certificate) : (keys.certificate, keys.key)

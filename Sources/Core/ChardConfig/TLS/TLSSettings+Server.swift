@@ -32,12 +32,14 @@ extension SettingsReader {
     ///
     /// - Parameter former: The files from the keys `tls_certificate` and `tls_key`.
     package func serverTLS(former: (certificate: String, key: String)? = nil) -> TLSSettings? {
-        let (keys, key) = (ConfigKeys.ServerTLS.self, ConfigKeys.TLS.key)
+        let keys = ConfigKeys.ServerTLS.self
+        let key = ConfigKeys.TLS.key
         let reader = section(keys.block, known: keys.all)
         var tls = context.tls
         if let former { (tls.certificatePath, tls.keyPath) = former }
         let isEnabled = reader.flag(keys.enabled)
-        let (certificatePath, keyPath) = (reader.keyFilePath(keys.certificate)?.text, reader.keyFilePath(key)?.text)
+        let certificatePath = reader.keyFilePath(keys.certificate)?.text
+        let keyPath = reader.keyFilePath(key)?.text
         if reader.setsAny([keys.certificate, key]) {
             (tls.certificatePath, tls.keyPath) = (certificatePath, keyPath)
             if former != nil { reader.problem("cannot be combined with tls_certificate", keys.certificate) }

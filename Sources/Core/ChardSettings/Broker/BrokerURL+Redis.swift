@@ -40,7 +40,8 @@ extension BrokerURL {
             password: url.password ?? "",
             virtualHost: String(url.database)
         )
-        (redis, ignoredParameters) = (url, url.ignoredParameters)
+        redis = url
+        ignoredParameters = url.ignoredParameters
     }
 
     static func unknownScheme(_ scheme: String, of text: String) -> ConnectionURLError {

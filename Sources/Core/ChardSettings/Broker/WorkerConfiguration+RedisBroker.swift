@@ -6,7 +6,9 @@ extension WorkerConfiguration {
     /// Most only cause a warning, so that one file can serve both brokers. An app's own settings cause none, because
     /// Celery ignores them on Redis too.
     func reportRabbitMQSettings(_ root: SettingsReader) {
-        let (keys, queue, binding) = (ConfigKeys.Root.self, ConfigKeys.Queue.self, ConfigKeys.Binding.self)
+        let keys = ConfigKeys.Root.self
+        let queue = ConfigKeys.Queue.self
+        let binding = ConfigKeys.Binding.self
         var ignored: [String] = []
         func note(_ reader: SettingsReader, _ key: ConfigKey, as name: String? = nil, unless neutral: String...) {
             guard reader.isSetByUser(key), !ignored.contains(name ?? reader.path(of: key)) else { return }

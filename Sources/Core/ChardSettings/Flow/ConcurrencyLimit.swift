@@ -10,12 +10,15 @@ public struct ConcurrencyLimit: Sendable, Hashable {
     ///   - limit: The number of tasks, at least 1.
     ///   - key: Names of arguments, as `customer_id` or `order.customer`, or their positions.
     public init(_ limit: Int, key: String...) {
-        (self.limit, self.key) = (max(1, limit), key)
+        self.limit = max(1, limit)
+        self.key = key
     }
 
     /// A limit that all tasks with this `name` share.
     public init(_ limit: Int, name: String, key: String...) {
-        (self.limit, self.name, self.key) = (max(1, limit), name, key)
+        self.limit = max(1, limit)
+        self.name = name
+        self.key = key
     }
 
     init?(reading reader: SettingsReader, below key: ConfigKey) {

@@ -12,7 +12,9 @@ public struct Debounce: Sendable, Hashable {
     ///   - key: Names of arguments, or their positions.
     ///   - atMost: The longest that a continuing burst delays the task.
     public init(_ wait: Duration, key: String..., atMost: Duration? = nil) {
-        (self.wait, self.key, self.atMost) = (wait, key, atMost)
+        self.wait = wait
+        self.key = key
+        self.atMost = atMost
     }
 
     static let waits: ClosedRange<Duration> = .milliseconds(50) ... .seconds(7 * 86_400)

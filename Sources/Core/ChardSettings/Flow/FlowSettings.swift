@@ -56,8 +56,11 @@ package struct FlowRules: Sendable, Hashable {
 
     /// - Parameter queue: The queue's fairness, which the task's own replaces.
     package init(_ task: TaskOptions, _ settings: FlowSettings?, queue: Fairness? = nil) {
-        (concurrency, unique, debounce) = (task.concurrency, task.unique, task.debounce)
-        (throttle, fair) = (task.throttle, task.fair ?? queue)
+        concurrency = task.concurrency
+        unique = task.unique
+        debounce = task.debounce
+        throttle = task.throttle
+        fair = task.fair ?? queue
         if let settings { apply(settings) }
     }
 

@@ -16,7 +16,8 @@ public struct Throttle: Sendable, Hashable {
                 let period = Duration(settingText: parts[1].first?.isLetter == true ? "1" + parts[1] : parts[1]),
                 Self.counts.contains(count), Self.periods.contains(period)
             else { return nil }
-            (self.count, self.period) = (count, period)
+            self.count = count
+            self.period = period
         }
 
         public var description: String {
@@ -50,7 +51,10 @@ public struct Throttle: Sendable, Hashable {
     ///   - key: Names of arguments, or their positions.
     ///   - cost: A number, or `.argument("tokens")`.
     public init(_ rates: Rate..., name: String? = nil, key: String..., cost: Cost = 1) {
-        (self.rates, self.name, self.key, self.cost) = (rates, name, key, cost)
+        self.rates = rates
+        self.name = name
+        self.key = key
+        self.cost = cost
     }
 
     /// The rate with the lowest count. A higher cost can never start.

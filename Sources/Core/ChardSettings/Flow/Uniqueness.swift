@@ -20,7 +20,9 @@ public struct Uniqueness: Sendable, Hashable {
     ///   - stage: Until when other tasks count as duplicates.
     ///   - time: The longest that this lasts for a waiting task; for `period`, its exact length.
     public init(key: [String] = [], while stage: Stage = .running, for time: Duration = .seconds(3600)) {
-        (self.key, self.stage, self.time) = (key, stage, time)
+        self.key = key
+        self.stage = stage
+        self.time = time
     }
 
     init?(reading reader: SettingsReader, below key: ConfigKey) {

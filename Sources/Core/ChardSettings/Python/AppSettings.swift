@@ -43,7 +43,9 @@ package struct AppSettings: Sendable {
         catalogue = own.catalogue
         signing = own.signing
         encryption = own.encryption
-        (broker, backend, deployment) = (own.broker, own.resultBackend, own.environment)
+        broker = own.broker
+        backend = own.resultBackend
+        deployment = own.environment
     }
 
     /// The app's settings alone, so that their mistakes are not blamed on the file.
@@ -108,7 +110,8 @@ package struct AppSettings: Sendable {
 
     /// Checks the final settings against the app's, which its children go on using.
     mutating func check(_ final: WorkerConfiguration, _ context: SettingsContext) {
-        let (ours, theirs) = (final.broker.urls.map(Self.place), broker.urls.map(Self.place))
+        let ours = final.broker.urls.map(Self.place)
+        let theirs = broker.urls.map(Self.place)
         if final.environment.name != deployment.name {
             context.problem(
                 "is \(final.environment.name ?? "not set"), but the app was loaded with \(deployment.name ?? "none"); "
@@ -148,7 +151,8 @@ package struct AppSettings: Sendable {
                 line: nil
             )
         }
-        let (backend, appBackend) = (final.resultBackend, self.backend)
+        let backend = final.resultBackend
+        let appBackend = self.backend
         let isSamePlace =
             backend.url?.endpoint == appBackend.url?.endpoint && backend.url?.database == appBackend.url?.database
             && backend.keyPrefix == appBackend.keyPrefix

@@ -6,7 +6,9 @@ extension QueueSettings {
         var queue = QueueSettings(name: "\(startupExchange).\(TaskID.make())")
         queue.broadcast = startupExchange
         queue.exchangeType = .fanout
-        (queue.concurrency, queue.prefetch, queue.deadLetter) = (1, 1, false)
+        queue.concurrency = 1
+        queue.prefetch = 1
+        queue.deadLetter = false
         queue.retry.maxRetries = 0
         return queue
     }

@@ -27,15 +27,17 @@ package struct SigningSettings: Sendable {
     /// Nil if signing is off or its settings are wrong.
     init?(reading reader: SettingsReader) {
         let keys = ConfigKeys.Signing.self
-        let (key, certificate, trusted) = (
-            reader.keyFilePath(keys.key), reader.keyFilePath(keys.certificate), reader.keyFilePath(keys.trusted)
-        )
+        let key = reader.keyFilePath(keys.key)
+        let certificate = reader.keyFilePath(keys.certificate)
+        let trusted = reader.keyFilePath(keys.trusted)
         let password = reader.text(keys.keyPassword)
         digest = reader.choice(keys.digest, of: SignatureDigest.self) ?? .sha256
         let mode = reader.choice(keys.mode, of: Mode.self) ?? .required
         let signsHeaders = reader.flag(keys.signHeaders) ?? (mode == .strict)
         let signsEvents = reader.flag(keys.events) ?? false
-        (self.mode, self.signsHeaders, self.signsEvents) = (mode, signsHeaders, signsEvents)
+        self.mode = mode
+        self.signsHeaders = signsHeaders
+        self.signsEvents = signsEvents
         maxAge = reader.duration(keys.maxAge, in: Self.maxAges) ?? .seconds(3 * 86_400)
         guard keys.all.contains(where: reader.has) else { return nil }
 
@@ -52,7 +54,9 @@ package struct SigningSettings: Sendable {
             )
             return nil
         }
-        (self.key, self.certificate, self.trusted) = (key?.text, certificate?.text, trusted.text)
+        self.key = key?.text
+        self.certificate = certificate?.text
+        self.trusted = trusted.text
         signer = Self.signer(key, password, certificate, reader)
         do {
             trustedSigners = try TrustedSigners(path: trusted.text)

@@ -29,7 +29,8 @@ package struct RedisBrokerFacts: Sendable {
     init(info: String?) { self.info = info }
 
     package init(_ url: RedisURL, _ configuration: WorkerConfiguration) async throws(RedisError) {
-        let (client, usage) = (RedisClient(url: url), RedisBrokerUsage(configuration))
+        let client = RedisClient(url: url)
+        let usage = RedisBrokerUsage(configuration)
         defer { client.close() }
         let first = [RedisCommand("INFO"), RedisCommand("EVAL", "return 1", 0), RedisCommand("CLIENT", "ID")]
         let replies = try await client.pipeline(first, timeout: Self.timeout)

@@ -31,7 +31,8 @@ package enum RedisPrivileges {
     /// Whether the configured server also serves a client that sends no password.
     package static func acceptsAnonymous(_ url: RedisURL, timeout: Duration) async -> Bool {
         var anonymous = url
-        (anonymous.user, anonymous.password) = (nil, nil)
+        anonymous.user = nil
+        anonymous.password = nil
         let client = RedisClient(url: anonymous)
         defer { client.close() }
         return (try? await client.askAll(RedisCommand("DBSIZE"), timeout: timeout)) != nil

@@ -27,7 +27,9 @@ package struct Dependency: Sendable {
         package var advice: String
 
         package init(address: String, subject: String, advice: String) {
-            (self.address, self.subject, self.advice) = (address, subject, advice)
+            self.address = address
+            self.subject = subject
+            self.advice = advice
         }
     }
 
@@ -58,7 +60,10 @@ package struct Dependency: Sendable {
         server: Server? = nil,
         check: @escaping @Sendable () async throws -> DependencyCondition
     ) {
-        (self.id, self.name, self.server, self.check) = (id, name, server, check)
+        self.id = id
+        self.name = name
+        self.server = server
+        self.check = check
         explains = server == nil ? [] : Finding.symptoms
     }
 }

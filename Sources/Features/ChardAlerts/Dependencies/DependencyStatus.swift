@@ -23,7 +23,8 @@ package struct DependencyStatus: Sendable {
         isInDoubt = new.problem != nil && condition.problem == nil && !isInDoubt && !dependency.isLocal
         guard !isInDoubt else { return }
         if new.state != condition.state { since = now }
-        (condition, checked) = (new, now)
+        condition = new
+        checked = now
     }
 
     /// The dependencies in use. Those that could not be checked are unknown.

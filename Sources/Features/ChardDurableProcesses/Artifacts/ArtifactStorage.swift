@@ -22,7 +22,8 @@ extension ProcessMachine {
         let count = event.item == nil ? 1 : state.steps[event.step ?? ""]?.items.count ?? 1
         guard let id = storage.keep(value, among: count) else { return event }
         var event = event
-        (event.value, event.artifact) = (nil, id)
+        event.value = nil
+        event.artifact = id
         return event
     }
 

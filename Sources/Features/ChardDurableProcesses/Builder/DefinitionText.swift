@@ -18,7 +18,8 @@ struct DefinitionText {
         if !builder.undoesOnFailure { lines.append("on_failure: wait") }
         if let output = builder.output { lines.append("output: \(Self.text(output.processArgument))") }
         if let timeout = builder.timeout { lines.append("timeout: \(Self.text(ProcessBuilder.span(timeout)))") }
-        let (ordinary, final) = (builder.steps.filter { !$0.isFinally }, builder.steps.filter(\.isFinally))
+        let ordinary = builder.steps.filter { !$0.isFinally }
+        let final = builder.steps.filter(\.isFinally)
         lines.append("steps:\(ordinary.isEmpty ? " {}" : "")")
         var steps: [Int: ProcessBuilder.Step] = [:]
         for (place, step) in (ordinary + final).enumerated() {
@@ -27,7 +28,8 @@ struct DefinitionText {
             lines.append("  \(Self.key(step.name)): {\(content)}")
             steps[lines.count] = step
         }
-        (yaml, self.steps) = (lines.joined(separator: "\n") + "\n", steps)
+        yaml = lines.joined(separator: "\n") + "\n"
+        self.steps = steps
     }
 
     /// A name, in quotes only where it needs them.

@@ -42,6 +42,8 @@ public struct DurableProcess: Sendable {
             }
             definition = released
         }
-        (self.name, self.version, yaml) = (name, version, text.yaml)
+        self.name = name
+        self.version = version
+        yaml = text.yaml
     }
 }

@@ -33,7 +33,9 @@ package struct ProcessDefinition: Sendable, Hashable {
 
     /// `steps` must be linked by `DefinitionCheck.linked`.
     package init(_ name: String, _ version: SemanticVersion, steps: [StepDefinition]) {
-        (self.name, self.version, self.steps) = (name, version, steps)
+        self.name = name
+        self.version = version
+        self.steps = steps
         graph = StepGraph(steps)
     }
 
@@ -110,7 +112,10 @@ package struct ProcessInput: Sendable, Hashable {
     package var standard: CeleryValue?
 
     package init(_ name: String, _ type: Kind, isOptional: Bool = false, standard: CeleryValue? = nil) {
-        (self.name, self.type, self.isOptional, self.standard) = (name, type, isOptional, standard)
+        self.name = name
+        self.type = type
+        self.isOptional = isOptional
+        self.standard = standard
     }
 }
 

@@ -49,7 +49,10 @@ package struct StepDefinition: Sendable, Hashable {
         package var from: String?
 
         package init(until: Condition, limit: Int, every: Int = 0, from: String? = nil) {
-            (self.until, self.limit, self.every, self.from) = (until, limit, every, from)
+            self.until = until
+            self.limit = limit
+            self.every = every
+            self.from = from
         }
     }
 
@@ -152,7 +155,11 @@ package struct TaskDefinition: Sendable, Hashable {
         queue: String? = nil,
         priority: Int? = nil
     ) {
-        (self.task, self.args, self.kwargs, self.queue, self.priority) = (task, args, kwargs, queue, priority)
+        self.task = task
+        self.args = args
+        self.kwargs = kwargs
+        self.queue = queue
+        self.priority = priority
     }
 
     var paths: [TemplatePath] { (args?.paths ?? []) + (kwargs?.paths ?? []) }

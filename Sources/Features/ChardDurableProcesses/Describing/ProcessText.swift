@@ -65,7 +65,8 @@ package enum ProcessText {
 
     /// For example `2d3h` or `1s500ms`.
     package static func duration(_ milliseconds: Int) -> String {
-        var (text, rest) = ("", milliseconds)
+        var text = ""
+        var rest = milliseconds
         for (unit, size) in [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)] {
             if rest >= size { text += "\(rest / size)\(unit)" }
             rest %= size

@@ -47,7 +47,8 @@ extension ProcessMachine {
     }
 
     mutating func decide(_ name: String, isApproved: Bool, _ who: String, _ comment: String?) throws(ProcessRefusal) {
-        let (step, job) = (try known(name), Job(name))
+        let step = try known(name)
+        let job = Job(name)
         guard step.isApproval else { throw refusal("step \(name) is not an approval. Its type is \(step.kind)") }
         guard state[job].status == .running else {
             throw refusal(

@@ -23,7 +23,8 @@ extension ProcessMachine {
                 let job = state[Job(step.name)]
                 return failProcess("step \(step.name): \(job.error ?? "failed")", type: job.errorType)
             }
-            (isSettled[place], isWhole) = (false, false)
+            isSettled[place] = false
+            isWhole = false
             if isReady { open.append((step, status)) }
         }
         for (step, status) in open {
@@ -71,7 +72,8 @@ extension ProcessMachine {
     }
 
     private mutating func launch(_ step: StepDefinition, _ scope: Scope) throws(TemplateError) {
-        let (job, call) = (scope.job ?? Job(step.name), nextCall)
+        let job = scope.job ?? Job(step.name)
+        let call = nextCall
         let began = ProcessEvent(.began, job, call: call, until: step.within.map { now + $0 })
         switch step.work {
         case .task(let task):

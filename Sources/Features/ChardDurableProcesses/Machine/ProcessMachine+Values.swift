@@ -16,7 +16,10 @@ extension ProcessMachine {
         let pins: CeleryMap?
 
         init(_ job: Job?, item: CeleryValue? = nil, result: CeleryValue? = nil, pins: CeleryMap? = nil) {
-            (self.job, self.item, self.result, self.pins) = (job, item, result, pins)
+            self.job = job
+            self.item = item
+            self.result = result
+            self.pins = pins
         }
     }
 

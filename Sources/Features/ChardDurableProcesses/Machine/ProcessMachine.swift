@@ -31,7 +31,11 @@ package struct ProcessMachine {
         storage: (any ArtifactStorage)? = nil
     ) {
         self.storage = storage
-        (self.definition, self.state, self.id, self.project, self.now) = (definition, state, id, project, now)
+        self.definition = definition
+        self.state = state
+        self.id = id
+        self.project = project
+        self.now = now
     }
 
     /// Whether the process has ended in this transition, so that its caller is to be notified.

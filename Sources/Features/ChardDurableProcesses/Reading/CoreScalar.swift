@@ -6,7 +6,8 @@ import Yams
 /// `NO`, `on`, `12:30` and `2026-03-01` are strings. A number that YAML 1.1 reads differently is rejected.
 enum CoreScalar {
     static func value(_ scalar: Node.Scalar) throws(TemplateError) -> CeleryValue {
-        let (text, tag) = (scalar.string, scalar.tag.rawValue)
+        let text = scalar.string
+        let tag = scalar.tag.rawValue
         if tag.isEmpty { return scalar.style == .plain ? try plain(text) : .string(text) }
         if tag.hasSuffix(":str") { return .string(text) }
         if tag.hasSuffix(":timestamp") || tag.hasSuffix(":binary") {

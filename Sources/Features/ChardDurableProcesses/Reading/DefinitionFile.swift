@@ -36,7 +36,8 @@ package enum DefinitionFile {
         let text = root.text("version")
         let version = text.flatMap(SemanticVersion.init)
         if let text, version == nil { root.complain("must be three numbers, as in 2.1.0, not \(text)", "version") }
-        let (summary, inputs) = (root.text("description"), InputReader.inputs(root))
+        let summary = root.text("description")
+        let inputs = InputReader.inputs(root)
         let (output, timeout, policy) = (root.template("output"), root.span("timeout"), failurePolicy(root))
         let entries = stepEntries(root)
         let steps = entries.compactMap { StepReader.step($0.entry, isFinally: $0.isFinally, root.log) }

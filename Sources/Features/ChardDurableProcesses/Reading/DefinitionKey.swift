@@ -25,7 +25,9 @@ struct DefinitionKey: Sendable {
     private(set) var isNew = false
 
     init(_ name: String, _ shape: Shape, _ summary: String) {
-        (self.name, self.shape, self.summary) = (name, shape, summary)
+        self.name = name
+        self.shape = shape
+        self.summary = summary
     }
 
     var required: DefinitionKey {

@@ -17,7 +17,9 @@ struct DefinitionSection {
 
     /// Logs a problem and returns nil if the node is not a map.
     init?(_ node: Node, _ title: String, _ log: ProblemLog) {
-        (self.title, self.log, line) = (title, log, node.mark?.line)
+        self.title = title
+        self.log = log
+        line = node.mark?.line
         guard case .mapping(let mapping) = node else {
             log.add("\(title) must be a map of keys and values", line: node.mark?.line)
             return nil

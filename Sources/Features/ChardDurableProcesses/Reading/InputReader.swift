@@ -13,7 +13,8 @@ enum InputReader {
         if DefinitionSection.hasTemplate(entry.name) {
             section.reject(entry.name, "cannot have a template in its name")
         }
-        var (text, standard) = (entry.node.scalar?.string ?? "", CeleryValue?.none)
+        var text = entry.node.scalar?.string ?? ""
+        var standard = CeleryValue?.none
         if entry.node.mapping != nil, let more = section.section(entry.name, keys: DefinitionKey.input) {
             text = more.text("type") ?? "any"
             if let template = more.template("default") {

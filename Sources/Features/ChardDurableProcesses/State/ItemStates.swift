@@ -104,7 +104,8 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
     package init(_ jobs: [JobState] = []) {
         var span = 1
         while span * Self.chunkSize < jobs.count { span *= Self.chunkSize }
-        (root, endIndex) = (Node(jobs[...], span: span), jobs.count)
+        root = Node(jobs[...], span: span)
+        endIndex = jobs.count
     }
 
     package var startIndex: Int { 0 }

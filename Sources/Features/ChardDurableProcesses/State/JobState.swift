@@ -8,7 +8,9 @@ package struct Job: Sendable, Hashable, CustomStringConvertible {
     package var former: Int?
 
     package init(_ step: String, item: Int? = nil, former: Int? = nil) {
-        (self.step, self.item, self.former) = (step, item, former)
+        self.step = step
+        self.item = item
+        self.former = former
     }
 
     package var description: String {

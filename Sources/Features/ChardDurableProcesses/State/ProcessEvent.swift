@@ -115,8 +115,16 @@ package struct ProcessEvent: Sendable, Hashable {
         value: CeleryValue? = nil,
         status: ProcessState.Status? = nil
     ) {
-        (self.kind, step, item, former, self.call) = (kind, job?.step, job?.item, job?.former, call)
-        (self.until, self.text, self.type, self.value, self.status) = (until, text, type, value, status)
+        self.kind = kind
+        step = job?.step
+        item = job?.item
+        former = job?.former
+        self.call = call
+        self.until = until
+        self.text = text
+        self.type = type
+        self.value = value
+        self.status = status
     }
 
     package var job: Job? { step.map { Job($0, item: item, former: former) } }
@@ -144,13 +152,17 @@ package struct ProcessEvent: Sendable, Hashable {
     package init?(json: CeleryValue) {
         guard let kind = json["event"]?.stringValue.map(ArtifactMark.strip).flatMap(Kind.init) else { return nil }
         self.init(kind)
-        (step, item, call) = (json["step"]?.stringValue, json["item"]?.intValue, json["call"]?.intValue)
-        (until, text, value) = (json["until"]?.intValue, json["text"]?.stringValue, json["value"])
-        (artifact, type, request) = (
-            json["artifact"]?.stringValue, ErrorType(stored: json["type"], bases: json["bases"]),
-            json["request"]?.stringValue
-        )
-        (former, depth) = (json["former"]?.intValue, json["depth"]?.intValue)
+        step = json["step"]?.stringValue
+        item = json["item"]?.intValue
+        call = json["call"]?.intValue
+        until = json["until"]?.intValue
+        text = json["text"]?.stringValue
+        value = json["value"]
+        artifact = json["artifact"]?.stringValue
+        type = ErrorType(stored: json["type"], bases: json["bases"])
+        request = json["request"]?.stringValue
+        former = json["former"]?.intValue
+        depth = json["depth"]?.intValue
         status = json["status"]?.stringValue.flatMap(ProcessState.Status.init)
     }
 }

@@ -19,8 +19,11 @@ extension ProcessState {
         if let job = event.job { return apply(event, to: job, at: time) }
         switch event.kind {
         case .started:
-            (input, inputArtifact) = (event.value?.mapValue ?? [:], event.artifact)
-            (started, status, deadline) = (time, event.status ?? .running, event.until)
+            input = event.value?.mapValue ?? [:]
+            inputArtifact = event.artifact
+            started = time
+            status = event.status ?? .running
+            deadline = event.until
             calls = max(calls, event.former ?? 0)
             if let text = event.text, let call = event.call {
                 parent = Parent(process: text, call: call, depth: event.depth ?? 1)
@@ -33,9 +36,15 @@ extension ProcessState {
             if signals[name]?.isEmpty == true { signals[name] = nil }
         case .undoing:
             (status, outcome, reason) = (.undoing, event.status ?? .failed, event.text ?? reason)
-            (cause, errorType, deadline, ending, reopenedFrom) = (reason, event.type, nil, nil, nil)
+            cause = reason
+            errorType = event.type
+            deadline = nil
+            ending = nil
+            reopenedFrom = nil
         case .stuck:
-            (status, reason, deadline) = (.stuck, event.text, nil)
+            status = .stuck
+            reason = event.text
+            deadline = nil
             if outcome == nil, ending == nil, reopenedFrom == nil { errorType = event.type }
         case .corrected: (input, inputArtifact) = (event.value?.mapValue ?? [:], event.artifact)
         case .claimed:
@@ -45,19 +54,36 @@ extension ProcessState {
         case .resumed where reopenedFrom != nil: (status, reason) = (.undoing, cause)
         case .resumed where ending != nil: (status, reason) = (.running, cause)
         case .resumed:
-            (status, outcome, ended, reason, output) = (event.status ?? .running, nil, nil, nil, .null)
-            (outputArtifact, cause, errorType, deadline) = (nil, nil, nil, event.until)
+            status = event.status ?? .running
+            outcome = nil
+            ended = nil
+            reason = nil
+            output = .null
+            outputArtifact = nil
+            cause = nil
+            errorType = nil
+            deadline = event.until
         case .finishing:
             (status, ending, outcome, deadline) = (.running, event.status, nil, nil)
-            (reason, cause) = (event.text, event.text)
+            reason = event.text
+            cause = event.text
         case .finished:
-            (status, ended, output, outcome) = (event.status ?? .completed, time, event.value ?? .null, nil)
-            (reason, outputArtifact) = (event.text ?? reason, event.artifact)
-            (ending, deadline, cause, earlierClaims) = (nil, nil, nil, [])
+            status = event.status ?? .completed
+            ended = time
+            output = event.value ?? .null
+            outcome = nil
+            reason = event.text ?? reason
+            outputArtifact = event.artifact
+            ending = nil
+            deadline = nil
+            cause = nil
+            earlierClaims = []
         case .reopened: (reopenedFrom, status, ended, cause) = (status, .undoing, nil, reason)
         case .closed:
             (status, ended, reason) = (reopenedFrom ?? status, time, cause)
-            (reopenedFrom, cause, earlierClaims) = (nil, nil, [])
+            reopenedFrom = nil
+            cause = nil
+            earlierClaims = []
         default: break
         }
     }

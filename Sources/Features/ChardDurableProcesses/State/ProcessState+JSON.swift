@@ -54,24 +54,30 @@ extension ProcessState {
         guard let status = json["status"]?.stringValue.map(ArtifactMark.strip).flatMap(Status.init),
             let steps = json["steps"]?.mapValue
         else { return nil }
-        (self.status, started, input) = (status, json["started"]?.intValue ?? 0, json["input"]?.mapValue ?? [:])
+        self.status = status
+        started = json["started"]?.intValue ?? 0
+        input = json["input"]?.mapValue ?? [:]
         if case .array(let pair) = json["parent"], pair.count == 2, let id = pair[0].stringValue,
             let call = pair[1].intValue
         {
             parent = Parent(process: id, call: call, depth: json["depth"]?.intValue ?? 1)
         }
         isClaimed = json["claimed"] == true
-        (inputArtifact, outputArtifact) = (json["input_artifact"]?.stringValue, json["output_artifact"]?.stringValue)
-        (calls, ends, ended) = (json["calls"]?.intValue ?? 0, json["ends"]?.intValue ?? 0, json["ended"]?.intValue)
-        (reason, output) = (json["reason"]?.stringValue, json["output"] ?? .null)
+        inputArtifact = json["input_artifact"]?.stringValue
+        outputArtifact = json["output_artifact"]?.stringValue
+        calls = json["calls"]?.intValue ?? 0
+        ends = json["ends"]?.intValue ?? 0
+        ended = json["ended"]?.intValue
+        reason = json["reason"]?.stringValue
+        output = json["output"] ?? .null
         outcome = json["outcome"]?.stringValue.flatMap(Status.init)
         for (name, values) in json["signals"]?.mapValue ?? [:] { signals[name] = values.arrayValue ?? [] }
         self.steps.reserveCapacity(steps.count)
         for (name, step) in steps { self.steps[name] = StepState(json: step) }
-        (errorType, cause) = (
-            ErrorType(stored: json["error_type"], bases: json["error_bases"]), json["cause"]?.stringValue
-        )
-        (ending, deadline) = (json["ending"]?.stringValue.flatMap(Status.init), json["deadline"]?.intValue)
+        errorType = ErrorType(stored: json["error_type"], bases: json["error_bases"])
+        cause = json["cause"]?.stringValue
+        ending = json["ending"]?.stringValue.flatMap(Status.init)
+        deadline = json["deadline"]?.intValue
         reopenedFrom = json["reopened_from"]?.stringValue.flatMap(Status.init)
         signalIDs = json["signal_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
         earlierClaims = json["claims"]?.arrayValue?.compactMap(\.intValue) ?? []
@@ -118,14 +124,16 @@ extension StepState {
     var json: CeleryValue {
         guard !items.isEmpty || list != nil || previous != nil, case .map(var map) = job.json else { return job.json }
         if !items.isEmpty { map["items"] = .array(items.map(\.json)) }
-        (map["list"], map["previous"]) = (list?.json, previous?.json)
+        map["list"] = list?.json
+        map["previous"] = previous?.json
         return .map(map)
     }
 
     init(json: CeleryValue) {
         job = JobState(json: json)
         items = ItemStates(json["items"]?.arrayValue?.map(JobState.init(json:)) ?? [])
-        (list, previous) = (json["list"].map(KeptValue.init(json:)), json["previous"].map(KeptValue.init(json:)))
+        list = json["list"].map(KeptValue.init(json:))
+        previous = json["previous"].map(KeptValue.init(json:))
     }
 }
 

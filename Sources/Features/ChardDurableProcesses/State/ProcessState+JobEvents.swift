@@ -32,21 +32,34 @@ extension ProcessState {
         var job = known
         switch event.kind {
         case .began:
-            (job.status, job.call, job.due) = (.running, event.call ?? 0, event.until)
+            job.status = .running
+            job.call = event.call ?? 0
+            job.due = event.until
             job.began = job.tries == 0 ? time : job.began
-            (job.tries, job.ended, job.pins) = (job.tries + 1, nil, nil)
+            job.tries = job.tries + 1
+            job.ended = nil
+            job.pins = nil
             if job.firstCall == 0 { job.firstCall = job.call }
             calls = max(calls, job.call)
         case .ended:
-            (job.status, job.result, job.due, job.ended) = (.done, event.value ?? .null, nil, time)
-            (job.artifact, job.isManual) = (event.artifact, event.text == ProcessEvent.Note.manual)
-            (job.error, job.errorType) = (job.isManual ? nil : event.text, nil)
+            job.status = .done
+            job.result = event.value ?? .null
+            job.due = nil
+            job.ended = time
+            job.artifact = event.artifact
+            job.isManual = event.text == ProcessEvent.Note.manual
+            job.error = job.isManual ? nil : event.text
+            job.errorType = nil
             if job.doubts > 0 { job.writeOff() }
             job.isDoubtful = false
             rank(&job)
         case .failed, .lapsed:
-            (job.status, job.due) = (event.until == nil ? .failed : .resting, event.until)
-            (job.error, job.errorType, job.result, job.artifact) = (event.text, event.type, .null, nil)
+            job.status = event.until == nil ? .failed : .resting
+            job.due = event.until
+            job.error = event.text
+            job.errorType = event.type
+            job.result = .null
+            job.artifact = nil
             if event.kind == .lapsed { (job.isDoubtful, job.doubts) = (true, job.doubts + 1) }
             if let call = event.call {
                 unsettled[call] = UnsettledCall(
@@ -63,22 +76,31 @@ extension ProcessState {
         case .skipped:
             // Format 2 skipped running calls without a note, and without a `lapsed` event before it.
             job.isDoubtful = job.isDoubtful || job.status == .running && event.text == nil
-            (job.status, job.due, job.ended) = (.skipped, nil, time)
+            job.status = .skipped
+            job.due = nil
+            job.ended = time
             job.isManual = event.text == ProcessEvent.Note.manual
             job.isBypassed = event.text == ProcessEvent.Note.branch
             if job.isDoubtful, job.rank == 0 { rank(&job) }
         case .pinned: job.pins = event.value?.mapValue ?? [:]
         case .undoBegan:
-            (job.status, job.undoCall, job.due) = (.undoing, event.call ?? 0, event.until)
+            job.status = .undoing
+            job.undoCall = event.call ?? 0
+            job.due = event.until
             job.undoTries += 1
             job.writeOff()
             calls = max(calls, job.undoCall)
         case .undoFailed:
-            (job.status, job.error, job.due) = (.undoResting, event.text, event.until)
+            job.status = .undoResting
+            job.error = event.text
+            job.due = event.until
             if let call = event.call { job.lapsedUndos = job.lapsedUndos.suffix(99) + [call] }
         case .undoHalved:
-            (job.status, job.due, job.undoTries) = (.undoResting, nil, 0)
-            (job.isHalfUndone, job.lapsedUndos) = (true, [])
+            job.status = .undoResting
+            job.due = nil
+            job.undoTries = 0
+            job.isHalfUndone = true
+            job.lapsedUndos = []
         case .undone: (job.status, job.due, job.isDoubtful, job.lapsedUndos) = (.undone, nil, false, [])
         case .hastened, .released: job.due = nil
         default: break
@@ -102,8 +124,13 @@ extension ProcessState {
         }
         guard let number = place.former else { return }
         var late = JobState()
-        (late.status, late.call, late.ended, late.pins) = (.done, call, time, attempt.pins)
-        (late.result, late.artifact, late.firstCall) = (event.value ?? .null, event.artifact, attempt.firstCall)
+        late.status = .done
+        late.call = call
+        late.ended = time
+        late.pins = attempt.pins
+        late.result = event.value ?? .null
+        late.artifact = event.artifact
+        late.firstCall = attempt.firstCall
         rank(&late)
         calls = max(calls, number)
         formers[number] = FormerJob(job: attempt.job, state: late, fate: .undecided)
@@ -119,12 +146,16 @@ extension ProcessState {
         calls = max(calls, number)
         formers[number] = FormerJob(job: current, state: former, fate: fate)
         self[current].writeOff()
-        (self[current].isDoubtful, self[current].firstCall) = (false, 0)
+        self[current].isDoubtful = false
+        self[current].firstCall = 0
     }
 
     private mutating func open(_ step: String, count: Int, _ time: Int) {
         var state = steps[step] ?? StepState()
-        (state.job.status, state.job.began, state.job.tries, state.job.due) = (.running, time, 1, nil)
+        state.job.status = .running
+        state.job.began = time
+        state.job.tries = 1
+        state.job.due = nil
         var item = JobState()
         // Unsettled attempts belong to the items of an earlier list.
         if !unsettled.isEmpty { item.writtenOff = calls }
@@ -149,7 +180,8 @@ extension ProcessState {
             )
             state.list = nil
         } else {
-            (state.items, state.list) = (ItemStates(), nil)
+            state.items = ItemStates()
+            state.list = nil
         }
         steps[step] = state
     }
@@ -157,11 +189,15 @@ extension ProcessState {
     /// Keeps what is needed to compensate an attempt in doubt.
     private mutating func reset(_ former: JobState, mayRun: Bool) -> JobState {
         var job = JobState()
-        (job.call, job.rank, job.round) = (former.call, former.rank, former.round)
-        (job.doubts, job.writtenOff) = (former.doubts, former.writtenOff)
+        job.call = former.call
+        job.rank = former.rank
+        job.round = former.round
+        job.doubts = former.doubts
+        job.writtenOff = former.writtenOff
         job.isDoubtful = former.isDoubtful || mayRun && former.status == .running
         guard job.isDoubtful else { return job }
-        (job.pins, job.firstCall) = (former.pins, former.firstCall)
+        job.pins = former.pins
+        job.firstCall = former.firstCall
         if job.rank == 0 { rank(&job) }
         return job
     }

@@ -25,7 +25,9 @@ package struct ProcessState: Sendable, Hashable {
         package var depth: Int
 
         package init(process: String, call: Int, depth: Int = 1) {
-            (self.process, self.call, self.depth) = (process, call, depth)
+            self.process = process
+            self.call = call
+            self.depth = depth
         }
     }
 

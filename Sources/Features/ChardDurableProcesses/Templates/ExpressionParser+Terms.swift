@@ -50,7 +50,8 @@ extension ExpressionParser {
     }
 
     private mutating func map() throws(TemplateError) -> Node {
-        var (keys, values): ([Node], [Node]) = ([], [])
+        var keys: [Node] = []
+        var values: [Node] = []
         while try hasItem(before: "}", isFirst: keys.isEmpty) {
             let key = try expression()
             guard !keys.contains(key) else { throw scanner.error("a map has the same key twice") }
@@ -130,7 +131,8 @@ extension ExpressionParser {
             var ahead = scanner
             let name = ahead.identifier()
             if !name.isEmpty, !ahead.take("=="), ahead.take("=") {
-                (scanner, place) = (ahead, parameters.firstIndex(of: name))
+                scanner = ahead
+                place = parameters.firstIndex(of: name)
             }
             guard let place, place < parameters.count, arguments[place] == nil else { throw usage(of: filter) }
             arguments[place] = try expression()

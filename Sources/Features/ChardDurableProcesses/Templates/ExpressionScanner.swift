@@ -130,7 +130,8 @@ struct ExpressionScanner {
     func error(_ reason: String) -> TemplateError {
         let shown = max(0, position - 60)..<min(source.count, position + 40)
         let text = String(String.UnicodeScalarView(source[shown].map { $0.properties.isWhitespace ? " " : $0 }))
-        let (before, after) = (shown.lowerBound > 0 ? "…" : "", shown.upperBound < source.count ? "…" : "")
+        let before = shown.lowerBound > 0 ? "…" : ""
+        let after = shown.upperBound < source.count ? "…" : ""
         return TemplateError("in \"\(before)\(text)\(after)\": \(reason)")
     }
 

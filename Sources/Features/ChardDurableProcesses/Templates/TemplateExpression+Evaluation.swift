@@ -114,7 +114,8 @@ extension TemplateExpression {
 
     private func operand(_ find: Template.Lookup) throws(TemplateError) -> Operand {
         guard case .arithmetic(let one, let operation, let other) = self else { return Operand(value: try value(find)) }
-        let (left, right) = (try one.operand(find), try other.operand(find))
+        let left = try one.operand(find)
+        let right = try other.operand(find)
         var result = Operand(value: try operation.apply(left.value(beside: right), right.value(beside: left)))
         if case .double = result.value, let first = left.exact ?? ExactNumber(left.value)?.decimal {
             result.exact = try? operation.apply(first, right.exact ?? right.value)

@@ -62,7 +62,8 @@ struct Agenda {
     }
 
     private func isEarlier(_ one: Int, _ other: Int) -> Bool {
-        let (a, b) = (heap[one], heap[other])
+        let a = heap[one]
+        let b = heap[other]
         return (a.entry.time, a.entry.kind.rawValue, a.number) < (b.entry.time, b.entry.kind.rawValue, b.number)
     }
 }

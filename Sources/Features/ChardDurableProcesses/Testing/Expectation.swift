@@ -27,8 +27,10 @@ struct Expectation: Sendable {
         section.expect(["status", "output", "error", "error_type", "steps", "calls", "elapsed"])
         for entry in section.entries { lines[entry.name] = entry.line }
         status = Self.word(section, "status", of: ProcessState.Status.allCases) ?? status
-        (output, elapsed) = (section.literal("output"), section.duration("elapsed"))
-        (error, errorType) = (section.text("error"), section.text("error_type"))
+        output = section.literal("output")
+        elapsed = section.duration("elapsed")
+        error = section.text("error")
+        errorType = section.text("error_type")
         if let expected = section.map("steps", titled: "expect.steps") { read(steps: expected, targets.definitions[0]) }
         if section["calls"] != nil { calls = section.items("calls").compactMap { Self.call($0, targets, section.log) } }
     }

@@ -59,7 +59,9 @@ extension ProcessTestCase {
         now: Int
     ) throws(TemplateError) {
         self.init(name: "dry run", file: file, definition: definition, library: [definition] + others)
-        (self.input, start, isDryRun) = (try definition.checked(input), now, true)
+        self.input = try definition.checked(input)
+        start = now
+        isDryRun = true
         let targets = TestTargets(definition, library)
         for (name, value) in results {
             let isWait = definition[name]?.isSignal == true

@@ -14,8 +14,13 @@ package struct ProcessTestResult: Sendable {
 
     init(_ run: TestRun) {
         let test = run.test
-        (name, file, state, elapsed) = (test.name, test.file, run.root.state, run.elapsed)
-        (waiting, calls, timeline) = (run.waiting, run.calls, run.timeline)
+        name = test.name
+        file = test.file
+        state = run.root.state
+        elapsed = run.elapsed
+        waiting = run.waiting
+        calls = run.calls
+        timeline = run.timeline
         failures = (run.problems.prefix(10) + test.expectation.failures(of: run)).map {
             DefinitionProblem(file: test.file, line: $0.line ?? test.line, text: ProcessText.line($0.text, 2000))
         }
@@ -28,7 +33,8 @@ package struct ProcessTestResult: Sendable {
     /// - Parameter limit: Only the last lines. nil: all.
     package func lines(limit: Int?) -> [String] {
         let rows = timeline.suffix(limit ?? .max).map { (ProcessText.duration($0.time), $0.step, $0.text) }
-        let (times, steps) = (rows.map(\.0.count).max() ?? 0, min(40, rows.map(\.1.count).max() ?? 0))
+        let times = rows.map(\.0.count).max() ?? 0
+        let steps = min(40, rows.map(\.1.count).max() ?? 0)
         func pad(_ text: String, _ width: Int) -> String {
             text + String(repeating: " ", count: max(0, width - text.count))
         }

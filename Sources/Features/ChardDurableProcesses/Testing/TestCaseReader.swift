@@ -13,7 +13,9 @@ struct TestCaseReader {
     private var stubs: [String: Stub] = [:]
 
     init(_ root: DefinitionSection, _ definition: ProcessDefinition, _ library: [ProcessDefinition]) {
-        (self.definition, self.library, log) = (definition, library, root.log)
+        self.definition = definition
+        self.library = library
+        log = root.log
         targets = TestTargets(definition, library)
         input = root.literalMap("input") ?? [:]
         stubs = stubs(in: root)

@@ -49,7 +49,8 @@ extension TestRun {
             let text = "step \(path) starts \(name) \(range.text), which has no definition here"
             return problems.append(("\(text); stub the step, or add the file to definitions", nil))
         }
-        let (id, depth) = (processes[place].id, processes[place].state.depth)
+        let id = processes[place].id
+        let depth = processes[place].state.depth
         let child = add(Process(definition: definition, id: "\(id).\(call)", path: path + "/"))
         processes[place].subprocesses[call] = .real(child)
         start(child, input, parent: ProcessState.Parent(process: id, call: call, depth: depth + 1))

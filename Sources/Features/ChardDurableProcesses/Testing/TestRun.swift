@@ -53,7 +53,9 @@ struct TestRun {
     private var places: [String: Int]
 
     init(_ test: ProcessTestCase) {
-        (self.test, now, places) = (test, test.start, [test.id: 0])
+        self.test = test
+        now = test.start
+        places = [test.id: 0]
         processes = [Process(definition: test.definition, id: test.id)]
     }
 

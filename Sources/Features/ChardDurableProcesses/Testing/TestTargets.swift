@@ -4,7 +4,8 @@ struct TestTargets {
     let definitions: [ProcessDefinition]
 
     init(_ root: ProcessDefinition, _ library: [ProcessDefinition]) {
-        var (found, next) = ([root], 0)
+        var found = [root]
+        var next = 0
         while next < found.count {
             for step in found[next].steps {
                 guard case .process(let name, let range, _) = step.work, let part = library.latest(name, range),

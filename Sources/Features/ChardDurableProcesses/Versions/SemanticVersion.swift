@@ -7,7 +7,10 @@ package struct SemanticVersion: Sendable, Hashable {
     package var prerelease: [String]
 
     package init(_ major: Int, _ minor: Int, _ patch: Int, prerelease: [String] = []) {
-        (self.major, self.minor, self.patch, self.prerelease) = (major, minor, patch, prerelease)
+        self.major = major
+        self.minor = minor
+        self.patch = patch
+        self.prerelease = prerelease
     }
 
     /// Reads `2.1.0` or `2.1.0-rc.1`; nil for anything else.

@@ -22,7 +22,8 @@ struct ArgumentIndex {
 
     /// Notes a task whose name or arguments may have changed.
     mutating func note(_ row: TaskRow, before: TaskRow?, keys: KeyRing?) {
-        let (task, old) = (row.record, before?.record)
+        let task = row.record
+        let old = before?.record
         guard let number = row.number, task.args != nil || task.kwargs != nil,
             (task.name, task.args, task.kwargs) != (old?.name, old?.args, old?.kwargs)
         else { return }

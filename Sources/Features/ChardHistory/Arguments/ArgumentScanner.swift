@@ -14,7 +14,8 @@ struct ArgumentScanner {
 
     /// The values of `(5, 'a')`, as they are written.
     static func positional(_ text: String) -> [Bytes] {
-        var (scanner, values) = (Self(text), [Bytes]())
+        var scanner = Self(text)
+        var values = [Bytes]()
         guard scanner.take("(") || scanner.take("[") else { return [] }
         while values.count < maxValues, let value = scanner.item() {
             values.append(value)
@@ -25,7 +26,8 @@ struct ArgumentScanner {
 
     /// The names and values of `{'n': 5}`.
     static func keywords(_ text: String) -> [(name: [UInt8], value: Bytes)] {
-        var (scanner, pairs) = (Self(text), [(name: [UInt8], value: Bytes)]())
+        var scanner = Self(text)
+        var pairs = [(name: [UInt8], value: Bytes)]()
         guard scanner.take("{") else { return [] }
         while pairs.count < maxValues, let key = scanner.quoted(), scanner.take(":"), let value = scanner.item() {
             pairs.append((content(ofQuoted: key) ?? [], value))

@@ -21,7 +21,8 @@ package struct ArgumentSearch: Sendable, Hashable {
         var scanner = ArgumentScanner(text)
         scanner.skipSpaces()
         while scanner.next != nil {
-            var (condition, phrase) = (scanner, scanner)
+            var condition = scanner
+            var phrase = scanner
             let name = String(decoding: condition.read(while: Self.isPartOfName), as: UTF8.self)
             if name.first?.isNumber == false, condition.take("=") {
                 _ = condition.take("=")
@@ -69,11 +70,13 @@ extension TaskFilter {
         redaction: Redaction,
         signatures: @autoclosure () -> [String: [String]]
     ) throws(PageError) {
-        (text, arguments) = (typed, nil)
+        text = typed
+        arguments = nil
         guard let typed, typed.contains("=") else { return }
         var search = try ArgumentSearch(typed, redaction)
         guard !search.conditions.isEmpty else { return }
         search.signatures = signatures()
-        (text, arguments) = (search.words.isEmpty ? nil : search.words.joined(separator: " "), search)
+        text = search.words.isEmpty ? nil : search.words.joined(separator: " ")
+        arguments = search
     }
 }

@@ -54,7 +54,8 @@ struct ArgumentValue: Sendable, Hashable {
 
     /// A list, a date or another value, without the spaces between its parts and with single quotes.
     private static func expression(_ text: ArraySlice<UInt8>) -> [UInt8] {
-        var (plain, quote) = ([UInt8](), UInt8?.none)
+        var plain = [UInt8]()
+        var quote = UInt8?.none
         for byte in text {
             if let open = quote {
                 if byte == open, plain.last != UInt8(ascii: "\\") { quote = nil }

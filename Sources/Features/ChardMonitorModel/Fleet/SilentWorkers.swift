@@ -5,7 +5,9 @@ package struct SilentWorkers {
     package var broker: BrokerPicture
 
     package init(workers: [WorkerStatus], reports: [String: WorkerReport], broker: BrokerPicture) {
-        (self.workers, self.reports, self.broker) = (workers, reports, broker)
+        self.workers = workers
+        self.reports = reports
+        self.broker = broker
     }
 
     /// Its queues that have more consumers than the online workers account for.

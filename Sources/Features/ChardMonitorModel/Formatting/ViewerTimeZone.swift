@@ -44,7 +44,8 @@ package struct ViewerTimeZone: Sendable, Hashable {
     package func suffix(at seconds: Double) -> String {
         guard !isUTC else { return "UTC" }
         let minutes = offset(at: seconds) / 60
-        let (hour, minute) = (abs(minutes) / 60, abs(minutes) % 60)
+        let hour = abs(minutes) / 60
+        let minute = abs(minutes) % 60
         return "\(minutes < 0 ? "−" : "+")\(hour < 10 ? "0" : "")\(hour):\(minute < 10 ? "0" : "")\(minute)"
     }
 

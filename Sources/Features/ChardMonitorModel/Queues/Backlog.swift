@@ -15,7 +15,8 @@ package struct Backlog: Sendable, Hashable {
         // A batch shrinks from its peak, however fast it has grown.
         let start = max(now - 300, peak.ready > ready && now - peak.time >= 15 ? peak.time : 0)
         guard let first = current.first(where: { $0.time >= start }), now - first.time >= 15 else { return nil }
-        (span, self.ready) = (now - first.time, Double(ready))
+        span = now - first.time
+        self.ready = Double(ready)
         rate = Double(ready - first.ready) / span
     }
 

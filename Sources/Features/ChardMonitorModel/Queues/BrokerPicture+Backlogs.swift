@@ -9,7 +9,8 @@ extension BrokerPicture {
         for (name, counts) in held {
             guard let own = places[name] else { continue }
             // Without the management API, the picture has no holding queues.
-            var (ready, growth) = (isPartial ? counts.waitingForWorker : 0, 0.0)
+            var ready = isPartial ? counts.waitingForWorker : 0
+            var growth = 0.0
             for place in counts.backlogs.compactMap({ places[$0] }) {
                 queues[place].isBacklog = true
                 (ready, growth) = (ready &+ queues[place].ready, growth + queues[place].growth)

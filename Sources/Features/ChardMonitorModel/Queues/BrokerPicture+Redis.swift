@@ -5,7 +5,10 @@ extension BrokerPicture {
     /// Joins what Redis holds and what Celery's workers report.
     package init(redis server: RedisServerState, queues: [QueueMetrics], celery: CeleryConsumers, time: Double) {
         self.init()
-        (self.time, redis, version, connections) = (time, server, server.version, server.clients)
+        self.time = time
+        redis = server
+        version = server.version
+        connections = server.clients
         alarms = server.alarms.map(\.text)
         self.queues = queues.map { QueuePicture($0, celery: celery, time: time) }
     }
@@ -20,9 +23,13 @@ extension QueuePicture {
         type = "list"
         state = metrics.ready == nil ? Self.wrongType : nil
         knowsReady = metrics.ready != nil
-        (ready, unacknowledged, delayed) = (metrics.ready ?? 0, metrics.unacknowledged ?? 0, metrics.delayed)
-        (published, acknowledged) = (metrics.arrivalRate ?? 0, metrics.finishRate ?? 0)
-        (delivered, growth) = (metrics.deliveryRate ?? 0, metrics.growthRate ?? 0)
+        ready = metrics.ready ?? 0
+        unacknowledged = metrics.unacknowledged ?? 0
+        delayed = metrics.delayed
+        published = metrics.arrivalRate ?? 0
+        acknowledged = metrics.finishRate ?? 0
+        delivered = metrics.deliveryRate ?? 0
+        growth = metrics.growthRate ?? 0
         celeryConsumers = celery.workers[name] ?? []
         consumers = (metrics.consumers ?? 0) + celeryConsumers.count
         let isForTasks = !QueueNaming.isInternal(name) && !isDeadLetters

@@ -20,7 +20,12 @@ package struct QueueSample: Sendable, Hashable {
         published: Double?,
         delivered: Double?
     ) {
-        (self.queue, self.time, self.ready, self.unacknowledged) = (queue, time, ready, unacknowledged)
-        (self.consumers, self.published, self.delivered) = (consumers, published, delivered)
+        self.queue = queue
+        self.time = time
+        self.ready = ready
+        self.unacknowledged = unacknowledged
+        self.consumers = consumers
+        self.published = published
+        self.delivered = delivered
     }
 }

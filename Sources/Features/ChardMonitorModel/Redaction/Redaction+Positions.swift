@@ -35,7 +35,9 @@ extension Redaction {
         guard let last = parameters.lastIndex(where: { isSecret($0.utf8) }) else { return split(repr) }
         let bytes = Array(repr.utf8)
         let (items, isComplete) = Self.items(in: bytes)
-        var (shown, removed, copied) = ([UInt8](), [ArraySlice<UInt8>](), 0)
+        var shown = [UInt8]()
+        var removed = [ArraySlice<UInt8>]()
+        var copied = 0
         for (index, range) in items.enumerated().prefix(last + 1) {
             let mayHoldLaterOnes = !isComplete && index == items.count - 1
             let isBlank = ["None", "..."].contains { bytes[range].elementsEqual($0.utf8) }
@@ -66,7 +68,10 @@ extension Redaction {
     /// The items of a tuple or a list. If it is truncated or ambiguous, the last item is all the remaining text.
     private static func items(in bytes: [UInt8]) -> (items: [Range<Int>], isComplete: Bool) {
         guard let first = bytes.first, "([".utf8.contains(first) else { return ([], true) }
-        var (items, start, depth, index) = ([Range<Int>](), 1, 0, 1)
+        var items = [Range<Int>]()
+        var start = 1
+        var depth = 0
+        var index = 1
         var quote: UInt8?
         while index < bytes.count {
             let byte = bytes[index]

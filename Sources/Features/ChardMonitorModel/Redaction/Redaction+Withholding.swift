@@ -15,7 +15,8 @@ extension Redaction {
     }
 
     private static func withheld(traceback: String) -> String {
-        var (isInFrames, hasMessage) = (false, false)
+        var isInFrames = false
+        var hasMessage = false
         return traceback.split(separator: "\n").compactMap { line -> Substring? in
             if Traceback.headings.contains(line) {
                 isInFrames = line.hasSuffix("last):")

@@ -12,7 +12,8 @@ struct SecretValue: Sendable, Equatable {
 
     /// - Parameter printed: Not empty.
     init(_ printed: [UInt8]) {
-        var (bytes, here) = ([UInt8](), 0)
+        var bytes = [UInt8]()
+        var here = 0
         printed.withUnsafeBufferPointer { text in
             while here < text.count { bytes.append(Self.read(text, &here)) }
         }

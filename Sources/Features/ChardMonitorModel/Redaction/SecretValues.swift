@@ -69,7 +69,8 @@ package struct SecretValues: Sendable {
 
     /// The contents of the quoted strings, except the keys of dictionaries.
     private static func strings(in bytes: ArraySlice<UInt8>) -> [ArraySlice<UInt8>] {
-        var (strings, rest) = ([ArraySlice<UInt8>](), bytes)
+        var strings = [ArraySlice<UInt8>]()
+        var rest = bytes
         while strings.count < most, let opening = rest.firstIndex(where: "'\"".utf8.contains) {
             var end = opening + 1
             while end < bytes.endIndex, bytes[end] != bytes[opening] || RedactionScanner.isInnerQuote(end, in: bytes) {

@@ -23,7 +23,9 @@ package struct TaskProgress: Sendable, Hashable {
             keys.lazy.compactMap { map[$0]?.doubleValue }.first { (0..<1e15).contains($0) }
         }
         if let current = number(Self.currentKeys), let total = number(Self.totalKeys), total > 0 {
-            (fraction, self.current, self.total) = (min(1, current / total), current, total)
+            fraction = min(1, current / total)
+            self.current = current
+            self.total = total
         } else if let percent = number(Self.percentKeys), percent <= 100 {
             fraction = percent / 100
         } else if let progress = number(["progress"]), progress <= 100 {

@@ -16,7 +16,8 @@ package struct JWTTrust: Sendable {
         secrets = reader.values(keys.secrets)?.map(\.text) ?? []
         keysURL = reader.text(keys.keysURL)?.text
         client = reader.httpClient(keys.keysURL, url: keysURL)
-        let (issuer, audience) = (reader.text(keys.issuer)?.text, reader.values(keys.audience)?.map(\.text) ?? [])
+        let issuer = reader.text(keys.issuer)?.text
+        let audience = reader.values(keys.audience)?.map(\.text) ?? []
         guard !secrets.isEmpty || keysURL != nil else {
             if !reader.names.isEmpty { reader.problem("is missing; set either jwks_url or secrets", keys.keysURL) }
             return nil

@@ -32,7 +32,8 @@ final class ArtifactStore: Sendable {
         guard !missing.isEmpty else { return found }
         let sql = "SELECT id, value FROM chard.process_artifacts WHERE id = ANY ($1::text[])"
         for row in try await ask(PostgresStatement(sql, [ArrayText.of(missing)])) {
-            let (id, packed) = (try row.text(0), try Ciphertext.decryptIfNeeded(row.bytes(1)))
+            let id = try row.text(0)
+            let packed = try Ciphertext.decryptIfNeeded(row.bytes(1))
             let json = try Compression.decompress(.zstd, packed[...], maxBytes: .max)
             let value = try StoredJSON.parse(json)
             found[id] = value

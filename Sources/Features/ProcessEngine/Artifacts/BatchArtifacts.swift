@@ -60,7 +60,8 @@ final class BatchArtifacts: ArtifactStorage, Sendable {
         guard !uses.isEmpty else { return [] }
         let new = state.withLock(\.new)
         var statements: [PostgresStatement] = []
-        var (artifacts, processes) = (ArrayText(), ArrayText())
+        var artifacts = ArrayText()
+        var processes = ArrayText()
         // Sorted, so that concurrent transactions cannot deadlock.
         for (id, users) in uses.sorted(by: { $0.key < $1.key }) {
             for process in users {

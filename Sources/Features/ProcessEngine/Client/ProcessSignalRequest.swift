@@ -11,6 +11,8 @@ public struct ProcessSignalRequest: Sendable, Hashable {
 
     /// Creates a signal from its name, value and ID.
     public init(_ name: String, _ value: CeleryValue = .null, id: String? = nil) {
-        (self.name, self.value, self.id) = (name, value, id)
+        self.name = name
+        self.value = value
+        self.id = id
     }
 }

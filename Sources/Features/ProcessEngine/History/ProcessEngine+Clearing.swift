@@ -22,7 +22,8 @@ extension ProcessEngine {
         isExclusive: Bool = false
     ) async throws -> Int {
         try await prepare(makes: false)
-        var (place, count) = (HistoryLocation(), 0)
+        var place = HistoryLocation()
+        var count = 0
         while true {
             try Task.checkCancellation()
             var began = ContinuousClock.now
@@ -56,7 +57,8 @@ extension ProcessEngine {
             """,
             [ArrayText.of(roots)]
         )
-        var (families, open) = ([String: [String]](), Set<String>())
+        var families = [String: [String]]()
+        var open = Set<String>()
         for row in rows {
             let root = try row.text(0)
             families[root, default: []].append(try row.text(1))

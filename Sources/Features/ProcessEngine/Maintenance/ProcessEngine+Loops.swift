@@ -104,7 +104,8 @@ extension ProcessEngine {
                 """
             )
             for row in rows {
-                let (id, task) = (try row.text(0), try row.text(1))
+                let id = try row.text(0)
+                let task = try row.text(1)
                 guard !task.isEmpty, let request = try row.nullableBytes(2).map(StoredJSON.parse) else { continue }
                 let what = [request["kind"], request["name"]].compactMap { $0?.stringValue }.joined(separator: " ")
                 celery.logger.warning(

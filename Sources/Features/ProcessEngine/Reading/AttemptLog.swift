@@ -52,7 +52,9 @@ struct AttemptLog {
 
     private mutating func end(_ call: Int, _ outcome: StepReport.Attempt.Outcome, _ event: ProcessEvent, at time: Int) {
         guard var attempt = attempts[call] else { return }
-        (attempt.outcome, attempt.ended, attempt.result) = (outcome, time, event.value ?? .null)
+        attempt.outcome = outcome
+        attempt.ended = time
+        attempt.result = event.value ?? .null
         let hasError = outcome == .failed || event.kind == .lapsed
         attempt.error = hasError ? event.text.map { ProcessText.error($0, type: event.type) } : nil
         attempts[call] = attempt

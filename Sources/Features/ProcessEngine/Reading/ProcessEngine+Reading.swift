@@ -16,7 +16,8 @@ extension ProcessEngine {
         limit: Int = 50
     ) async throws -> [ProcessSummary] {
         try await prepare(makes: false)
-        var (names, counts) = ([String](), [Int]())
+        var names = [String]()
+        var counts = [Int]()
         if !filter.inputs.isEmpty {
             if filter.name == nil { names = try await self.names(limit: .max) }
             if let counting = ProcessQuery.counting(filter, names: names) {

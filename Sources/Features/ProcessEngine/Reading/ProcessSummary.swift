@@ -32,12 +32,17 @@ package struct ProcessSummary: Sendable {
     static let width = 11
 
     init(_ row: PostgresRow) throws {
-        (id, name, version) = (try row.text(0), try row.text(1), try row.text(2))
-        (project, parent) = (try row.nullableText(3), try row.nullableText(4))
+        id = try row.text(0)
+        name = try row.text(1)
+        version = try row.text(2)
+        project = try row.nullableText(3)
+        parent = try row.nullableText(4)
         reason = try row.nullableText(6).map(Ciphertext.revealed)
         displayID = try row.nullableText(10) ?? id
         status = ProcessState.Status(rawValue: try row.text(5)) ?? .stuck
-        (started, changed, ended) = (try row.time(7), try row.time(8), try row.nullableTime(9))
+        started = try row.time(7)
+        changed = try row.time(8)
+        ended = try row.nullableTime(9)
     }
 }
 

@@ -30,7 +30,8 @@ extension ProcessEngine {
             ) polled ON true
             """
         )
-        let (now, keys) = (try rows[0].int(0), try rows.compactMap { try $0.nullableText(1) })
+        let now = try rows[0].int(0)
+        let keys = try rows.compactMap { try $0.nullableText(1) }
         guard isFirst || !keys.isEmpty else { return }
         // Several databases may share a result backend.
         let name = TaskID.named(settings.url.map { "\($0)" } ?? "")

@@ -39,7 +39,8 @@ struct StepFinder {
         self.celery = celery
         async let stats = celery.inspect()("stats")
         async let queues = celery.inspect()("active_queues")
-        let (kinds, consumed) = (try await stats, try await queues)
+        let kinds = try await stats
+        let consumed = try await queues
         for (worker, reply) in consumed {
             guard let kind = kinds[worker], let list = reply.arrayValue else { continue }
             workers[worker] = Set(list.compactMap { $0["name"]?.stringValue })
@@ -59,9 +60,8 @@ struct StepFinder {
             // A step's report may be all that is left of it.
             if try await !hasBacklog(queues(of: route).union([ProcessMessage.queue])) { unqueued += steps }
         }
-        let (suspects, others) = (
-            unqueued.filter { record.entries[$0.id] != nil }, unqueued.filter { record.entries[$0.id] == nil }
-        )
+        let suspects = unqueued.filter { record.entries[$0.id] != nil }
+        let others = unqueued.filter { record.entries[$0.id] == nil }
         let chosen = Array((suspects + others.shuffled()).prefix(Self.mostSteps))
         guard !chosen.isEmpty else { return [:] }
         let (held, repliers) = try await askWorkers(about: Set(chosen.map(\.id)))

@@ -21,7 +21,8 @@ struct ProcessCaller: Sendable {
         guard message.body.hasEmbed || needsReply else { return nil }
         let embed = try message.body.embed
         guard !embed.isEmpty || needsReply else { return nil }
-        (id, storesResult) = (message.id, message.ignoreResult != true)
+        id = message.id
+        storesResult = message.ignoreResult != true
         let fields: [(String, CeleryValue?)] = [
             ("link", .array(embed.callbacks.map(\.celeryValue))),
             ("link_error", .array(embed.errbacks.map(\.celeryValue))),
@@ -63,8 +64,10 @@ struct ProcessCaller: Sendable {
     }
 
     init(json: CeleryValue) {
-        (id, fingerprint) = (json["id"]?.stringValue ?? "", json["fingerprint"]?.stringValue ?? "")
-        (storesResult, isNotified) = (json["stores"] == true, json["notified"] == true)
+        id = json["id"]?.stringValue ?? ""
+        fingerprint = json["fingerprint"]?.stringValue ?? ""
+        storesResult = json["stores"] == true
+        isNotified = json["notified"] == true
         canvas = json["canvas"]?.mapValue
     }
 }

@@ -44,9 +44,11 @@ final class ProcessRequest: Sendable {
     private let waiter = Mutex<(continuation: CheckedContinuation<Answer, Never>?, answer: Answer?)>((nil, nil))
 
     init(_ id: String, _ operation: Operation, origin: Origin? = nil, waitsForDatabase: Bool) {
-        (self.id, key, self.operation, self.origin, self.waitsForDatabase) = (
-            id, ProcessID.of(task: id), operation, origin, waitsForDatabase
-        )
+        self.id = id
+        key = ProcessID.of(task: id)
+        self.operation = operation
+        self.origin = origin
+        self.waitsForDatabase = waitsForDatabase
     }
 
     var start: ProcessStart? { if case .start(let start) = operation { start } else { nil } }

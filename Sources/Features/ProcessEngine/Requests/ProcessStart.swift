@@ -19,7 +19,10 @@ package struct ProcessStart: Sendable {
     var parent: ProcessState.Parent?
 
     package init(_ name: String, version: VersionRange? = nil, input: CeleryMap = [:], project: String? = nil) {
-        (self.name, self.version, self.input, self.project) = (name, version, input, project)
+        self.name = name
+        self.version = version
+        self.input = input
+        self.project = project
     }
 
     static func range(_ text: String?) throws(TemplateError) -> VersionRange? {

@@ -10,7 +10,8 @@ package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
     package init?(_ text: String) {
         let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else { return nil }
-        (path, value) = (String(parts[0]), String(parts[1]))
+        path = String(parts[0])
+        value = String(parts[1])
     }
 
     package var description: String { "\(path)=\(value)" }

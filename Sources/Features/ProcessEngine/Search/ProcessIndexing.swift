@@ -32,7 +32,8 @@ extension ProcessEngine {
             let found = try rows.map { row in
                 // PostgreSQL cannot query JSON that contains \u0000.
                 let input = try StoredJSON.parse(try row.bytes(3))["input"]?.mapValue ?? [:]
-                let (name, project) = (try row.text(1), try row.nullableText(5))
+                let name = try row.text(1)
+                let project = try row.nullableText(5)
                 let keys = ArrayText.text(
                     InputKeys.of(input, of: name, in: project, keys: celery.configuration.encryption.keys)
                 )

@@ -18,7 +18,9 @@ actor ProcessDriver {
     private let messages = Atomic(0)
 
     init(_ pool: PostgresPool, name: String, celery: Celery) {
-        (self.pool, self.name, self.celery) = (pool, name, celery)
+        self.pool = pool
+        self.name = name
+        self.celery = celery
     }
 
     /// Its ID. Registers the driver if necessary.
@@ -50,7 +52,8 @@ actor ProcessDriver {
     /// like those of a dead worker.
     func renew() {
         heartbeats?.cancel()
-        (heartbeats, registration) = (nil, nil)
+        heartbeats = nil
+        registration = nil
     }
 
     private static func sendHeartbeats(_ pool: PostgresPool, _ id: Int, _ celery: Celery) async {

@@ -80,7 +80,8 @@ extension ProcessMessage {
     /// The report that replaces this message if the broker will never accept it, so that no process waits for it.
     func substitute(_ error: String) -> (process: String, report: ProcessCommand)? {
         guard case .task(let signature, let call) = content else { return nil }
-        let (args, text) = (signature.args, "it could not be sent: \(error)")
+        let args = signature.args
+        let text = "it could not be sent: \(error)"
         if let call { return (process, .failed(call: call, text)) }
         if signature.task == ProcessBegin.name, let call = args.last?.arrayValue?.last?.intValue {
             return (process, .failed(call: call, text))

@@ -24,7 +24,9 @@ struct ProcessMessage: Sendable {
     let artifacts: [String: String]
 
     init(_ process: String, _ content: Content, artifacts: [String: String] = [:]) {
-        (self.process, self.content, self.artifacts) = (process, content, artifacts)
+        self.process = process
+        self.content = content
+        self.artifacts = artifacts
     }
 
     /// Options that make a report independent of the settings of the Python app that sends it (`celery/app/amqp.py`).

@@ -68,7 +68,8 @@ final class ProcessSender: Sendable {
                     "processes: \(failures.count.counted("message")) could not be sent: \(error); retrying"
                 )
             }
-            (items, mayRepeat) = (rest, true)
+            items = rest
+            mayRepeat = true
             if state.withLock(\.isClosed) { return }
             if !items.isEmpty { try? await Task.sleep(for: backoff.pause) }
             backoff.grow()

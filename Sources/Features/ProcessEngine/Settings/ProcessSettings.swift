@@ -53,7 +53,8 @@ extension WorkerConfiguration {
         var queue = catalogue[ProcessEngine.queue] ?? QueueSettings(name: ProcessEngine.queue)
         // Under -A, -Q creates the queue with the concurrency of the app's pool.
         if catalogue[queue.name] == nil || isPythonProcessDriver && queue.concurrency == worker.concurrency {
-            (queue.concurrency, queue.prefetch) = (Self.reportsAtOnce, Self.reportsAtOnce)
+            queue.concurrency = Self.reportsAtOnce
+            queue.prefetch = Self.reportsAtOnce
         }
         // Reports are published to the exchange of this name, whatever a Python app binds the queue to.
         queue.bindings?.append(QueueBinding(exchange: queue.name, routingKey: queue.name))

@@ -30,7 +30,9 @@ struct ProcessChanges {
     private let encryption: KeyRing?
 
     init(now: Int, keys: KeyRing?) {
-        (self.now, encryption, requests) = (now, keys, StoredRequestChanges(keys: keys))
+        self.now = now
+        encryption = keys
+        requests = StoredRequestChanges(keys: keys)
     }
 
     private struct Columns {
@@ -73,7 +75,8 @@ struct ProcessChanges {
         polling: Polling,
         input: @autoclosure () -> CeleryMap
     ) {
-        let (isNew, json) = (process.isNew, StoredJSON.bytes(.array(events.map(\.json))))
+        let isNew = process.isNew
+        let json = StoredJSON.bytes(.array(events.map(\.json)))
         let snapshot = process.advance(by: json.count, at: now)
         let hasNewInput = events.contains { $0.kind == .started || $0.kind == .corrected }
         let keys =

@@ -8,7 +8,8 @@ extension ProcessEngine {
     /// - Throws: `ProcessRefusal` with the fix, or `PostgresError` if the server is unavailable.
     package func check() async throws -> String {
         let row = try await permissions()
-        let (user, database) = (try row.text(0), try row.text(1))
+        let user = try row.text(0)
+        let database = try row.text(1)
         func require(_ column: Int, _ problem: String, fix: String) throws {
             guard try row.nullableBool(.number(column)) != true else { return }
             throw ProcessRefusal("the user \(user) \(problem) in the database \(database); \(fix)")

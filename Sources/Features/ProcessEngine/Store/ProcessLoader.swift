@@ -11,7 +11,8 @@ struct ProcessLoader {
     private var cached: [String: StoredProcess.Progress] = [:]
 
     init(_ keys: [String], _ cache: StateCache) {
-        (self.keys, self.cache) = (keys, cache)
+        self.keys = keys
+        self.cache = cache
         for key in keys { cached[key] = cache[key] }
     }
 
@@ -43,7 +44,9 @@ struct ProcessLoader {
         var behind: [(key: String, first: Int, last: Int)] = []
         for row in rows {
             var process = try Self.process(row)
-            let (key, last, snapshot) = (process.key, try row.int(7), try row.int(9))
+            let key = process.key
+            let last = try row.int(7)
+            let snapshot = try row.int(9)
             if let known = cached[key] {
                 // The ID was reused, or the database was restored from a backup.
                 guard try known.events < last || known.events == last && known.time == row.int(8) else {
@@ -108,7 +111,8 @@ struct ProcessLoader {
 extension StoredProcess.Progress {
     /// - Returns: False if the row shows that this state belongs to another history.
     fileprivate mutating func replay(_ row: PostgresRow) throws -> Bool {
-        let (number, time) = (try row.int(1), try row.int(2))
+        let number = try row.int(1)
+        let time = try row.int(2)
         guard number > events else { return time == self.time }
         let bytes = try row.bytes(3)
         for event in try StoredProcess.events(bytes) { state.apply(event, at: time) }

@@ -37,7 +37,10 @@ struct StoredProcess: Sendable {
     var isNew: Bool { progress.events == 0 }
 
     init(key: String, id: String, name: String, version: SemanticVersion) {
-        (self.key, label, self.name, self.version) = (key, id == key ? nil : id, name, version)
+        self.key = key
+        label = id == key ? nil : id
+        self.name = name
+        self.version = version
     }
 
     /// Counts one more row of events.
@@ -47,11 +50,14 @@ struct StoredProcess: Sendable {
     /// - Returns: The snapshot, if one is due.
     mutating func advance(by bytes: Int, at time: Int) -> [UInt8]? {
         let isFirst = isNew
-        (progress.events, progress.time) = (progress.events + 1, time)
+        progress.events = progress.events + 1
+        progress.time = time
         progress.backlogSize += bytes
         guard isFirst || progress.backlogSize >= max(progress.snapshotSize, Self.smallBacklog) else { return nil }
         let text = StoredJSON.bytes(state.json)
-        (progress.snapshot, progress.snapshotSize, progress.backlogSize) = (progress.events, text.count, 0)
+        progress.snapshot = progress.events
+        progress.snapshotSize = text.count
+        progress.backlogSize = 0
         return text
     }
 

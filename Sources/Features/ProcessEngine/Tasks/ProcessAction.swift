@@ -92,7 +92,8 @@ struct ProcessAction: CeleryTask {
     private func state(_ engine: ProcessEngine) async throws -> CeleryValue {
         try await engine.prepare()
         guard let details = try await engine.process(process) else { throw ProcessMissing(id: process) }
-        let (summary, state) = (details.summary, details.state)
+        let summary = details.summary
+        let state = details.state
         var fields = ProcessResponse(
             id: summary.displayID,
             name: summary.name,

@@ -28,7 +28,8 @@ struct ProcessBatch {
         _ definitions: DefinitionStore,
         _ artifacts: BatchArtifacts
     ) {
-        (self.definitions, self.artifacts) = (definitions, artifacts)
+        self.definitions = definitions
+        self.artifacts = artifacts
         self.requests = Dictionary(grouping: requests, by: \.key)
         keys = self.requests.keys.sorted()
         loader = ProcessLoader(keys, states)

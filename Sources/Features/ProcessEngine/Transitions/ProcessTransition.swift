@@ -18,7 +18,8 @@ struct ProcessTransition {
         guard let definition = batch.definitions[process.name, process.version] else {
             throw ProcessRefusal("the definition \(process.name) \(process.version) is missing; publish it again")
         }
-        (self.process, artifacts) = (process, batch.artifacts)
+        self.process = process
+        artifacts = batch.artifacts
         hasQuota = process.project.map(batch.limited.contains) ?? false
         approvalsBefore = OpenApproval.all(in: process.state, definition)
         machine = ProcessMachine(
@@ -42,7 +43,8 @@ struct ProcessTransition {
             )
         }
         var process = StoredProcess(key: request.key, id: request.id, name: start.name, version: version)
-        (process.project, process.replies) = (start.project, start.replies)
+        process.project = start.project
+        process.replies = start.replies
         try self.init(process, batch)
     }
 
@@ -166,7 +168,8 @@ struct ProcessTransition {
             } else if caller.storesResult {
                 outcome.messages.append(ProcessMessage(caller.id, .end(end)))
             }
-            (callers[place].canvas, callers[place].isNotified) = (nil, true)
+            callers[place].canvas = nil
+            callers[place].isNotified = true
         }
         outcome.changes.setCallers(callers, of: process)
     }

@@ -11,7 +11,8 @@ struct SigningFile: Sendable, Hashable {
     /// Nil unless the path leads to a regular file.
     init?(_ path: String) {
         guard let version = FileStamp(path) else { return nil }
-        (self.path, self.version) = (path, version)
+        self.path = path
+        self.version = version
     }
 
     /// A file, the files of a folder, or those that match a pattern. Hidden files are skipped, as in Celery.

@@ -26,7 +26,8 @@ package final class TrustedSigners: Sendable {
     ///   - path: A file, a folder or a glob pattern.
     ///   - gracePeriod: How long all files may be missing, as while their folder is replaced, before nobody is trusted.
     package init(path: String, gracePeriod: Duration = .seconds(10)) throws(SigningError) {
-        (self.path, self.gracePeriod) = (path, gracePeriod)
+        self.path = path
+        self.gracePeriod = gracePeriod
         let files = SigningFile.all(at: path)
         guard !files.isEmpty else { throw SigningError("there is no certificate in \(path)") }
         for file in files { _ = try file.parsed { try SignerCertificate(pem: $0) } }

@@ -20,7 +20,8 @@ package struct CertificatePeriod: Sendable, Hashable {
             var periods: [CertificatePeriod] = []
             while let certificate = PEM_read_bio_X509_AUX(text, nil, { _, _, _, _ in -1 }, nil) {
                 defer { X509_free(certificate) }
-                var (start, end) = (tm(), tm())
+                var start = tm()
+                var end = tm()
                 guard ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &start) == 1,
                     ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1
                 else { continue }

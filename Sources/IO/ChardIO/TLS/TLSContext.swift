@@ -30,7 +30,9 @@ package final class TLSContext: @unchecked Sendable {
         guard let made = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else {
             throw Self.failure("preparing TLS")
         }
-        (pointer, self.isServer, self.verifiesHostname) = (made, isServer, verifiesHostname)
+        pointer = made
+        self.isServer = isServer
+        self.verifiesHostname = verifiesHostname
         guard chard_tls_require_version(pointer, minimumVersion.number) == 1 else {
             throw Self.failure("requiring TLS \(minimumVersion.rawValue)")
         }

@@ -48,7 +48,8 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
     }
 
     private static func reason(_ code: UInt) -> String {
-        let (library, reason) = (ERR_GET_LIB(code), ERR_GET_REASON(code))
+        let library = ERR_GET_LIB(code)
+        let reason = ERR_GET_REASON(code)
         switch (library, reason) {
         case (ERR_LIB_NONE, _): return "OpenSSL reported no reason"
         case (ERR_LIB_SYS, _): return String(cString: strerror(reason))

@@ -26,7 +26,9 @@ package final class TLSSession {
             let unsent = BIO_new(BIO_s_mem())
         else { throw TLSError("starting TLS: \(TLSError.lastReason())") }
         SSL_set_bio(connection, received, unsent)
-        (self.connection, self.received, self.unsent) = (connection, received, unsent)
+        self.connection = connection
+        self.received = received
+        self.unsent = unsent
         self.host = Self.certificateName(of: host)
         if context.isServer {
             SSL_set_accept_state(connection)

@@ -22,7 +22,8 @@ extension WorkerCore {
 
     /// The bytes of this process, the app's main process and all children.
     var totalMemory: Int? {
-        let (mains, children) = (python?.pool.mainProcesses ?? [], control.actions.childProcesses(self))
+        let mains = python?.pool.mainProcesses ?? []
+        let children = control.actions.childProcesses(self)
         return mains.isEmpty && children.isEmpty
             ? ProcessUsage.residentBytes : Self.combinedMemory.bytes(of: [celery.processID] + mains, children: children)
     }

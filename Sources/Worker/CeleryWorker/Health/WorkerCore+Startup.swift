@@ -67,7 +67,8 @@ extension WorkerCore {
         let ended = {
             totals.finished + totals.turnedAway.load(ordering: .relaxed) + totals.revoked.load(ordering: .relaxed)
         }
-        let (before, limit) = (ended(), ContinuousClock.now + .seconds(60))
+        let before = ended()
+        let limit = ContinuousClock.now + .seconds(60)
         try await celery.send(task, SendOptions(queue: queue))
         while ended() == before {
             guard await pause(.milliseconds(20)) else { return nil }

@@ -15,7 +15,8 @@ extension WorkerCore {
             return logger.notice("the memory guard is off for the limit of \(limit >> 20) MiB, because \(reason)")
         }
         var policy = MemoryPolicy(limit: .max)
-        var (nextLimit, nextReport) = (MonotonicTime.now, MonotonicTime.now)
+        var nextLimit = MonotonicTime.now
+        var nextReport = MonotonicTime.now
         while (try? await Tick.sleep(atMost: policy.interval)) != nil {
             if MonotonicTime.now >= nextLimit {
                 // A running container can be resized.

@@ -11,10 +11,12 @@ extension WorkerCore {
         guard let python = python?.pool, case let container = python.app.manifest.container,
             let first = container.concurrency, let last = container.celeryConcurrency, first < last
         else { return }
-        let (group, appSize) = (ControlGroup.own, container.appSize ?? 0)
+        let group = ControlGroup.own
+        let appSize = container.appSize ?? 0
         let limits = { PoolGrowth.Limits(memory: group.memoryLimit, fixedMemory: appSize + group.sharedMemory) }
         var growth = PoolGrowth(range: first...last)
-        var (kills, isKillUnexplained) = (group.outOfMemoryKills, false)
+        var kills = group.outOfMemoryKills
+        var isKillUnexplained = false
         while (try? await Task.sleep(for: .milliseconds(250))) != nil, !shutdown.hasBegun {
             let size = growth.size
             guard pool.size == size, pool.autoscale == nil else { return }

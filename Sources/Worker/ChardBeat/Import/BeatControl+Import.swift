@@ -23,7 +23,8 @@ package struct ImportPlan: Sendable {
 extension BeatControl {
     /// Validates a periodic task of another scheduler, and compares it with the entry of that name. Changes nothing.
     package func plan(_ schedule: ForeignSchedule, overwrite: Bool) async throws -> ImportPlan {
-        let (name, definition) = (schedule.name, try schedule.definition.get())
+        let name = schedule.name
+        let definition = try schedule.definition.get()
         let imported = try await prepare(definition, name).entry
         guard imported.args == definition["args"]?.arrayValue ?? [],
             imported.kwargs == definition["kwargs"]?.mapValue ?? [:]
@@ -38,13 +39,15 @@ extension BeatControl {
         )
         let existing = try await find(name)
         if let existing {
-            let (old, new) = (existing.definition(in: settings.zone), imported.definition(in: settings.zone))
+            let old = existing.definition(in: settings.zone)
+            let new = imported.definition(in: settings.zone)
             let different = Set(old.keys).union(new.keys).filter { old[$0] != new[$0] }.sorted().joined(separator: ", ")
             if overwrite, !different.isEmpty {
                 plan.action = .overwrite
                 plan.notes.append("it replaces the existing entry, which differs in \(different)")
             } else {
-                (plan.action, plan.entry) = (.keep(isEqual: different.isEmpty), existing)
+                plan.action = .keep(isEqual: different.isEmpty)
+                plan.entry = existing
                 let place = existing.isLive ? "" : " in queues.yaml"
                 plan.notes =
                     different.isEmpty

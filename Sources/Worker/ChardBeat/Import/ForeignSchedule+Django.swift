@@ -11,7 +11,8 @@ extension ForeignSchedule {
 
     /// - Parameter bytes: The output of `manage.py dumpdata django_celery_beat`, as JSON or JSON Lines.
     package static func all(django bytes: [UInt8]) throws(Problem) -> [ForeignSchedule] {
-        var (tables, tasks) = (Tables(), [CeleryValue]())
+        var tables = Tables()
+        var tasks = [CeleryValue]()
         for row in try rows(bytes) {
             guard let model = row["model"]?.stringValue?.lowercased(), model.hasPrefix("django_celery_beat."),
                 let fields = row["fields"]
@@ -71,7 +72,8 @@ extension ForeignSchedule {
         if task["enabled"] == false { map["enabled"] = false }
         for key in ["exchange", "routing_key"] where ![nil, .null, ""].contains(task[key]) { noteRouting(key) }
 
-        let (start, end) = (try time(task, "start_time"), try time(task, "expires"))
+        let start = try time(task, "start_time")
+        let end = try time(task, "expires")
         map["end_time"] = end.map { .string($0.iso) }
         if let end, end <= BeatControl.now { notes.append("it expired at \(end) and will not run") }
         lastRun = try time(task, "last_run_at")

@@ -35,7 +35,8 @@ extension BeatControl {
     ) async throws -> [Timestamp] {
         let entry = try await entry(name)
         try Self.checkPast(from)
-        var (times, last) = ([Timestamp](), from.advanced(by: .microseconds(-1)))
+        var times = [Timestamp]()
+        var last = from.advanced(by: .microseconds(-1))
         let (grids, end) = (try await grids(of: entry, start: from), min(to, sender.now))
         while let next = entry.pastTime(after: last, on: grids), next < end {
             guard times.count < limit else {

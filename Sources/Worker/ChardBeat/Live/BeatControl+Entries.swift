@@ -119,7 +119,8 @@ extension BeatControl {
         if isNew { since = sender.now }
         let live = LiveEntry(since: since, map)
         var entry = try BeatEntry(name, definition: live.definition, in: settings.zone)
-        (entry.isLive, entry.since) = (true, since)
+        entry.isLive = true
+        entry.since = since
         return (entry, live, isNew)
     }
 

@@ -39,7 +39,8 @@ extension BeatSettings {
             do throws(ConfigurationError) {
                 guard let stored = LiveEntry(text: text) else { throw ConfigurationError(problems: []) }
                 var entry = try BeatEntry(name, definition: stored.definition, in: zone)
-                (entry.isLive, entry.since) = (true, stored.since)
+                entry.isLive = true
+                entry.since = stored.since
                 read[name] = entry
             } catch {
                 warn("skipping the periodic task \(name) because its stored definition is invalid: \(error)")

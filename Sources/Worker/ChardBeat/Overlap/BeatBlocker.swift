@@ -11,7 +11,9 @@ public struct BeatBlocker: Sendable, Hashable, CustomStringConvertible {
     public var whereabouts: String
 
     init(_ run: CurrentRun) {
-        (id, state, whereabouts) = (run.id, run.state.rawValue, run.whereabouts)
+        id = run.id
+        state = run.state.rawValue
+        whereabouts = run.whereabouts
         sent = Timestamp(microsecondsSince1970: Int64(exactly: (run.sent * 1_000_000).rounded()) ?? 0)
     }
 

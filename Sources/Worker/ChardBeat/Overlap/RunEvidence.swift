@@ -32,7 +32,12 @@ extension CurrentRun {
         if evidence.hasEnded {
             state = .ended
         } else if let place = evidence.place ?? (now < eta ?? 0 && !evidence.cannotStart ? .delayed : nil) {
-            (state, worker, seen, misses, marker, markerSent) = (place, evidence.worker, now, 0, nil, nil)
+            state = place
+            worker = evidence.worker
+            seen = now
+            misses = 0
+            marker = nil
+            markerSent = nil
         } else if let worker, !evidence.repliers.contains(worker), unseen < max(Self.silenceGrace, timeLimit ?? 0) {
             state = .unconfirmed
         } else if evidence.mayBeQueued, !evidence.cannotStart {

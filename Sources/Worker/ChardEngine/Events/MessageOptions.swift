@@ -17,7 +17,9 @@ package struct MessageOptions: Sendable, Hashable {
     package var writer: String?
 
     init(_ message: TaskMessage) {
-        (priority, timeLimit, softTimeLimit) = (message.priority, message.hardTimeLimit, message.softTimeLimit)
+        priority = message.priority
+        timeLimit = message.hardTimeLimit
+        softTimeLimit = message.softTimeLimit
         serializer = Self.writable(message.contentType)
         let original = message.originalID
         writer = message.header(TaskContext.writerHeader)?.stringValue ?? (original == message.id ? nil : original)

@@ -19,9 +19,8 @@ final class MixedFleetWatch: EngineComponent {
     /// Call it once a second.
     func look() async {
         for lane in pool.consumed where lane.isFair.load(ordering: .relaxed) && lane.mayYield {
-            let (due, isBusy) = (
-                nextChecks.withLock { $0[lane.index] }, pool.runners.load(lane: lane.index).freeSlots == 0
-            )
+            let due = nextChecks.withLock { $0[lane.index] }
+            let isBusy = pool.runners.load(lane: lane.index).freeSlots == 0
             guard due.map({ clock.now >= $0 && isBusy }) ?? true, !broker.isDraining.load(ordering: .relaxed) else {
                 continue
             }

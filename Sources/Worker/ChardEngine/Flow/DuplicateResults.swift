@@ -69,7 +69,8 @@ final class DuplicateResults: WorkerComponent {
     /// Follows the task at the end of a line of followers. That is `forwarded` only if it leads back to the follower.
     private func join(_ original: String, _ follower: Follower, _ rules: FlowRules?) async throws -> (String, Following)
     {
-        var (target, seen) = (original, Set([follower.id]))
+        var target = original
+        var seen = Set([follower.id])
         while seen.insert(target).inserted, let store = flow.store {
             let following = try await store.follow(target, follower, for: Self.memory(rules))
             guard case .forwarded(let next) = following else { return (target, following) }
@@ -109,7 +110,8 @@ final class DuplicateResults: WorkerComponent {
     }
 
     func drop(_ run: TaskRun, with ending: FinalState) async throws -> Verdict {
-        let (id, rules) = (run.message.id, run.holds?.rules)
+        let id = run.message.id
+        let rules = run.holds?.rules
         guard ending.id != id else { return dropped(run, for: id) }
         // Only the member of a burst is followed before it has a claim.
         if rules?.debounce != nil {
@@ -164,7 +166,8 @@ final class DuplicateResults: WorkerComponent {
 
     /// The followers of a task that will not run follow another one.
     func handOver(from run: TaskRun, to heir: String) async throws {
-        let (id, known) = (run.message.id, run.known)
+        let id = run.message.id
+        let known = run.known
         guard let store = flow.store, heir != id else { return }
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
             var watched: String?
@@ -197,7 +200,8 @@ final class DuplicateResults: WorkerComponent {
             if follower.wantsResult {
                 switch ending {
                 case .document(var copy):
-                    (copy.taskID, copy.runBegan) = (id, nil)
+                    copy.taskID = id
+                    copy.runBegan = nil
                     try await results?.store(copy)
                 case .python(let task, let source, _): try await python?.copyResult(of: task, from: source, to: id)
                 }

@@ -31,9 +31,11 @@ final class FlowState: Sendable {
     private let hasOverrides = Atomic<Bool>(false)
 
     init(_ celery: Celery) {
-        (store, index) = (celery.holdStore, BrokerLineIndex(celery))
+        store = celery.holdStore
+        index = BrokerLineIndex(celery)
         holdingQueues = BrokerHoldingQueues(celery)
-        (clock, logger) = (celery.clock, celery.logger)
+        clock = celery.clock
+        logger = celery.logger
     }
 
     func concerns(_ known: KnownTask) -> Bool { known.hasFlowRules || hasOverrides.load(ordering: .relaxed) }

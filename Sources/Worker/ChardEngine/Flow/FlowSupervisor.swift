@@ -16,7 +16,9 @@ package final class FlowSupervisor: EngineComponent {
     private let lanesWithRules = Mutex<Set<Int>>([])
 
     init(_ runs: Runs, _ parts: FlowComponents, _ partitionHeads: PartitionHeads) {
-        (resources, self.runs, self.parts) = (runs.resources, runs, parts)
+        resources = runs.resources
+        self.runs = runs
+        self.parts = parts
         finder = LineFinder(resources, parts.lines)
         self.partitionHeads = partitionHeads
     }
@@ -200,9 +202,8 @@ package final class FlowSupervisor: EngineComponent {
                     try await self.renew(holds, run.delivery.lane, store)
                     guard holds.isShared else { return }
                     // While the task is here, its followers need no check, which could find the state of an earlier run.
-                    let (original, queue) = (
-                        FollowedTask(task: run.message.task, id: run.message.id), run.delivery.lane.queue
-                    )
+                    let original = FollowedTask(task: run.message.task, id: run.message.id)
+                    let queue = run.delivery.lane.queue
                     try await store.watchOriginal(original, in: queue.name, after: HoldLimits.lease, isSilent: false)
                 }
             }
@@ -239,7 +240,8 @@ package final class FlowSupervisor: EngineComponent {
 
     /// Notifies the followers of runs that were acknowledged early and died with their worker.
     private func notifyOrphans(_ store: any HoldStore) async throws {
-        let (began, since) = (clock.now, healthySince.withLock { exchange(&$0, with: nil) })
+        let began = clock.now
+        let since = healthySince.withLock { exchange(&$0, with: nil) }
         for lane in pool.consumed where lane.hasEarlyAcknowledgements && isControlled(lane) {
             let lapsed = try await store.lapsedRuns(in: lane.queue.name)
             // A slow reply means that the store was unavailable, for the other workers too.

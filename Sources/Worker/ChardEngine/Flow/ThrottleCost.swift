@@ -34,7 +34,9 @@ extension Admission.Refusal {
         let text = "Task \(run.message.label) can never start: \(problem.text)"
         let exception = ExceptionRecord(type: "ValueError", message: [.string("\(text); \(problem.advice)")])
         var refusal = Self(reason: .invalid, sender: Sender(run.message, .failure, exception), text: text)
-        (refusal.advice, refusal.message, refusal.ignoresResult) = (problem.advice, run.message, run.ignoresResult)
+        refusal.advice = problem.advice
+        refusal.message = run.message
+        refusal.ignoresResult = run.ignoresResult
         return refusal
     }
 }

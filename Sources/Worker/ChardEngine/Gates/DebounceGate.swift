@@ -24,7 +24,8 @@ struct DebounceGate: Gate {
         else { return .pass }
         // A copy would displace the tasks of a later burst, and then not run for them.
         if let verdict = await token.verdictIfCopy(run) { return verdict }
-        let (id, delivery) = (run.message.id, run.delivery)
+        let id = run.message.id
+        let delivery = run.delivery
         var suffix = TaskID.isUnique(id) ? run.identity.digestText : TaskID.make()
         if run.ignoresResult { suffix += BurstMember.silentSuffix }
         let (round, name) = Self.membership(of: run.message) ?? (0, "\(id)\t\(suffix)")
@@ -46,7 +47,8 @@ struct DebounceGate: Gate {
         case .wait(let time, let round):
             return .wait(.inBroker(time, headers: [Self.header: .string("\(round) \(name)")]))
         case .after(let other):
-            let (original, isSilent) = (BurstMember.taskID(of: other), other.hasSuffix(BurstMember.silentSuffix))
+            let original = BurstMember.taskID(of: other)
+            let isSilent = other.hasSuffix(BurstMember.silentSuffix)
             return try await followers.follow(original, ignoringResult: isSilent, run, mayRun: false) ?? .pass
         }
     }

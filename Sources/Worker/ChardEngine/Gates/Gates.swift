@@ -23,10 +23,13 @@ final class Gates: Sendable {
         _ revocations: Revocations,
         _ leases: TaskLeases
     ) {
-        let (clock, replay) = (services.clock, ReplayGate(services.context))
+        let clock = services.clock
+        let replay = ReplayGate(services.context)
         attempt = AttemptGate(results: services.celery.results, logger: services.logger)
         admission = AdmissionGate(revocations: revocations, clock: clock)
-        let (state, keys, followers) = (flow.state, flow.keys, flow.followers)
+        let state = flow.state
+        let keys = flow.keys
+        let followers = flow.followers
         pause = PauseGate(flow: state, keys: keys, clock: clock)
         token = TokenGate(tokens: services.resources.tokens, logger: services.logger)
         debounce = DebounceGate(

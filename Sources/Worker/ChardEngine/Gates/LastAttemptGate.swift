@@ -47,7 +47,8 @@ final class LastAttemptGate: Gate {
 
     /// After the start is counted. If the run has to wait, the caller takes the count back.
     func check(_ run: TaskRun, start: Int) -> Verdict {
-        let (isLast, now) = (start == run.known.rules.maxDeliveries, runs.clock.now)
+        let isLast = start == run.known.rules.maxDeliveries
+        let now = runs.clock.now
         guard isLast || Self.hasCrashed(run) else { return .pass }
         return attempt.withLock { attempt in
             dropIfOver(&attempt, now)

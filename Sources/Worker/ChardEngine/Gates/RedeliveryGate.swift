@@ -69,7 +69,8 @@ struct RedeliveryGate: EngineComponent, Gate {
     /// A result under the task's ID may be that of another message. So the message is skipped only if its sender says that it
     /// is a repeat, or if it has a ``Receipt``.
     private func countStart(_ run: TaskRun, in results: any ResultStore, isOrphan: Bool) async throws -> Int {
-        let (identity, start) = (run.identity, run.state.withLock(\.rare.startToken) ?? TaskID.make())
+        let identity = run.identity
+        let start = run.state.withLock(\.rare.startToken) ?? TaskID.make()
         run.state.withLock { $0.rare.startToken = start }
         // Messages with a chosen ID are often identical, so only a tag tells their receipts apart.
         let isUnique = TaskID.isUnique(identity.taskID)

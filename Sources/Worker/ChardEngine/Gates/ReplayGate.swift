@@ -19,7 +19,9 @@ struct ReplayGate: Gate {
 
     init?(_ context: WorkerContext) {
         guard context.configuration.signing?.mode == .strict, let results = context.celery.results else { return nil }
-        (self.results, clock, logger) = (results, context.clock, context.logger)
+        self.results = results
+        clock = context.clock
+        logger = context.logger
     }
 
     func applies(to run: TaskRun) -> Bool { true }
@@ -28,7 +30,8 @@ struct ReplayGate: Gate {
         guard let headers = SignedHeaders(run.message) else {
             return .refuse(.untrusted(.signature, "its headers are not signed", run.message))
         }
-        let (delivery, frame) = (run.delivery, run.delivery.frame)
+        let delivery = run.delivery
+        let frame = run.delivery.frame
         let left = headers.until - Int(clock.wallTime / 1_000_000)
         guard left >= 0 || frame.redelivered else {
             let reason = "it is older than its producer's signing.max_age, so it could be a replay"

@@ -13,7 +13,8 @@ struct UniqueGate: Gate {
 
     func check(_ run: TaskRun) async throws -> Verdict {
         guard let store = flow.store, let holds = run.holds, let rule = holds.rules.unique else { return .pass }
-        let (message, key) = (run.message, try await keys.claim(of: run))
+        let message = run.message
+        let key = try await keys.claim(of: run)
         // A copy would take the claim, and release it while its twin runs.
         if key != nil, let verdict = await token.verdictIfCopy(run) { return verdict }
         // A producer that does not know the task's parameters may have computed another key.
@@ -31,7 +32,8 @@ struct UniqueGate: Gate {
             }
         }
         var own = Claim(id: message.id, token: TaskID.make(), state: .running)
-        (own.queue, own.ignoresResult) = (run.delivery.lane.queue.name, run.ignoresResult)
+        own.queue = run.delivery.lane.queue.name
+        own.ignoresResult = run.ignoresResult
         let held = Holds.HeldClaim(key: key, claim: own, rule: rule)
         let change = ClaimChange(key, to: own, lifetime: held.lifetime, listedFor: HoldLimits.lease)
         let watch = CrashWatchGate.watch(for: run)

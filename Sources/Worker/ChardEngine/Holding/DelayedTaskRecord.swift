@@ -25,7 +25,9 @@ final class DelayedTaskRecord: Sendable {
 
     init?(_ resources: EngineResources, _ revocations: Revocations) {
         guard let store = revocations.store else { return nil }
-        (self.store, self.revocations, self.resources) = (store, revocations, resources)
+        self.store = store
+        self.revocations = revocations
+        self.resources = resources
         scheduled = ScheduledTaskStore(resources.context.celery)
     }
 

@@ -19,13 +19,15 @@ package final class Postponement: EngineComponent {
     private static let mostFromDelayQueue = 500
 
     init(_ mover: MessageMover, _ revocations: Revocations) {
-        (resources, self.mover) = (mover.resources, mover)
+        resources = mover.resources
+        self.mover = mover
         record = DelayedTaskRecord(mover.resources, revocations)
     }
 
     /// Delays a message until its ETA.
     func postpone(_ run: TaskRun, until eta: Timestamp) async {
-        let (delivery, message) = (run.delivery, run.message)
+        let delivery = run.delivery
+        let message = run.message
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let isSoon = wait <= Celery.holdLimit
         let isShared = delivery.lane.queue.broadcast == nil
@@ -95,7 +97,8 @@ package final class Postponement: EngineComponent {
         for wait: Duration,
         isFine: Bool = false
     ) async -> Bool {
-        let (delivery, message) = (run.delivery, run.message)
+        let delivery = run.delivery
+        let message = run.message
         await celery.note(message, in: .delayQueue, for: wait)
         // A worker's own queue expires soon after the worker, so its delayed messages stay in memory.
         guard delivery.lane.queue.broadcast == nil else {

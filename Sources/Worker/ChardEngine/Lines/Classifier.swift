@@ -13,7 +13,9 @@ struct Classifier: Sendable {
 
     /// Nil for a message that needs only a slot of the worker.
     func needs(of run: TaskRun) async throws -> Result<Needs?, CostProblem> {
-        let (lane, rules, rate) = (run.delivery.lane, run.holds?.rules, rates.limit(of: run.known))
+        let lane = run.delivery.lane
+        let rules = run.holds?.rules
+        let rate = rates.limit(of: run.known)
         guard let line = try await line(of: run, rate: rate) else { return .success(nil) }
         let fairKey = line.keyed?.fair
         if fairKey != nil { pool.noteFairness(in: lane) }
@@ -41,7 +43,8 @@ struct Classifier: Sendable {
         if let rule = run.holds?.rules.concurrency { return try await keys.line(of: run, rule) }
         guard let rate else { return nil }
         // Due tasks have a line of their own, which may always be parked. They would otherwise block other due tasks.
-        let (delivery, parks) = (run.delivery, run.known.rules.parksForRate)
+        let delivery = run.delivery
+        let parks = run.known.rules.parksForRate
         let isFromQueue = delivery.frame.origin == .queue && !delivery.isTurn
         if run.message.eta != nil, parks || !isFromQueue { return .rate(task: rate.task, isDue: true) }
         // So do those that a pause has parked. They have no place in the prefetch window, which therefore cannot limit them.

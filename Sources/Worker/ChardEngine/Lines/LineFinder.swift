@@ -119,7 +119,8 @@ final class LineFinder: EngineComponent {
 
     /// A fetched message can return to its holding queue after its line was closed.
     private func searchClosed(_ lane: Lane, _ store: any HoldStore) async throws {
-        let (now, queue) = (clock.now, lane.queue.name)
+        let now = clock.now
+        let queue = lane.queue.name
         let isDue = state.withLock { state in
             guard now >= state.nextSearches[lane.index] ?? now else { return false }
             let isRecent = state.lastLines[lane.index].map { now < $0.advanced(by: .seconds(180)) } ?? true
@@ -175,7 +176,8 @@ final class LineFinder: EngineComponent {
     // MARK: The listing
 
     private func refreshListing() async throws {
-        let (listing, round) = (lines.listing, state.withLock(\.looks) / 3)
+        let listing = lines.listing
+        let round = state.withLock(\.looks) / 3
         let keys = listing.lines
         for offset in 0..<min(keys.count, 20) {
             let key = keys[(round * 20 + offset) % keys.count]

@@ -136,11 +136,13 @@ final class Parking: EngineComponent {
         // A broker takes the messages of one queue together.
         let groups = OrderedDictionary(grouping: all, by: \.key)
         let sorted = groups.values.flatMap { $0 }
-        var (all, assigned) = (sorted, Assignments())
+        var all = sorted
+        var assigned = Assignments()
         for key in groups.keys { assigned[key] = try await assignment(of: key) }
         var copies: [(BrokerMessage, QueueSettings)] = []
         for (index, token) in await resources.tokens.tokens(ofMoved: all.map(\.run)).enumerated() {
-            let (one, queue) = (all[index], all[index].delivery.lane.queue)
+            let one = all[index]
+            let queue = all[index].delivery.lane.queue
             await celery.note(one.run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
             var copy = try one.copy?.repeated ?? firstCopy(of: one, token: token)
             copy.routingKey = ParkedMessage.holdingQueue(assigned[one.key]?.holdingQueue ?? 0, of: queue.name)
@@ -177,7 +179,8 @@ final class Parking: EngineComponent {
     }
 
     private func assignment(of key: LineKey) async throws -> Assignments.Value {
-        let (now, queue) = (clock.now, pool.lanes[key.lane].queue.name)
+        let now = clock.now
+        let queue = pool.lanes[key.lane].queue.name
         if let known = assignments.withLock({ $0[key] }), now < known.time.advanced(by: Self.assignmentTime) {
             return known
         }

@@ -26,7 +26,8 @@ struct PartitionLines: EngineComponent {
     /// Only one worker does it, to keep their order.
     private func drain(_ line: FlowLine, _ holdingQueue: Int, of queue: String, _ store: any HoldStore) async throws {
         let lock = "back\t\(queue)\t\(line.text)"
-        var (count, wasEmpty) = (0, false)
+        var count = 0
+        var wasEmpty = false
         while try await store.lock(lock, for: nodename, Self.lockTime) {
             let moved = try await flow.holdingQueues.empty(holdingQueue, of: queue)
             count += moved

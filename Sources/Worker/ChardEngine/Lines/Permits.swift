@@ -92,7 +92,8 @@ struct Permits: Sendable {
 
     private func take(_ request: SlotRequest, _ permit: inout Permit) async -> Refusal? {
         guard let store = flow.store else { return nil }
-        let (start, known) = (clock.now, flow.known)
+        let start = clock.now
+        let known = flow.known
         do {
             switch try await store.take(request) {
             case .taken:

@@ -33,7 +33,8 @@ struct WaitingLines: Sendable {
 
     /// The turn has a slot of the worker. Returns the message that may start there.
     func answer(_ turn: Turn) async -> PriorityDispatch.Entry? {
-        let (lane, runners) = (pool.lanes[turn.key.lane], pool.runners)
+        let lane = pool.lanes[turn.key.lane]
+        let runners = pool.runners
         var permit = Permit()
         var next = runners.send(isServed(lane) ? .slotTaken(turn) : .laneClosed(turn))
         while let step = next {
@@ -118,7 +119,8 @@ struct WaitingLines: Sendable {
         entry.needs = needs
         // `PartitionHeads` reads it again and again.
         if lane.isPartition { entry.message = run.message }
-        let (key, isFetched) = (LineKey(lane: lane.index, line: needs.line), run.delivery.turn?.isFetched == true)
+        let key = LineKey(lane: lane.index, line: needs.line)
+        let isFetched = run.delivery.turn?.isFetched == true
         let facts = facts(of: lane)
         add(
             refusal.map { .putBack(entry, key, isFetched: isFetched, $0, facts) }

@@ -63,7 +63,8 @@ package struct WaitingTaskReturn: EngineComponent {
     }
 
     private func restore(_ lane: Lane, _ count: inout Int) async throws {
-        let (queue, hasDelays) = (lane.queue.name, celery.broker.capabilities.contains(.exactDelays))
+        let queue = lane.queue.name
+        let hasDelays = celery.broker.capabilities.contains(.exactDelays)
         guard hasDelays || lane.takesTurns.load(ordering: .relaxed), let status = try await statusIfLast(queue) else {
             return
         }

@@ -70,7 +70,8 @@ package struct PoolGrowth: Sendable {
         // A smaller pool would not have saved a task that needs most of the memory itself.
         guard let memory = limits.memoryForChildren, growth <= memory / 2 else { return }
         if lastKill.map({ now >= $0.advanced(by: Self.calmPeriod) }) != false {
-            (lastKill, pause) = (now, .zero)
+            lastKill = now
+            pause = .zero
         } else if hasGrownSinceKill {
             (lastKill, pause) = (now, min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound))
         }

@@ -29,8 +29,10 @@ final class StepAttempt: Sendable {
         let lifetime = min(max(lifetime, .milliseconds(1)), .seconds(1_000_000_000))
         var step = OnceStep(name: name, token: TaskID.make(), lifetime: lifetime)
         taskOwner = StepOwner(header: context.message.header)
-        (step.owner, step.task) = (taskOwner.within(scope), (context.message.name, context.id))
-        (self.step, ledger) = (step, results.onceLedger)
+        step.owner = taskOwner.within(scope)
+        step.task = (context.message.name, context.id)
+        self.step = step
+        ledger = results.onceLedger
         context.run.state.withLock { $0.rare.writes.leaveFormerNumbering() }
     }
 

@@ -24,7 +24,9 @@ package final class Acknowledgements {
     private var starts: [Start: Outbox.Item] = [:]
 
     package init(_ pool: WorkerPool, _ broker: ConsumerHandle) {
-        (lanes, self.broker, clock) = (pool.lanes, broker, pool.clock)
+        lanes = pool.lanes
+        self.broker = broker
+        clock = pool.clock
         keepsReceipts = pool.celery.resultStore != nil
         trackers = pool.lanes.all.map { _ in DeliveryTracker() }
     }

@@ -149,7 +149,9 @@ package final class ConsumerHandle: Sendable {
 
     package func connected(to url: BrokerURL) {
         state.withLock { state in
-            (state.isConnected, state.problem, state.url) = (true, nil, url)
+            state.isConnected = true
+            state.problem = nil
+            state.url = url
             state.connections += 1
             if state.firstOutcome == nil { state.firstOutcome = .success(()) }
         }

@@ -9,7 +9,9 @@ final class FollowUps: EngineComponent {
     var resources: EngineResources { services.resources }
 
     init(_ services: TaskServices, _ runners: TaskRunners, _ postponement: Postponement) {
-        (self.services, self.runners, self.postponement) = (services, runners, postponement)
+        self.services = services
+        self.runners = runners
+        self.postponement = postponement
     }
 
     /// Publishes callbacks, the rest of a chain or a replacement, unless the runner does. Either may change the outcome.
@@ -82,7 +84,8 @@ final class FollowUps: EngineComponent {
 
 extension SettlementPlan {
     init(_ report: RunReport, of run: TaskRun, broker: BrokerCapabilities = [], causes: [CanvasPlan] = []) {
-        let (delivery, keepsRejected) = (run.known.rules.delivery, run.delivery.lane.queue.deadLetter)
+        let delivery = run.known.rules.delivery
+        let keepsRejected = run.delivery.lane.queue.deadLetter
         if let record = report.record {
             self.init(report.outcome, record, delivery: delivery, keepsRejected: keepsRejected)
             if record.deadLetter != nil, broker.contains(.deadLetterExchanges) {

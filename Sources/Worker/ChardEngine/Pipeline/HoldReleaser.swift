@@ -32,8 +32,11 @@ final class HoldReleaser: EngineComponent {
     private let followers: DuplicateResults
 
     init(_ resources: EngineResources, _ flow: FlowComponents) {
-        (self.resources, pool) = (resources, resources.pool)
-        (self.flow, keys, followers) = (flow.state, flow.keys, flow.followers)
+        self.resources = resources
+        pool = resources.pool
+        self.flow = flow.state
+        keys = flow.keys
+        followers = flow.followers
         lines = flow.lines
     }
 
@@ -84,7 +87,8 @@ final class HoldReleaser: EngineComponent {
     }
 
     private func disposition(_ report: RunReport, _ plan: SettlementPlan, _ run: TaskRun) -> Disposition {
-        let (outcome, delivery) = (report.outcome, run.known.rules.delivery)
+        let outcome = report.outcome
+        let delivery = run.known.rules.delivery
         if let delay = outcome.retryDelay { return .retrying(after: delay) }
         // The broker redelivers a message that is requeued or not acknowledged.
         if plan.answer == .requeue || delivery == .atLeastOnce && plan.answer == .none { return .waiting }
@@ -122,7 +126,8 @@ final class HoldReleaser: EngineComponent {
 
     private func settle(_ run: TaskRun, _ holds: Holds, _ disposition: Disposition, _ store: any HoldStore) async throws
     {
-        let (held, message) = (holds.current.claim, run.message)
+        let held = holds.current.claim
+        let message = run.message
         switch disposition {
         case .waiting:
             if let held { try await requeue(held, delay: .zero, store) }
@@ -208,7 +213,8 @@ final class HoldReleaser: EngineComponent {
     }
 
     private func carriedKeys(of run: TaskRun) async throws -> [String] {
-        let (own, sent) = (try await keys.claim(of: run), FlowKeys.producersClaim(of: run.message))
+        let own = try await keys.claim(of: run)
+        let sent = FlowKeys.producersClaim(of: run.message)
         return [own, sent == own ? nil : sent].compactMap(\.self)
     }
 

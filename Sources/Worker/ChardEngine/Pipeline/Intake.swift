@@ -137,7 +137,8 @@ package final class Intake: WorkerComponent {
 
     @inline(__always)
     private func process(_ run: TaskRun) async {
-        let (runs, settlement) = (parts.runs, parts.settlement)
+        let runs = parts.runs
+        let settlement = parts.settlement
         parts.embedding?.started(run.message.id)
         if runs.isTraced { runs.beginSpan(of: run) }
         guard runs.isTraced else { return await settlement.settle(run, await execute(run)) }

@@ -40,7 +40,8 @@ struct MessageMover: EngineComponent {
     /// - Parameter runs: Of one lane, in order.
     /// - Returns: Those that were not moved, which are still this worker's.
     func move(_ runs: [TaskRun], toTurnQueue: Bool) async -> [TaskRun] {
-        var (left, refused) = ([Move](), [TaskRun]())
+        var left = [Move]()
+        var refused = [TaskRun]()
         for (run, token) in zip(runs, await resources.tokens.tokens(ofMoved: runs)) where run.delivery.isCurrent {
             var headers = run.waitingHeaders(clock)
             if run.message.header(ParkedMessage.turnHeader) != nil { headers[ParkedMessage.turnHeader] = .null }
@@ -52,7 +53,8 @@ struct MessageMover: EngineComponent {
             if toTurnQueue { copy.routingKey = ParkedMessage.turns(of: run.delivery.lane.queue.name) }
             left.append((run, copy))
         }
-        var (delays, isFirst) = (Backoff(from: .milliseconds(100), to: .seconds(5)), true)
+        var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
+        var isFirst = true
         while let lane = left.first?.run.delivery.lane {
             let (failures, unsent) = await attempt(left, in: lane, toTurnQueue: toTurnQueue)
             refused += unsent

@@ -11,7 +11,10 @@ final class OutcomeReporter: Sendable {
     private let observer: (@Sendable (String, Outcome) -> Void)?
 
     init(_ services: TaskServices) {
-        (self.services, runs, events, log) = (services, services.runs, services.events, services.log)
+        self.services = services
+        runs = services.runs
+        events = services.events
+        log = services.log
         timers = RuntimeTimers(services.celery)
         observer = services.resources.embedding?.ended
     }

@@ -58,9 +58,11 @@ package final class Pipeline: EngineComponent {
         let mover = MessageMover(resources: resources, holdingQueues: flowParts.state.holdingQueues)
         postponement = Postponement(mover, revocations)
 
-        let (runners, results) = (TaskRunners(services), ResultWriter(services, leases))
+        let runners = TaskRunners(services)
+        let results = ResultWriter(services, leases)
         settlement = Settlement(services, FollowUps(services, runners, postponement), results)
-        let (refusals, lines) = (RefusalHandler(runs: runs, results: results), flowParts.lines)
+        let refusals = RefusalHandler(runs: runs, results: results)
+        let lines = flowParts.lines
         let parts = Intake.Parts(
             pool: resources.pool,
             overrides: overrides,

@@ -11,7 +11,8 @@ struct RefusalHandler: EngineComponent {
 
     /// - Parameter run: Nil if the message names no task of this worker.
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) async {
-        let (isKept, python) = (delivery.lane.queue.deadLetter, PythonFailureHandler(resources))
+        let isKept = delivery.lane.queue.deadLetter
+        let python = PythonFailureHandler(resources)
         runs.totals.turnedAway.add(1, ordering: .relaxed)
         let line = refusal.line(isKept: isKept)
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.

@@ -12,8 +12,11 @@ final class ResultWriter: EngineComponent {
     private let messages: ResultMessages
 
     init(_ services: TaskServices, _ leases: TaskLeases) {
-        (self.services, self.leases) = (services, leases)
-        (resources, context, outbox) = (services.resources, services.context, services.outbox)
+        self.services = services
+        self.leases = leases
+        resources = services.resources
+        context = services.context
+        outbox = services.outbox
         messages = ResultMessages(rpc: services.rpc, retrier: services.retrier)
     }
 

@@ -11,8 +11,12 @@ struct RunStart: WorkerComponent {
     private let awaitsAcknowledgements: Bool
 
     init(_ services: TaskServices) {
-        (self.services, context, runs) = (services, services.context, services.runs)
-        (events, outbox, log) = (services.events, services.outbox, services.log)
+        self.services = services
+        context = services.context
+        runs = services.runs
+        events = services.events
+        outbox = services.outbox
+        log = services.log
         awaitsAcknowledgements = services.celery.broker.capabilities.contains(.leases)
     }
 

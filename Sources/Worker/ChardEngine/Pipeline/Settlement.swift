@@ -9,8 +9,11 @@ package final class Settlement: EngineComponent {
     private let reporter: OutcomeReporter
 
     init(_ services: TaskServices, _ followUps: FollowUps, _ results: ResultWriter) {
-        (resources, runs, reporter) = (services.resources, services.runs, OutcomeReporter(services))
-        (self.followUps, self.results) = (followUps, results)
+        resources = services.resources
+        runs = services.runs
+        reporter = OutcomeReporter(services)
+        self.followUps = followUps
+        self.results = results
     }
 
     /// Call it when the run's code has stopped.

@@ -37,7 +37,8 @@ struct StartCounter: WorkerComponent {
     func countAtBroker(_ run: TaskRun) async -> Int {
         let queue = StartQueue(run.identity)
         do throws(BrokerError) {
-            let (starts, credit) = (try await declare(queue.name), try await declare(queue.credit))
+            let starts = try await declare(queue.name)
+            let credit = try await declare(queue.credit)
             run.state.withLock { $0.rare.startQueue = queue }
             try await add(to: queue.name)
             // The first delivery is not counted.
@@ -81,7 +82,8 @@ struct StartCounter: WorkerComponent {
 
     /// An identical message, such as a dead letter that is requeued, starts from zero. What cannot be deleted now expires.
     func forgetAfterAcknowledgement(_ run: TaskRun) {
-        let (identity, queue) = (run.identity, run.state.withLock(\.rare.startQueue))
+        let identity = run.identity
+        let queue = run.state.withLock(\.rare.startQueue)
         run.afterAcknowledgement { isConfirmed in
             guard isConfirmed else { return }
             guard let queue else {

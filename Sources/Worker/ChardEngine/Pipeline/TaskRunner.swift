@@ -45,7 +45,8 @@ struct TaskRunners: Sendable {
     let python: PythonRunner?
 
     init(_ services: TaskServices) {
-        let (start, embedding) = (RunStart(services), services.resources.embedding)
+        let start = RunStart(services)
+        let embedding = services.resources.embedding
         threads = ThreadRunner(start)
         processes = embedding == nil ? ProcessRunner(start: start, pool: services.pool.processes) : nil
         let executor: (any PythonExecutor)? =

@@ -38,7 +38,8 @@ package final class WorkerPool: WorkerComponent {
     init(_ context: WorkerContext, _ broker: ConsumerHandle, events: EventSink, hasThreads: Bool) {
         self.context = context
         self.broker = broker
-        let (celery, configuration) = (context.celery, context.configuration)
+        let celery = context.celery
+        let configuration = context.configuration
         let lanes = configuration.consumedQueues.enumerated().map { index, queue in
             Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }

@@ -27,7 +27,9 @@ final class PythonCalls: Sendable {
     private let state = Mutex(State())
 
     init(_ context: TaskContext, _ publisher: PythonPublisher) {
-        (self.context, steps, self.publisher) = (context, PythonStepCalls(context), publisher)
+        self.context = context
+        steps = PythonStepCalls(context)
+        self.publisher = publisher
     }
 
     /// Why the task was stopped, if another worker has taken over its session.

@@ -19,7 +19,8 @@ struct PythonFailureHandler: EngineComponent {
     /// Nil unless the worker runs a Python app.
     init?(_ resources: EngineResources) {
         guard let host = resources.pythonHost else { return nil }
-        (self.resources, self.host) = (resources, host)
+        self.resources = resources
+        self.host = host
     }
 
     /// See ``TaskRunner/record(_:of:)``.

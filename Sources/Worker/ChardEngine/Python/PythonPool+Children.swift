@@ -73,7 +73,8 @@ extension PythonPool {
         let starting = state[role].children.count { !$0.isReady }
         for _ in 0..<max(0, min(state[role].missingCount, Self.maxStarting - starting)) {
             state.lastChild += 1
-            let (id, index) = (state.lastChild, state[role].freeIndex)
+            let id = state.lastChild
+            let index = state[role].freeIndex
             let callbacks = ForkServer.Callbacks(
                 onFrame: { [self] in received($0, from: id, role) },
                 onEnd: { [self] in exited(id, role, $0) }

@@ -59,7 +59,8 @@ extension PythonPool {
         }
         state.main = main
         state.appVersion = main.loader.appVersion
-        (state.failedStarts, state.nextStart) = (0, .now)
+        state.failedStarts = 0
+        state.nextStart = .now
         // During a shutdown it only serves requests.
         if state.isDraining { main.stop() }
         main.send(.start)

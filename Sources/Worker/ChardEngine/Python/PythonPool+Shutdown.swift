@@ -90,7 +90,9 @@ extension PythonPool {
     /// Kills all Python processes at once.
     package func kill() {
         let (loaders, jobs) = state.withLock { state in
-            (state.isStopped, state.isKilled, state.host) = (true, true, nil)
+            state.isStopped = true
+            state.isKilled = true
+            state.host = nil
             defer { for role in PythonRole.allCases { state[role].waiting = [] } }
             return (state.oldMains.map(\.loader) + [state.main?.loader ?? app.loader], state.groups.flatMap(\.waiting))
         }

@@ -131,7 +131,8 @@ package final class PythonPool: Sendable {
         fork.send(job.frame)
         // A stop that came earlier could not reach the child.
         let signal = job.state.withLock { state in
-            (state.fork, state.handedAt) = (fork, now)
+            state.fork = fork
+            state.handedAt = now
             return state.signal
         }
         if let signal { return send(.signal(signal), to: job) }

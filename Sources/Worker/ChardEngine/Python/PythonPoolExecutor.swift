@@ -34,7 +34,9 @@ final class PythonPoolExecutor: PythonExecutor {
     private let lastResponse = Atomic<Int64>(0)
 
     init(_ helper: PythonHelper, _ services: TaskServices) {
-        (self.helper, self.services, pool) = (helper, services, services.pool)
+        self.helper = helper
+        self.services = services
+        pool = services.pool
         publisher = PythonPublisher(services.resources)
         reportsReceived = helper.signals.contains("task_received")
     }

@@ -17,12 +17,14 @@ final class PythonPublisher: EngineComponent {
         /// - Parameter attachments: The properties, as the app's transport encodes them, and the body.
         init(_ call: CallFields, _ attachments: [[UInt8]]) throws {
             guard attachments.count == 2 else { throw CallFields.Invalid(description: "the call has no message") }
-            (id, task) = (try call.text("task_id"), try call.text("task"))
+            id = try call.text("task_id")
+            task = try call.text("task")
             retries = try call.optional("retries") { $0.intValue } ?? 0
             declarations = try call.text("declarations")
             var properties = attachments[0]
             if try call.flag("is_json") {
-                var (reader, bytes) = (KombuReader(), [UInt8]())
+                var reader = KombuReader()
+                var bytes = [UInt8]()
                 let parts = reader.append(properties, from: "", to: &bytes)
                 properties = Array(bytes[parts.properties])
             }
@@ -54,7 +56,8 @@ final class PythonPublisher: EngineComponent {
     ///
     /// - Returns: Whether a queue has received the message.
     func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
-        var (message, nacks) = (sent.message, 0)
+        var message = sent.message
+        var nacks = 0
         var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
         var isDeclared = false
         message.request(token)

@@ -12,7 +12,8 @@ extension TaskRules {
         if let limit = task.options.hardTimeLimit { queue.timeLimit = limit == .zero ? nil : limit }
         if task.disablesFairness { queue.fair = nil }
         var options = task.options
-        (options.softTimeLimit, options.hardTimeLimit) = (nil, nil)
+        options.softTimeLimit = nil
+        options.hardTimeLimit = nil
         self.init(queue: queue, task: options, settings: settings)
         isPython = true
         blocks = false

@@ -51,7 +51,8 @@ final class PythonRunner: TaskRunner {
     /// A task may catch `revoke(terminate=True, signal="SIGUSR1")` and return. As in Celery, its SUCCESS replaces the REVOKED.
     private func storeIfTerminationWasHandled(_ result: [UInt8], _ run: TaskRun) {
         guard run.state.withLock({ $0.isSettled }) else { return }
-        let (services, runs) = (start.services, start.runs)
+        let services = start.services
+        let runs = start.runs
         let document = services.documents.document(run, status: .success, result: result)
         services.broker.inBackground(services.clock) {
             // Celery's backend does not store REVOKED atomically, so that must be over.

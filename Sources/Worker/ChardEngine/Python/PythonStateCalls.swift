@@ -91,7 +91,8 @@ struct PythonStateCalls {
 
     /// For what Python does on its own connection: watching, weights and metrics.
     private func settings() throws -> CeleryValue {
-        let (celery, settings) = (context.services.celery, context.services.configuration.state)
+        let celery = context.services.celery
+        let settings = context.services.configuration.state
         guard let url = celery.stateStore?.url else {
             throw SharedStateError(.notConfigured, "shared state needs Redis; set state.url in queues.yaml")
         }
@@ -124,7 +125,8 @@ struct PythonStateCalls {
             ]
         }
         var bare = url
-        (bare.user, bare.password) = (nil, nil)
+        bare.user = nil
+        bare.password = nil
         return query.reduce(bare.description) { text, parameter in
             guard let value = parameter.1 else { return text }
             return "\(text)\(text.contains("?") ? "&" : "?")\(parameter.0)=\(URLParts.encode(value))"

@@ -318,7 +318,8 @@ package struct PriorityDispatch {
             lanes[lane].due.removeAll { $0.rank != .turn }
             lanes[lane].waiting = []
             lanes[lane].count = lanes[lane].turnCount
-            (lanes[lane].announced, lanes[lane].screened) = (0, 0)
+            lanes[lane].announced = 0
+            lanes[lane].screened = 0
         }
         waitingCount -= removed.count
         return removed

@@ -6,7 +6,8 @@ struct PriorityScale: Sendable {
     private let highest: Int?
 
     init(_ queue: QueueSettings, _ broker: BrokerSettings) {
-        (redis, highest) = (broker.isRedis ? broker.redis : nil, queue.maxPriority)
+        redis = broker.isRedis ? broker.redis : nil
+        highest = queue.maxPriority
     }
 
     /// For all queues of a Redis broker.

@@ -169,7 +169,8 @@ struct Scheduler {
     }
 
     private mutating func recount(_ line: inout Line) {
-        let (lane, new) = (line.key.lane, line.counts)
+        let lane = line.key.lane
+        let new = line.counts
         let old = exchange(&line.counted, with: new)
         guard new != old else { return }
         readyCount += new.forSlot - old.forSlot

@@ -10,7 +10,8 @@ final class Share: Sendable {
 
     /// - Parameter key: From `FlowArguments.sharedKey`. Nil for a task without fairness.
     init(key: String?, weight: Double = 1, rank: Int? = nil) {
-        (self.key, self.weight) = (key.map(KeyedLine.values) ?? Self.others, weight)
+        self.key = key.map(KeyedLine.values) ?? Self.others
+        self.weight = weight
         self.rank = rank
     }
 }

@@ -27,7 +27,8 @@ extension TaskRun {
             return state.rare.writtenDocuments.count == 1
         }
         guard isFirst else { return }
-        let (host, writer) = (services.celery.sessionHost, stateWriter)
+        let host = services.celery.sessionHost
+        let writer = stateWriter
         let earlier = host.beginWriting(writer)
         afterAcknowledgement { [self] isConfirmed in
             if isConfirmed { await retireWrites(services.retrier) }

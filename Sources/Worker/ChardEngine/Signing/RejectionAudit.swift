@@ -20,7 +20,8 @@ package final class RejectionAudit: Sendable {
     package func record(subject: String, reason: String) {
         let skipped = state.withLock { state -> Int? in
             if MonotonicTime.now >= state.minuteEnd {
-                (state.minuteEnd, state.recorded) = (MonotonicTime.now.advanced(by: .seconds(60)), 0)
+                state.minuteEnd = MonotonicTime.now.advanced(by: .seconds(60))
+                state.recorded = 0
             }
             guard state.recorded < Self.maxPerMinute else {
                 state.skipped += 1

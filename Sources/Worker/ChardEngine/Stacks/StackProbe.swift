@@ -113,14 +113,16 @@ final class StackProbe: Sendable {
     private func dumpIfGILIsHeld(_ process: Int32, _ state: inout State) {
         guard let responder = state.responder, state.dumpLines == nil else { return }
         if let sample = state.sample, MonotonicTime.now < sample.time.advanced(by: Self.sampleInterval) { return }
-        let (before, threads) = (state.sample?.threads, ThreadActivity.all(in: process))
+        let before = state.sample?.threads
+        let threads = ThreadActivity.all(in: process)
         state.sample = (.now, threads)
         // Without its handler, the signal would kill the process.
         guard let before, Self.isGILHeld(waiter: responder.thread, before: before, after: threads),
             threads[responder.thread]?.catches(responder.signal) == true,
             ThreadActivity.send(responder.signal, to: responder.thread, in: process)
         else { return }
-        (state.dumpLines, state.sample) = ([], nil)
+        state.dumpLines = []
+        state.sample = nil
     }
 
     /// The output has no last line, but the handler's end can be seen.

@@ -15,7 +15,11 @@ package struct TaskStack: Sendable, Equatable {
         package var isApp: Bool
 
         package init(file: String, line: Int?, function: String, code: String? = nil, isApp: Bool = false) {
-            (self.file, self.line, self.function, self.code, self.isApp) = (file, line, function, code, isApp)
+            self.file = file
+            self.line = line
+            self.function = function
+            self.code = code
+            self.isApp = isApp
         }
 
         /// As in a Python traceback.

@@ -91,7 +91,8 @@ struct LeaseStore: LeaseLedger {
     }
 
     func restore(_ request: Lease.Request, starts: Int, isIDReused: Bool) async throws -> Bool {
-        let (lease, message) = (request.lease, request.message)
+        let lease = request.lease
+        let message = request.message
         let reply = try await client.evaluateState(
             LeaseScripts.restore,
             keys: [results.key(of: lease.taskID), try await locate(lease)],

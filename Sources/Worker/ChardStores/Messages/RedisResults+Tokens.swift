@@ -16,7 +16,8 @@ extension RedisResults: TokenStore {
 
     private func claim(_ token: MessageToken, of key: String, mode: String) async throws -> Bool {
         // A prefix with a hash tag needs no second one, which would take the key out of the ACL pattern `PREFIXchard-*`.
-        let (plain, tagged) = (commands.globalPrefix + "chard-tokens", commands.globalPrefix + "{chard-tokens}")
+        let plain = commands.globalPrefix + "chard-tokens"
+        let tagged = commands.globalPrefix + "{chard-tokens}"
         let claims = commands.isCluster && !RedisSlot.hasTag(plain) ? tagged : plain
         let former = commands.isCluster && claims != tagged ? tagged : ""
         let reply = try await client.evaluate(

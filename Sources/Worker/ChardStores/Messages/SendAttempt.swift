@@ -17,7 +17,8 @@ package struct SendAttempt: Sendable, Hashable {
     private let seconds: Int
 
     package init(number: Int, lifetime: Duration) {
-        (self.number, seconds) = (number, max(1, Int(lifetime.components.seconds)))
+        self.number = number
+        seconds = max(1, Int(lifetime.components.seconds))
     }
 
     package init?(_ message: TaskMessage) {
@@ -25,7 +26,8 @@ package struct SendAttempt: Sendable, Hashable {
         guard parts.count == 2, let number = parts[0], let seconds = parts[1], 1...1_000_000_000 ~= seconds else {
             return nil
         }
-        (self.number, self.seconds) = (number, seconds)
+        self.number = number
+        self.seconds = seconds
     }
 
     /// The value of the header.

@@ -18,7 +18,9 @@ package struct DoubtfulStep: Sendable, Hashable {
     var key = ""
 
     package init(id: String, name: String, reason: String) {
-        (self.id, self.name, self.reason) = (id, name, reason)
+        self.id = id
+        self.name = name
+        self.reason = reason
     }
 
     /// The name with its owner, for the audit log.

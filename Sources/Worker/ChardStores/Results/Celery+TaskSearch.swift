@@ -49,7 +49,8 @@ extension Celery {
         _ round: ([UInt8]?) async throws -> [UInt8]
     ) async throws {
         guard let results else { return }
-        let (client, key) = (results.client, results.commands.globalPrefix + "chard-search-" + name)
+        let client = results.client
+        let key = results.commands.globalPrefix + "chard-search-" + name
         let turn = key + ".turn"
         let begin = RedisCommand("SET", key: turn, "1", "NX", "PX", max(interval * 4, .seconds(10)).milliseconds)
         guard try await client.send(begin).text == "OK" else { return }

@@ -4,7 +4,8 @@ import Testing
 
 struct VectorRequestsTests {
     private func points(_ count: Int, dimension: Int, document: Int = 0) -> [VectorPoint] {
-        let (vector, text) = ([Float](repeating: 0.1, count: dimension), String(repeating: "x", count: document))
+        let vector = [Float](repeating: 0.1, count: dimension)
+        let text = String(repeating: "x", count: document)
         return (0..<count).map { VectorPoint(id: "\($0)", vector: vector, document: text) }
     }
 

@@ -132,7 +132,8 @@ struct HeadlineTests {
         #expect(titles.first == Self.green && titles.last == "Task crm.sync is stuck on w1 at crm/tasks.py:12 in sync")
         #expect(fleet.verdict.verdictLink == "/tasks/\(id)" && fleet.verdict.verdictClass == "critical")
         var inputs = AlertInputs(now: fleet.monitor.now)
-        (inputs.work, inputs.broker) = (fleet.monitor.work.findings, fleet.broker)
+        inputs.work = fleet.monitor.work.findings
+        inputs.broker = fleet.broker
         let advice = OldestMessageRule.readings(inputs, OldestMessageRule.defaults)?.first?.advice
         #expect(advice?.hasPrefix("Task crm.sync is stuck") == true)
     }
@@ -199,7 +200,8 @@ struct HeadlineTests {
             fleet.run("images.resize", on: "w1", "succeeded", usage(&memory, growth: leak * Self.mebibyte))
         }
         var kill = usage(&memory, growth: rise * Self.mebibyte)
-        (kill["out_of_memory"], kill["exception"]) = (true, "WorkerLostError('signal 9 (SIGKILL)')")
+        kill["out_of_memory"] = true
+        kill["exception"] = "WorkerLostError('signal 9 (SIGKILL)')"
         fleet.run("mail.send", on: "w1", "failed", kill)
         #expect(try await fleet.play(seconds: 5) == [title])
         #expect(fleet.verdict.verdictText.contains("ran mail.send"))

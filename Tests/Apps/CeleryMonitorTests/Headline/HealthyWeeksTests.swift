@@ -14,7 +14,8 @@ struct HealthyWeeksTests {
         /// The tasks that are sent in a minute. Daylight saving begins on the ninth day.
         func count(at minute: Int, _ random: inout SeededNumbers) -> Int {
             let local = minute + (minute > 8 * 1440 ? 60 : 0)
-            let (hour, isWeekday) = (local / 60 % 24, local / 1440 % 7 < 5)
+            let hour = local / 60 % 24
+            let isWeekday = local / 1440 % 7 < 5
             switch self {
             case .officeHours: return isWeekday && (8..<18).contains(hour) ? .random(in: 0...30, using: &random) : 0
             case .quietNights: return hour >= 6 ? .random(in: 5...50, using: &random) : random.chance(0.03) ? 1 : 0
@@ -29,7 +30,9 @@ struct HealthyWeeksTests {
     /// What the rules find during 17 days, by the hour. One in twenty tasks fails.
     private func findings(_ sender: Sender, seed: UInt64, stopsAt end: Int = .max) -> [Int] {
         var random = SeededNumbers(state: seed)
-        var (minutes, hours, found) = ([History.Period](), [History.Period](), [Int]())
+        var minutes = [History.Period]()
+        var hours = [History.Period]()
+        var found = [Int]()
         for minute in 0..<17 * 1440 {
             let count = minute < end ? sender.count(at: minute, &random) : 0
             if count > 0 {
@@ -71,7 +74,9 @@ struct HealthyWeeksTests {
 
     /// Whether `oldest-message` fires within two hours.
     private func fires(threshold: Double = 300, depth: (_ seconds: Double) -> Int) -> Bool {
-        var (states, settings, samples) = (AlertStates(resolveAfter: 30), OldestMessageRule.defaults, [QueueSample]())
+        var states = AlertStates(resolveAfter: 30)
+        var settings = OldestMessageRule.defaults
+        var samples = [QueueSample]()
         settings.threshold = threshold
         return stride(from: 0.0, to: 7200, by: 20).contains { now in
             let ready = depth(now)

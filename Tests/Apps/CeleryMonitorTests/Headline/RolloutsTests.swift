@@ -11,7 +11,9 @@ struct RolloutsTests {
         stride(from: from, to: to, by: 10).flatMap { time in
             versions.compactMap { version in
                 var worker = FleetMember(name: "pod-\(version)-\(time)")
-                (worker.app, worker.appVersion, worker.frequency) = ("shop", version, 2)
+                worker.app = "shop"
+                worker.appVersion = version
+                worker.frequency = 2
                 return rollouts.hear(worker, isStarting: false, now: Fixture.now + time)
             }
         }

@@ -113,7 +113,8 @@ struct UnfinishedWorkTests {
             fleet.fail("shop.charge", on: "w", "KeyError()")
             id = fleet.start("crm.sync", on: "w")
         }
-        let (history, now) = (fleet.monitor.history, fleet.monitor.now)
+        let history = fleet.monitor.history
+        let now = fleet.monitor.now
         let consumed = ["w": ["celery", "ce"], "solo": ["b"]]
         let activity = try await history.activity(PhaseRules(now: now), now: now)
         let states = QueueStates(held: .init(), activity: activity, consumed: consumed, silent: ["solo"])

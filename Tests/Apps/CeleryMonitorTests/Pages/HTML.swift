@@ -17,7 +17,8 @@ struct HTML: CustomStringConvertible {
 
     /// The elements with this tag whose source contains `part`. They must not contain elements with the same tag.
     func all(_ tag: String, with part: String = "") -> [HTML] {
-        var (found, start) = ([HTML](), description.startIndex)
+        var found = [HTML]()
+        var start = description.startIndex
         let pattern = "(?s)<\(tag)[ >].*?</\(tag)>"
         while let range = description.range(
             of: pattern,

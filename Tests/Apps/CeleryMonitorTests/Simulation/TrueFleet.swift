@@ -40,18 +40,22 @@ struct TrueFleet {
     }
 
     private mutating func change(_ index: Int, to state: String, _ subject: String, _ fields: CeleryMap = [:]) {
-        (tasks[index].state, tasks[index].changed) = (state, now)
+        tasks[index].state = state
+        tasks[index].changed = now
         var fields = fields
         fields["uuid"] = .string(tasks[index].id)
         if ["sent", "received"].contains(subject) {
-            (fields["name"], fields["args"], fields["kwargs"]) = ("gate.enrol", "()", .string(tasks[index].kwargs))
+            fields["name"] = "gate.enrol"
+            fields["args"] = "()"
+            fields["kwargs"] = .string(tasks[index].kwargs)
         }
         send("task-\(subject)", from: tasks[index].worker ?? "sender", fields)
     }
 
     /// - Returns: The events of this second.
     mutating func step(now: Double, isCalm: Bool) -> [CeleryMap] {
-        (self.now, events) = (now, [])
+        self.now = now
+        events = []
         for _ in 0..<(isCalm ? 0 : random.chance(0.02) ? 15 : random.chance(0.4) ? 1 : 0) {
             let password = random.chance(0.4) ? "SECRET\(tasks.count)" : nil
             let seconds = random.chance(0.015) ? 9999 : Int.random(in: 1...9, using: &random)
@@ -76,7 +80,9 @@ struct TrueFleet {
         let worker = workers.removeFirst()
         for index in indices("STARTED", on: worker) { (tasks[index].state, tasks[index].changed) = ("LOST", now) }
         for index in indices("RECEIVED", on: worker) {
-            (tasks[index].state, tasks[index].worker, tasks[index].changed) = ("PENDING", nil, now)
+            tasks[index].state = "PENDING"
+            tasks[index].worker = nil
+            tasks[index].changed = now
         }
         replacements += 1
         let name = replacements % 2 == 0 ? worker : "w\(replacements)"

@@ -28,7 +28,8 @@ struct TruthTests {
 
         init(_ path: String, _ clock: VirtualClock, ask: @escaping TaskCensus.Ask) async throws {
             monitor = try Monitor.inMemory(clock: clock, historyPath: path)
-            (feed, census) = (EventFeed(monitor), TaskCensus(monitor, ask: ask))
+            feed = EventFeed(monitor)
+            census = TaskCensus(monitor, ask: ask)
             monitor.catalog.take(["gate.enrol [acks_late=False]"], from: "w0")
             monitor.fleet.restore(try await monitor.history.knownWorkers())
             _ = await feed.take(EventInbox.Batch(notes: [.connected(monitor.now)]))
@@ -59,9 +60,15 @@ struct TruthTests {
     /// - Parameter seed: With an even one, single events are also lost without any sign.
     @Test(arguments: 1...8 as ClosedRange<UInt64>) func whatItSaysIsTrueOrUnknown(seed: UInt64) async throws {
         try await Fixture.withFolder { folder in
-            let (clock, shared, losesEvents) = (VirtualClock(), Shared(seed: seed), seed % 2 == 0)
-            var (random, process, waiting) = (SeededNumbers(state: ~seed), Process?.none, [CeleryMap]())
-            var (downUntil, slowUntil, calmSince) = (Int.random(in: 0...30, using: &random), 0, 0)
+            let clock = VirtualClock()
+            let shared = Shared(seed: seed)
+            let losesEvents = seed % 2 == 0
+            var random = SeededNumbers(state: ~seed)
+            var process = Process?.none
+            var waiting = [CeleryMap]()
+            var downUntil = Int.random(in: 0...30, using: &random)
+            var slowUntil = 0
+            var calmSince = 0
             for second in 0..<330 {
                 clock.jump(by: .seconds(1))
                 let isCalm = second >= 200
@@ -72,7 +79,9 @@ struct TruthTests {
                 }
                 if !isCalm, random.chance(0.012) {
                     process?.monitor.history.resign()
-                    (process, waiting, downUntil) = (nil, [], second + .random(in: 1...30, using: &random))
+                    process = nil
+                    waiting = []
+                    downUntil = second + .random(in: 1...30, using: &random)
                 }
                 if second < max(downUntil, slowUntil) { calmSince = second }
                 guard second >= downUntil else { continue }
@@ -103,7 +112,8 @@ struct TruthTests {
                 try await checkTasks(process.monitor, truth, isSettled: !losesEvents && second - calmSince > 25, second)
                 if second - calmSince > 25 { try await checkLosses(process, truth, isComplete: !losesEvents, second) }
             }
-            let (monitor, truth) = (try #require(process).monitor, shared.truth.withLock { $0 })
+            let monitor = try #require(process).monitor
+            let truth = shared.truth.withLock { $0 }
             for task in truth.tasks where task.state == "STARTED" && monitor.now - task.changed > 70 {
                 let known = try await monitor.history.task(task.id)
                 #expect(

@@ -18,7 +18,8 @@ struct SharedRuleCheckTests {
             problem(crm, TaskOptions(throttle: Throttle("10/s", name: "crm", key: "account")))
                 .contains("the tasks a and b share the throttle \"crm\"")
         )
-        let (one, two) = (ConcurrencyLimit(1, name: "gpu"), ConcurrencyLimit(2, name: "gpu"))
+        let one = ConcurrencyLimit(1, name: "gpu")
+        let two = ConcurrencyLimit(2, name: "gpu")
         #expect(problem(TaskOptions(concurrency: one), TaskOptions(concurrency: two)).contains("make them equal"))
     }
 

@@ -43,8 +43,10 @@ private func contains(_ bytes: [UInt8], _ text: String) -> Bool {
 
     @Test(arguments: [0, 1, 2, 3, 100_000]) func anySizeComesBackAndNeverRepeats(size: Int) throws {
         let keys = try Keys()
-        let (ring, plain) = (try keys.ring, (0..<size).map { UInt8(truncatingIfNeeded: $0) })
-        let (one, other) = (ring.encrypt(plain), ring.encrypt(plain))
+        let ring = try keys.ring
+        let plain = (0..<size).map { UInt8(truncatingIfNeeded: $0) }
+        let one = ring.encrypt(plain)
+        let other = ring.encrypt(plain)
         #expect(one != other)
         #expect(one.starts(with: "chard:1:\(ring.activeID):".utf8))
         #expect(try Ciphertext.decrypt(one[...]) == plain)
@@ -78,7 +80,8 @@ private func contains(_ bytes: [UInt8], _ text: String) -> Bool {
 
     @Test func aKeyIsAddedActivatedAndRetired() throws {
         let keys = try Keys()
-        let (first, old) = (try keys.ring.activeID, try keys.ring.encrypt(secret))
+        let first = try keys.ring.activeID
+        let old = try keys.ring.encrypt(secret)
         let second = try keys.add()
         #expect(try keys.ring.activeID == first)
         try keys.change { $0.activate(second) }

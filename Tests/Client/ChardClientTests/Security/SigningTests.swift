@@ -74,7 +74,8 @@ extension Envelopes {
 
 extension BrokerMessage {
     fileprivate func changing(_ change: (inout BasicProperties) -> Void) throws -> BrokerMessage {
-        var (copy, decoded) = (self, try BasicProperties(decoding: properties))
+        var copy = self
+        var decoded = try BasicProperties(decoding: properties)
         change(&decoded)
         copy.properties = try decoded.encoded()
         return copy
@@ -98,7 +99,8 @@ extension BrokerMessage {
     }
 
     @Test func aWrongSignatureIsRejectedInOptionalModeToo() throws {
-        let (folder, other) = (try SigningFolder(), try SigningFolder(pair: 1))
+        let folder = try SigningFolder()
+        let other = try SigningFolder(pair: 1)
         let envelopes = try #require(
             Envelopes(try .parse("signing: {mode: optional, trusted: \(folder.path)/trusted/*.pem}"))
         )
@@ -150,11 +152,13 @@ extension BrokerMessage {
     @Test func onlyAValidCopyGetsANewNonce() throws {
         let folder = try SigningFolder()
         let envelopes = try folder.envelopes("mode: strict, max_age: 100")
-        let (signing, eta) = (try #require(envelopes.signing), Timestamp.fromNow(.seconds(100_000)))
+        let signing = try #require(envelopes.signing)
+        let eta = Timestamp.fromNow(.seconds(100_000))
         let message = try envelopes.task(eta: eta)
         var copy = message
         try signing.renewHeaders(of: &copy)
-        let (old, new) = (SignedHeaders(try envelopes.receive(message)), SignedHeaders(try envelopes.receive(copy)))
+        let old = SignedHeaders(try envelopes.receive(message))
+        let new = SignedHeaders(try envelopes.receive(copy))
         #expect(old?.nonce != new?.nonce && new?.until == Int(eta.secondsSince1970) + 100)
 
         var misdirected = message
@@ -169,7 +173,8 @@ extension BrokerMessage {
     @Test func renewedFilesAreUsedWhenTheyAreComplete() async throws {
         let folder = try SigningFolder()
         let envelopes = try folder.envelopes()
-        let (old, signer) = (try envelopes.task(), try #require(envelopes.signing?.signer))
+        let old = try envelopes.task()
+        let signer = try #require(envelopes.signing?.signer)
         let oldID = signer.id
         try folder.write("certificate.pem", pair: 1)
         try Data("-----BEGIN CERT".utf8).write(to: URL(fileURLWithPath: folder.path + "/trusted/own.pem"))
@@ -196,18 +201,16 @@ extension BrokerMessage {
 
     @Test func eventsNeedASignatureOnlyIfTheSettingSaysSo() throws {
         let folder = try SigningFolder()
-        let (lax, exact) = (
-            ControlSigning(try folder.configuration()), ControlSigning(try folder.configuration("events: true"))
-        )
+        let lax = ControlSigning(try folder.configuration())
+        let exact = ControlSigning(try folder.configuration("events: true"))
         let event = BrokerMessage(
             exchange: "e",
             routingKey: "",
             properties: EventMessage.properties(hostname: "w"),
             body: Array("{}".utf8)
         )
-        let (plain, signed) = (
-            RawMessage(properties: event.properties, body: event.body), try exact.signed(event: event)
-        )
+        let plain = RawMessage(properties: event.properties, body: event.body)
+        let signed = try exact.signed(event: event)
         #expect(try lax.signed(event: event).body == event.body && lax.open(event: plain).bytes == plain.bytes)
         #expect(try lax.open(event: RawMessage(properties: signed.properties, body: signed.body)).bytes == plain.bytes)
         #expect(throws: UntrustedMessage.self) { try exact.open(event: plain) }
@@ -218,7 +221,9 @@ extension BrokerMessage {
         func problem(_ read: () throws -> WorkerConfiguration) -> String {
             #expect(throws: ConfigurationError.self) { try read() }.map { "\($0)" } ?? ""
         }
-        let (folder, short, curve) = (try SigningFolder(), try SigningFolder(pair: 2), try SigningFolder(pair: 3))
+        let folder = try SigningFolder()
+        let short = try SigningFolder(pair: 2)
+        let curve = try SigningFolder(pair: 3)
         #expect(problem { try short.configuration() }.contains("1024 bits"))
         #expect(problem { try curve.configuration() }.contains("not an RSA key"))
         #expect(problem { try folder.configuration("mode: strict, sign_headers: false") }.contains("must be true"))

@@ -30,7 +30,9 @@ struct HoldStoreTests {
 
     @Test(arguments: StoreUnderTest.available) func queuesTakeTurnsAtOneLimit(kind: StoreUnderTest) async throws {
         try await kind.use { (store, _, name) async throws in
-            let (line, first, second) = (FlowLine.limit(task: name, key: ""), name + "1", name + "2")
+            let line = FlowLine.limit(task: name, key: "")
+            let first = name + "1"
+            let second = name + "2"
             func take(_ queue: String) async throws -> Bool {
                 var request = SlotRequest(token: queue, line: line, queue: queue, limit: 1)
                 request.isFirst = true
@@ -71,9 +73,8 @@ struct HoldStoreTests {
             func swap(_ old: Claim?, _ new: Claim) async throws -> ClaimSwap {
                 try await store.swapClaim(key, from: old, to: new, lifetime: Self.hour, listedFor: Self.hour)
             }
-            let (first, second) = (
-                Claim(id: "a", token: "1", state: .running), Claim.waiting("b", in: "q", delay: .seconds(5))
-            )
+            let first = Claim(id: "a", token: "1", state: .running)
+            let second = Claim.waiting("b", in: "q", delay: .seconds(5))
             #expect(try await swap(first, first) == .found(nil))
             #expect(try await swap(nil, first) == .swapped)
             #expect(try await swap(nil, second) != .swapped)
@@ -152,7 +153,8 @@ struct HoldStoreTests {
             }
             for name in ["a", "b"] { #expect(try await follow(name) == .added) }
             #expect(try await follow("", after: "a") == .forwarded(to: id))
-            let (first, second) = (try await store.followers(of: id), try await store.followers(of: id))
+            let first = try await store.followers(of: id)
+            let second = try await store.followers(of: id)
             #expect(try await !store.answered(first, of: id))
             #expect(try await follow("c") == .added)
             #expect(try await store.answered(second, of: id))
@@ -227,8 +229,12 @@ struct HoldStoreTests {
         var replies: [String] = []
         for queue in ["q", "r"] { try await store.open(name + queue, holdingQueues: 2, filled: [], hasLostData: false) }
         for step in 0..<120 {
-            let (who, other, queue) = (name + pick("a", "b", "c"), name + pick("a", "b", "c"), name + pick("q", "r"))
-            let (line, limit, holdingQueue) = (FlowLine.limit(task: name, key: pick("x", "y")), pick(1, 2), pick(0, 1))
+            let who = name + pick("a", "b", "c")
+            let other = name + pick("a", "b", "c")
+            let queue = name + pick("q", "r")
+            let line = FlowLine.limit(task: name, key: pick("x", "y"))
+            let limit = pick(1, 2)
+            let holdingQueue = pick(0, 1)
             func claim() -> Claim { Claim(id: who, token: pick("1", "2"), state: pick(.waiting, .running, .succeeded)) }
             let reply: Any
             switch pick(0, 0, 1, 1, 2, 3, 4, 5, 5, 5, 6, 7, 8, 9) {

@@ -30,7 +30,8 @@ struct ResultStoreTests {
 
     @Test(arguments: StoreUnderTest.available) func startsAreCountedPerMessage(kind: StoreUnderTest) async throws {
         try await kind.use { (_, store, id) async throws in
-            let (first, other) = (MessageIdentity(taskID: id, digest: 1), MessageIdentity(taskID: id, digest: 2))
+            let first = MessageIdentity(taskID: id, digest: 1)
+            let other = MessageIdentity(taskID: id, digest: 2)
             let retry = MessageIdentity(taskID: id, retries: 1, digest: 3)
             for _ in 0..<2 { try await store.uncountStart(nil, of: first) }
             #expect(try await store.countStart(TaskID.make(), of: first, unlessFinished: true) == 1)

@@ -135,7 +135,8 @@ struct SharedStateTests {
         try await use(store) { celery, _ async throws in
             let sessions = celery.sessions
             try await sessions.create("7", "earlier")
-            let (all, one) = (try await sessions.watch(), try await sessions.watch("2100"))
+            let all = try await sessions.watch()
+            let one = try await sessions.watch("2100")
             let many = (0..<2_500).map {
                 (id: "\($0)", value: $0 == 9 ? String(repeating: "x", count: 5_000) : "\($0)")
             }
@@ -214,7 +215,8 @@ struct SharedStateTests {
     @Test(arguments: StoreUnderTest.available)
     func aFormerOwnerIsRejected(store: StoreUnderTest) async throws {
         try await use(store) { celery, _ async throws in
-            let (old, new) = (1_800_000_000_000_001, 1_800_000_000_000_002)
+            let old = 1_800_000_000_000_001
+            let new = 1_800_000_000_000_002
             let writes = [
                 write("a", fence: old), write("b", fence: new), write("c", fence: old), write("no owner"),
                 write("d", .delete, fence: old), write("e", .expire, fence: new),

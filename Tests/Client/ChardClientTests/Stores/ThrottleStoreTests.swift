@@ -94,9 +94,10 @@ struct ThrottleStoreTests {
         var line = KeyedLine()
         line.fair = "x=+"
         #expect(FlowLine(FlowLine.keyed(line).text) == .keyed(line))
-        (line.task, line.limit, line.throttle, line.isDue) = (
-            "t", .init(name: "", key: ""), .init(name: "n", key: "a=1,b="), true
-        )
+        line.task = "t"
+        line.limit = .init(name: "", key: "")
+        line.throttle = .init(name: "n", key: "a=1,b=")
+        line.isDue = true
         #expect(FlowLine(FlowLine.keyed(line).text) == .keyed(line))
         #expect(line.throttle?.shared.key == "1,")
     }

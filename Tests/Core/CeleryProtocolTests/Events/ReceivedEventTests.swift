@@ -29,8 +29,10 @@ struct ReceivedEventTests {
             retries: 0
         )
         task.queue = "q"
-        var (short, general) = ([UInt8](), [UInt8]())
-        let (format, now) = (EventFormat(hostname: "w@h", utcoffset: 0, pid: 1), Int64(1_800_000_000_012_305))
+        var short = [UInt8]()
+        var general = [UInt8]()
+        let format = EventFormat(hostname: "w@h", utcoffset: 0, pid: 1)
+        let now = Int64(1_800_000_000_012_305)
         format.writeReceived(message, queue: "q", clock: 12, now: now, into: &short)
         format.write(.received(task), id: message.id, clock: 12, now: now, into: &general)
         #expect(String(decoding: short, as: UTF8.self) == String(decoding: general, as: UTF8.self))

@@ -46,7 +46,8 @@ import Testing
 
     @Test func aMessageOfCeleryIsATask() throws {
         let read = Read(Self.sample.utf8)
-        let (message, id) = (try read.message(), "11111111-2222-4333-8444-555555555555")
+        let message = try read.message()
+        let id = "11111111-2222-4333-8444-555555555555"
         #expect(message.task == "shop.pay" && message.id == id && message.correlationID == id)
         #expect(message.priority == 4 && message.replyTo == "a11e4417" && message.argsRepr == "(1, 'é')")
         #expect(try message.body.values().args == [1, "é"])
@@ -54,12 +55,12 @@ import Testing
     }
 
     @Test func aCopyKeepsEveryHeaderAndProperty() throws {
-        let (original, copy) = (
-            try JSONParser.parse(Array(Self.sample.utf8)), try JSONParser.parse(Read(Self.sample.utf8).written())
-        )
+        let original = try JSONParser.parse(Array(Self.sample.utf8))
+        let copy = try JSONParser.parse(Read(Self.sample.utf8).written())
         for key in ["body", "content-type", "content-encoding"] { #expect(copy[key] == original[key]) }
         for (section, changed) in [("headers", ["id"]), ("properties", ["correlation_id", "delivery_tag"])] {
-            let (before, after) = (try #require(original[section]?.mapValue), try #require(copy[section]?.mapValue))
+            let before = try #require(original[section]?.mapValue)
+            let after = try #require(copy[section]?.mapValue)
             #expect(Set(after.keys) == Set(before.keys))
             #expect(before.keys.filter { before[$0] != after[$0] } == changed)
         }
@@ -83,7 +84,8 @@ import Testing
         #expect(try read.message().task == "shop.pay")
         var forPython: [UInt8] = []
         MessageJSON.write(properties: read.parts.properties, in: read.bytes, read.route, into: &forPython)
-        let (original, copy) = (try JSONParser.parse(Array(json.utf8)), try JSONParser.parse(read.written()))
+        let original = try JSONParser.parse(Array(json.utf8))
+        let copy = try JSONParser.parse(read.written())
         let fields = try #require(try JSONParser.parse(forPython).arrayValue)
         for table in [copy["headers"], copy["properties"], fields[0], fields[1]] {
             for name in [long, long + "2"] { #expect(table?[name] == original["headers"]?[name]) }

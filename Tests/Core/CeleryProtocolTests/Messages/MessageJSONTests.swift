@@ -41,7 +41,8 @@ struct MessageJSONTests {
 
     @Test func onlyTasksOfAnotherRuntimeMayHaveOpaqueBodies() throws {
         var accept = AcceptContent.json
-        (accept.opaqueTypes, accept.nativeTasks) = ([ContentType.pickle.mime], ["swift"])
+        accept.opaqueTypes = [ContentType.pickle.mime]
+        accept.nativeTasks = ["swift"]
         func decode(_ task: CeleryValue, _ type: ContentType) throws -> TaskMessage {
             let head = try properties(["task": task, "id": "1"], type: type.mime)
             let body = head.count..<head.count + 2

@@ -24,10 +24,12 @@ import Testing
         besidePython swiftTasks: Set<String>? = nil
     ) throws -> TaskMessage {
         var properties = BasicProperties()
-        (properties.contentType, properties.headers) = (type, hasHeaders ? ["task": "t", "id": "1"] : [:])
+        properties.contentType = type
+        properties.headers = hasHeaders ? ["task": "t", "id": "1"] : [:]
         var accept = try AcceptContent(["json", "msgpack", "yaml"])
         if let swiftTasks {
-            (accept.opaqueTypes, accept.nativeTasks) = (["application/x-python-serialize"], swiftTasks)
+            accept.opaqueTypes = ["application/x-python-serialize"]
+            accept.nativeTasks = swiftTasks
         }
         let head = try properties.encoded()
         return try TaskMessage.decode(

@@ -20,7 +20,8 @@ from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy import text
 from sqlalchemy.ext.asyncio import create_async_engine
 
-REDIS, POSTGRES = os.environ["SHOP_REDIS"], os.environ["SHOP_POSTGRES"]
+REDIS = os.environ["SHOP_REDIS"]
+POSTGRES = os.environ["SHOP_POSTGRES"]
 app = Celery("async_shop", broker=REDIS, backend=REDIS)
 app.conf.chard_async_connections = 3
 decimal.getcontext().rounding = decimal.ROUND_HALF_UP
@@ -35,7 +36,9 @@ class Schema(models.Model):
     nspname = models.TextField(primary_key=True)
 
     class Meta:
-        app_label, db_table, managed = "shop", "pg_namespace", False
+        app_label = "shop"
+        db_table = "pg_namespace"
+        managed = False
 
 
 engine = create_async_engine("postgresql+psycopg://" + POSTGRES.partition("://")[2], pool_size=1, max_overflow=0)

@@ -44,7 +44,8 @@ def test_tenants_keep_their_own_session(send):
 
 
 def test_many_tasks_use_the_orm_at_once_within_the_limit_of_connections(send):
-    results, counts = [send("reader", 12 if IS_CONCURRENT else 1) for _ in range(12)], [0]
+    results = [send("reader", 12 if IS_CONCURRENT else 1) for _ in range(12)]
+    counts = [0]
     deadline = time.monotonic() + 30
     with psycopg.connect(shop.POSTGRES, autocommit=True) as database:
         query = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'async_shop' AND datname = %s"

@@ -13,7 +13,9 @@ from .table import SENDERS
 
 class Client:
     def __init__(self, app):
-        self._app, self._senders, self._sent = app, {}, {}
+        self._app = app
+        self._senders = {}
+        self._sent = {}
 
     def connect(self, sender, address):
         self._senders[sender] = SENDERS[sender](self._app, address)

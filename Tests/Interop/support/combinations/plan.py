@@ -115,7 +115,8 @@ def required():
 
 @functools.cache
 def runs():
-    missing, planned = required(), []
+    missing = required()
+    planned = []
     for index, accident in enumerate(ACCIDENTS):
         # A greedy choice favours the first run of an accident, so the pools take turns at being first.
         pools = list(POOLS)
@@ -134,7 +135,8 @@ def all_runs():
 
 def fixed_runs():
     """The part for `make test-all`: one run for each accident, chosen to cover the most pairs."""
-    chosen, missing = [], required()
+    chosen = []
+    missing = required()
     for accident in ACCIDENTS:
         seen = {value for run in chosen for value in run.values}
         candidates = [run for run in runs() if run.accident == accident]
@@ -200,7 +202,8 @@ def _fill(planned, chance):
 
 def _best_case(run, missing):
     """Starts from each sender and ending, and adds the two features that cover most."""
-    index, features = len(run.cases), TASK_FEATURES
+    index = len(run.cases)
+    features = TASK_FEATURES
 
     def gain(values):
         return len(run.covers(values, index) & missing)

@@ -46,7 +46,9 @@ class Execution:
 
 class Ledger:
     def __init__(self, lines=()):
-        self.lines, self._executions, self._events = [], {}, defaultdict(list)
+        self.lines = []
+        self._executions = {}
+        self._events = defaultdict(list)
         for fields in lines:
             self._add(fields)
 

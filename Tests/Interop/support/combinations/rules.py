@@ -17,8 +17,11 @@ class Subject:
     """One case of a run, and its part of the ledger."""
 
     def __init__(self, run, case, ledger):
-        self.run, self.case, self.ledger = run, case, ledger
-        self.accident, self.sender = run.row(run.accident), run.row(case.sender)
+        self.run = run
+        self.case = case
+        self.ledger = ledger
+        self.accident = run.row(run.accident)
+        self.sender = run.row(case.sender)
         self.features = [run.row(name) for name in (*case.features, *run.features)]
         self.executions = ledger.executions(case.key)
         # A message that is on its way to a holding or delay queue during the accident can end up in both places.
@@ -76,7 +79,8 @@ class Subject:
 
     def overlaps(self):
         """Executions on Chard workers whose code ran at the same time. A killed one has run until the accident."""
-        accident, recovered = self.ledger.last("accident"), self.ledger.last("recovered")
+        accident = self.ledger.last("accident")
+        recovered = self.ledger.last("recovered")
         if self.accident.server == "redis" and recovered.at - accident.at > SAFE_OUTAGE:
             candidates = [
                 one for one in self.on_chard if not one.start.number < recovered.number < one.lines[-1].number
@@ -142,7 +146,8 @@ def no_effect_is_lost(it):
 
 def workflow_continues(it):
     for tag in it.decided_tags:
-        outcome, calls = it.ledger.last("outcome", tag), it.ledger.find("successor", tag)
+        outcome = it.ledger.last("outcome", tag)
+        calls = it.ledger.find("successor", tag)
         if not hasattr(outcome, "successor"):
             continue
         if outcome.state != "SUCCESS":

@@ -28,7 +28,8 @@ class Celery:
         """Returns a value for `self.address`."""
 
     def __init__(self, app, address):
-        self.app, self.address = app, address
+        self.app = app
+        self.address = address
 
     def send(self, task, kwargs):
         """Returns what `look` needs."""
@@ -91,7 +92,8 @@ class Beat(Celery):
 class Process(Celery):
     """A durable process whose only step is the task."""
 
-    keeps_order, is_workflow = False, True
+    keeps_order = False
+    is_workflow = True
     states = {"REVOKED": "FAILURE", "PENDING": "FAILURE"}
 
     @staticmethod

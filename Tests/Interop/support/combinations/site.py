@@ -49,12 +49,22 @@ class Site:
 
     def __init__(self, run, proj, services, management, restarts_broker=False, redis_broker=None):
         """Without `restarts_broker`, a proxy cuts the Chard workers off from a broker that other tests share."""
-        self.run, self.accident = run, ACCIDENTS[run.accident]
-        self.folder, self.chard, self._proj = proj.folder, proj.chard, proj
-        self._services, self._management, self._restarts_broker = services, management, restarts_broker
+        self.run = run
+        self.accident = ACCIDENTS[run.accident]
+        self.folder = proj.folder
+        self.chard = proj.chard
+        self._proj = proj
+        self._services = services
+        self._management = management
+        self._restarts_broker = restarts_broker
         self._redis_broker = redis_broker
-        self._cleanup, self._workers, self._seen, self._terminated = contextlib.ExitStack(), [], {}, {}
-        self._proxy, self._database, self._can_terminate = None, None, True
+        self._cleanup = contextlib.ExitStack()
+        self._workers = []
+        self._seen = {}
+        self._terminated = {}
+        self._proxy = None
+        self._database = None
+        self._can_terminate = True
         self._ledger = Ledger()
         self._redis = self._cleanup.enter_context(redis.Redis.from_url(proj.backend))
         self._environment = {
@@ -232,7 +242,8 @@ class Site:
         """Starts all programs at once. Returns the neighbour, which consumes nothing yet."""
         if self.accident.server == "broker" and not self._restarts_broker:
             self._proxy = self._cleanup.enter_context(contextlib.closing(FaultProxy(self._proj.broker)))
-        self.first, neighbour = self.start_worker("first"), None
+        self.first = self.start_worker("first")
+        neighbour = None
         if self.run.neighbour == "beside-chard":
             neighbour = self.start_worker("neighbour")
         elif self.run.neighbour == "beside-celery":
@@ -306,7 +317,8 @@ class Site:
 
     def _terminate(self):
         """Repeats the command each second, because a worker that is reconnecting misses it."""
-        now, ids = time.monotonic(), []
+        now = time.monotonic()
+        ids = []
         for one in self.running() if self._can_terminate else ():
             is_waiting = one.line("end") and self.case_of(one).ending_of(one.start.tag) == "terminate"
             if is_waiting and now > self._terminated.get(one.start.id, 0) + 1:
@@ -330,7 +342,8 @@ class Site:
         """In a partition, the first task's retry waits behind the paused ones."""
         paused = [case for case in self.run.cases if "pause" in case.features]
         others = [case for case in self.run.cases if case not in paused]
-        ledger, unfinished = self.ledger(), self._unfinished(paused)
+        ledger = self.ledger()
+        unfinished = self._unfinished(paused)
         firsts = [case.tags[0] for case in paused if SENDERS[case.sender].keeps_order]
         return not self._unfinished(others) and all(tag not in unfinished or ledger.find("end", tag) for tag in firsts)
 

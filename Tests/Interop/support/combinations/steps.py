@@ -25,8 +25,13 @@ def complete(coroutine):
 
 class Job:
     def __init__(self, task, folder, case, tag):
-        self.task, self.folder, self.case, self.tag = task, folder, case, tag
-        self.is_async, self.attempt, self.id = "async" in case.features, task.request.retries, uuid.uuid4().hex[:6]
+        self.task = task
+        self.folder = folder
+        self.case = case
+        self.tag = tag
+        self.is_async = "async" in case.features
+        self.attempt = task.request.retries
+        self.id = uuid.uuid4().hex[:6]
 
     def note(self, event, **fields):
         note(self.folder, event, tag=self.tag, run=self.id, **fields)

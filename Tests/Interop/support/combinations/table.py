@@ -52,8 +52,11 @@ class Pool:
     is_concurrent: bool = True
 
 
-REDIS, BROKER, BOTH = ("redis",), ("broker",), ("redis", "broker")
-KEY, WAIT = {"key": "session_id"}, f"{rules.DEBOUNCE}s"
+REDIS = ("redis",)
+BROKER = ("broker",)
+BOTH = ("redis", "broker")
+KEY = {"key": "session_id"}
+WAIT = f"{rules.DEBOUNCE}s"
 
 FEATURES = {
     "limit": Feature({"concurrency": {"limit": 1, **KEY}}, rules=(rules.one_at_a_time,), moves=True),

@@ -26,9 +26,12 @@ def only_in_chard(*lines):
     return [f"+ main {event}" for line in lines for event in line.split()]
 
 
-PREFORK, WITHOUT_CHILDREN = ("prefork",), ("solo", "threads", "gevent")
-OLDEST, NEWEST = ("5.3",), ("5.7",)
-ENDINGS, COLD = ["endings"], ["cold_shutdown"]
+PREFORK = ("prefork",)
+WITHOUT_CHILDREN = ("solo", "threads", "gevent")
+OLDEST = ("5.3",)
+NEWEST = ("5.7",)
+ENDINGS = ["endings"]
+COLD = ["cold_shutdown"]
 FORKING = [name for name in SCENARIOS if name not in ("import_fails", "setup_receiver_exits", "add_ons")]
 INVALID = ["undecodable", "disallowed content", "not a task"]
 
@@ -212,7 +215,8 @@ ROWS = {
 
 def check(differences, scenario, pool, celery, broker):
     """Returns a line for each difference that no row allows, and for each allowed one that did not occur."""
-    unexplained, missing = list(differences), []
+    unexplained = list(differences)
+    missing = []
     for row, entries in ROWS.items():
         for entry in entries:
             if (scenario, pool, celery, broker) in entry.cases():

@@ -34,9 +34,12 @@ def sequences(run):
     text = json.dumps(with_causes(run.events()) + run.observed).replace(f"{run.token}-", "")
     # billiard numbers its jobs, and Chard adds the memory of a lost child.
     events = json.loads(re.sub(r" Job: \d+| The (parent )?process had used up to \d+ MiB of memory\.", "", text))
-    found, children = defaultdict(list), defaultdict(list)
+    found = defaultdict(list)
+    children = defaultdict(list)
     for one in events:
-        event, task, role = one["event"], one["task"], one.get("role", "final")
+        event = one["event"]
+        task = one["task"]
+        role = one.get("role", "final")
         if task in run.unstored:
             one["details"].pop("stored", None)
         entry = f"{role} {event}", one["details"]
@@ -61,9 +64,12 @@ def sequences(run):
 
 def with_causes(events):
     """Adds the orders that hold across processes and threads, as details of the later event."""
-    seen, initialized = Counter(), set()
+    seen = Counter()
+    initialized = set()
     for one in events:
-        event, task, details = one["event"], one["task"], one["details"]
+        event = one["event"]
+        task = one["task"]
+        details = one["details"]
         seen[event, task] += 1
         if event == "worker_process_init":
             initialized.add(one["pid"])
@@ -81,7 +87,8 @@ def with_causes(events):
 
 
 def differences(celery, chard):
-    expected, actual = sequences(celery), sequences(chard)
+    expected = sequences(celery)
+    actual = sequences(chard)
     for key in {**expected, **actual}:
         yield from (Difference(key[0], *found) for found in compare(expected[key], actual[key]))
 
@@ -89,7 +96,8 @@ def differences(celery, chard):
 def compare(expected, actual):
     matcher = SequenceMatcher(None, [name for name, _ in expected], [name for name, _ in actual], autojunk=False)
     for operation, start, end, actual_start, actual_end in matcher.get_opcodes():
-        old, new = expected[start:end], actual[actual_start:actual_end]
+        old = expected[start:end]
+        new = actual[actual_start:actual_end]
         if operation != "equal":
             yield from ((f"- {name}", json.dumps(details)) for name, details in old)
             yield from ((f"+ {name}", json.dumps(details)) for name, details in new)

@@ -25,14 +25,19 @@ class Run:
     """`command` is `celery` or `chard`. The queue, the node and every task's ID begin with a token of the run's own."""
 
     def __init__(self, kind, command, pool, folder, broker, backend, environment):
-        self.kind, self.command, self.pool, self.folder = kind, command, pool, folder
+        self.kind = kind
+        self.command = command
+        self.pool = pool
+        self.folder = folder
         self.environment = {**environment, "PYTHONPATH": str(PROBE)}
         self.token = f"t{uuid.uuid4().hex[:10]}"
-        self.queue, self.node = f"{self.token}-queue", f"{self.token}-node@probe"
+        self.queue = f"{self.token}-queue"
+        self.node = f"{self.token}-node@probe"
         self.conf = {"broker_url": broker, "result_backend": backend, "task_default_queue": self.queue}
         self.client = Celery(set_as_current=False)
         self.client.conf.update(self.conf, broker_transport_options={"confirm_publish": True})
-        self.bare, self.is_on_redis = bare_client(broker), is_redis(broker)
+        self.bare = bare_client(broker)
+        self.is_on_redis = is_redis(broker)
         for queue in self.queue, f"{self.queue}.dead":
             self.bare.declare(queue)
         self.worker = self.proxy = None
@@ -140,7 +145,8 @@ class Run:
 
     def until(self, condition, what):
         def look():
-            running, answer = self.worker.running, condition()
+            running = self.worker.running
+            answer = condition()
             assert answer or running, f"the worker exited with {self.worker.process.returncode} before {what}"
             return answer
 
@@ -154,7 +160,8 @@ class Run:
 
     def wait_until_idle(self):
         """Until the main thread has slept from one look to the next."""
-        status, looks = Path(f"/proc/{self.worker.pid}/status"), []
+        status = Path(f"/proc/{self.worker.pid}/status")
+        looks = []
 
         def has_slept():
             looks.append(re.findall(r"^(?:State|voluntary_ctxt_switches):\s+(\w+)", status.read_text(), re.M))

@@ -141,7 +141,8 @@ def exceed_limit(run, name, action, celery_enforces_in, **limit):
 
 
 def terminate(run):
-    name, children = "terminated", run.count("worker_process_init")
+    name = "terminated"
+    children = run.count("worker_process_init")
     hold(run, name)
     # Celery's solo pool takes no commands while a task runs.
     run.control("revoke", reply=run.pool != "solo", task_id=run.id(name), terminate=True)
@@ -294,7 +295,8 @@ def revoke(run, name, number):
 
 def revoke_unhandled(run, number):
     """A child ignores INT, raises a soft time limit for USR1, and exits for the others."""
-    name, children = number.name, run.count("worker_process_init")
+    name = number.name
+    children = run.count("worker_process_init")
     hold(run, name)
     if number == SIGUSR1:
         # The task's own state and REVOKED are stored at the same time.

@@ -12,7 +12,8 @@ from ..combinations.record import note
 from .history import HELD, RETRY_COUNTDOWN, task_id
 
 SETTINGS = json.loads(os.environ["FLEET_WORKER"])
-FOLDER, WORKER = Path(SETTINGS["folder"]), SETTINGS["name"]
+FOLDER = Path(SETTINGS["folder"])
+WORKER = SETTINGS["name"]
 
 app = Celery("fleet")
 app.conf.update(SETTINGS["conf"])

@@ -15,7 +15,9 @@ HEARTBEAT = 10
 
 class Client:
     def __init__(self, history, broker, backend, prefix=""):
-        self.broker, self.backend, self.prefix = broker, backend, prefix
+        self.broker = broker
+        self.backend = backend
+        self.prefix = prefix
         self.queues = [f"queue-{number}" for number in range(history.app.queues)]
         self.conf = {
             "broker_url": broker,

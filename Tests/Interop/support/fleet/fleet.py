@@ -23,7 +23,8 @@ WAIT = 90
 #: A history ends when no task has started or ended for this many seconds, although some are due.
 QUIET = 22
 #: A duplicate has this many seconds to appear after the last task, and after the end of an accident.
-LINGER, LINGER_AFTER_ACCIDENT = 2, 8
+LINGER = 2
+LINGER_AFTER_ACCIDENT = 8
 
 
 def main(seed, kind, chard, launcher, virtual_hosts):
@@ -35,8 +36,13 @@ def main(seed, kind, chard, launcher, virtual_hosts):
 
 class Fleet:
     def __init__(self, history, kind, chard, launcher, virtual_hosts):
-        self.history, self.kind, self.chard, self.launcher = history, kind, chard, launcher
-        self.folder, self.ledger, self.options = Path.cwd(), Ledger(), history.options
+        self.history = history
+        self.kind = kind
+        self.chard = chard
+        self.launcher = launcher
+        self.folder = Path.cwd()
+        self.ledger = Ledger()
+        self.options = history.options
         self.is_on_redis = not virtual_hosts
         self.redis = None
         if self.is_on_redis or history.app.results:
@@ -47,13 +53,15 @@ class Fleet:
         self.client = self.new_client(0, virtual_hosts)
         self.second_client = self.new_client(1, virtual_hosts) if history.app.second_app else None
         #: Every process that was started, and the names of the first app's workers that should be running.
-        self.processes, self.workers = {}, []
+        self.processes = {}
+        self.workers = []
         self.batches = []
         self.observer = Observer(history, self.new_client(0, virtual_hosts), self.survey_workers, self.note)
 
     def new_client(self, number, virtual_hosts):
         has_prefix = self.history.app.second_app == "prefix"
-        server, database = self.redis and self.redis.url.rpartition("/")[0], 0 if has_prefix else 2 * number
+        server = self.redis and self.redis.url.rpartition("/")[0]
+        database = 0 if has_prefix else 2 * number
         broker = virtual_hosts[number] if virtual_hosts else f"{server}/{database}"
         backend = f"{server}/{database + 1}" if self.history.app.results else None
         return Client(self.history, broker, backend, f"app{number}:" if has_prefix else "")
@@ -84,7 +92,8 @@ class Fleet:
 
     def expect(self, condition, what, worker):
         """A worker that does not get there is killed. The rules decide whether that is a finding."""
-        process, deadline = self.processes[worker], time.monotonic() + WAIT
+        process = self.processes[worker]
+        deadline = time.monotonic() + WAIT
         while True:
             was_running = process.running
             if condition():
@@ -160,7 +169,8 @@ class Fleet:
     def stop_workers(self, release):
         """A warm shutdown. Without `release`, a worker with a held task stays until a later step releases it."""
         self.signal_workers(signal.SIGTERM)
-        names, self.workers = self.workers, []
+        names = self.workers
+        self.workers = []
         if release:
             time.sleep(1)
             self.release()
@@ -202,7 +212,8 @@ class Fleet:
         self.start_workers(1)
 
     def deploy(self, options):
-        count, self.options = len(self.workers), options
+        count = len(self.workers)
+        self.options = options
         self.stop_workers(release=False)
         self.start_workers(count)
 
@@ -261,7 +272,8 @@ class Fleet:
             self.network.change(hit, accident.server, mode=mode)
 
     def recover(self):
-        accident, begin = self.history.accident, self.record().last("begin")
+        accident = self.history.accident
+        begin = self.record().last("begin")
         time.sleep(max(0, begin.at + accident.seconds - time.time()))
         if self.stalls_redis(accident):
             self.redis.thaw()
@@ -275,7 +287,9 @@ class Fleet:
     # The end
 
     def wait_for_tasks(self):
-        record, tasks, accident = self.record(), self.history.tasks.values(), self.history.accident
+        record = self.record()
+        tasks = self.history.tasks.values()
+        accident = self.history.accident
         # A revoked task with a countdown must have had its chance to run.
         earliest = max(
             record.steps[task.step] + task.batch.countdown + 2 * bool(task.batch.countdown) for task in tasks

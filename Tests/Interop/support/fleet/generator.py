@@ -18,10 +18,12 @@ def generate(seed):
 
 class Generator:
     def __init__(self, seed):
-        self.seed, self.random = seed, random.Random(seed)
+        self.seed = seed
+        self.random = random.Random(seed)
         self.app = App(**self.draw(table.APP))
         self.options = Options(**self.draw(table.OPTIONS))
-        self.steps, self.batches = [], []
+        self.steps = []
+        self.batches = []
         work = [kind for kind in (*table.WORK, *table.COMMON_WORK) if self.app.results or kind != "chords"]
         self.work = self.random.sample(work, 3)
 
@@ -98,7 +100,8 @@ class Generator:
         batches = [one for one in self.batches if one.shape == "plain"][-3:] or self.batches
         tags = [task.tag for batch in batches for task in list(tasks_of(batch, 0))[-3:] if not task.after]
         self.random.shuffle(tags)
-        action, count = self.in_either_app("revoke"), self.random.choice((1, 2))
+        action = self.in_either_app("revoke")
+        count = self.random.choice((1, 2))
         for part in filter(None, (tuple(sorted(tags[number::2][:2])) for number in range(count))):
             self.add(action, part)
 

@@ -141,7 +141,8 @@ def tasks_of(batch, step):
             "subtasks": {tag: (), f"{tag}/first": (tag,), f"{tag}/last": (tag,)},
             "chord": {**dict.fromkeys(members, ()), f"{tag}/body": members},
         }[batch.shape]
-        queue, priority = batch.queues[number % len(batch.queues)], batch.priorities[number % len(batch.priorities)]
+        queue = batch.queues[number % len(batch.queues)]
+        priority = batch.priorities[number % len(batch.priorities)]
         yield from (Task(part, batch, step, queue, priority, after) for part, after in parts.items())
 
 

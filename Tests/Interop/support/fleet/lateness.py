@@ -10,7 +10,9 @@ RESOLUTION = 0.25
 
 class Lateness:
     def __init__(self, history, control, chard):
-        self.history, self.control, self.chard = history, control, chard
+        self.history = history
+        self.control = control
+        self.chard = chard
         #: For each task, the times between which it was overdue under Chard.
         self.overdue = {
             task.tag: (self.expected_start(task), self.end_of_wait(task)) for task in history.tasks.values()
@@ -41,9 +43,11 @@ class Lateness:
         begin, end = self.chard.accident
         if begin <= moment < end:
             return False
-        has_free_worker, may_be_prefetched = False, 0
+        has_free_worker = False
+        may_be_prefetched = 0
         for worker, options in self.chard.workers.items():
-            running, is_ready = self.chard.running(worker, moment), self.chard.is_ready(worker, moment)
+            running = self.chard.running(worker, moment)
+            is_ready = self.chard.is_ready(worker, moment)
             ahead = [run for run in running if not self.has_overtaken(run, task)]
             is_held_up = self.is_throttled(worker, task, moment) or self.is_full_of_countdowns(worker, moment)
             if is_ready and len(ahead) < options.slots and not is_held_up:
@@ -62,7 +66,8 @@ class Lateness:
         """After a rollback. Celery's own worker may fetch nothing more until one of them is due."""
         if not worker.startswith("celery"):
             return False
-        chard, tasks = self.chard, self.history.tasks.values()
+        chard = self.chard
+        tasks = self.history.tasks.values()
         delayed = [task for task in tasks if task.countdown and chard.sent(task) <= moment < chard.due(task)]
         return len(delayed) >= chard.workers[worker].window
 

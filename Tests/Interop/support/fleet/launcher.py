@@ -74,7 +74,9 @@ def serve(address):
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     listener.bind(f"\0{address}")
     listener.listen(256)
-    selector, children, cpu = selectors.PollSelector(), {}, Counter()
+    selector = selectors.PollSelector()
+    children = {}
+    cpu = Counter()
     for source in listener, sys.stdin:
         selector.register(source, selectors.EVENT_READ)
     print("ready", flush=True)

@@ -10,7 +10,8 @@ from fault_proxy import Proxy
 
 class Network:
     def __init__(self):
-        self.loop, self.links = asyncio.new_event_loop(), defaultdict(dict)
+        self.loop = asyncio.new_event_loop()
+        self.links = defaultdict(dict)
         #: The faults of links that are created from now on.
         self.default = {}
         threading.Thread(target=self.loop.run_forever, daemon=True).start()

@@ -23,7 +23,9 @@ class Run:
 
 class Record:
     def __init__(self, history, lines):
-        self.history, self.lines, self._events = history, lines, defaultdict(list)
+        self.history = history
+        self.lines = lines
+        self._events = defaultdict(list)
         #: By tag, in the order of their starts.
         self.runs = {}
         by_name = {}
@@ -33,7 +35,8 @@ class Record:
                 run = by_name[line.run] = Run(line.tag, line.worker, line.at)
                 self.runs.setdefault(line.tag, []).append(run)
             elif line.event in ("end", "error"):
-                by_name[line.run].end, by_name[line.run].error = line.at, getattr(line, "error", None)
+                by_name[line.run].end = line.at
+                by_name[line.run].error = getattr(line, "error", None)
         #: The time at which each step began.
         self.steps = [line.at for line in self.all("step")]
         self.workers = {line.worker: Options(**line.options) for line in self.all("launch")}

@@ -10,7 +10,8 @@ from .looks import Looks
 from .order import Order
 
 #: Seconds by which a task may be late, and by which it may be late if it then expires.
-LATE, LATE_AND_EXPIRED = 12, 6
+LATE = 12
+LATE_AND_EXPIRED = 6
 #: A lease lasts 10 s and is renewed every 2 s, so it can end 8 s after a cut begins.
 SHORTEST_FATAL_CUT = 7.5
 #: Seconds between a worker's last check of a task and the task's first line, or between its end and its ack.
@@ -33,7 +34,10 @@ def findings(history, broker, control, chard):
 
 class Comparison:
     def __init__(self, history, broker, control, chard):
-        self.history, self.broker, self.control, self.chard = history, broker, control, chard
+        self.history = history
+        self.broker = broker
+        self.control = control
+        self.chard = chard
         self.lateness = Lateness(history, control, chard)
 
     def findings(self):
@@ -76,7 +80,8 @@ class Comparison:
 
     def was_cut_off(self, task):
         """Late acknowledgement repeats the tasks of a worker that loses its lease or its AMQP connection."""
-        accident, (begin, end) = self.history.accident, self.chard.accident
+        accident = self.history.accident
+        (begin, end) = self.chard.accident
         if begin == math.inf:
             return False
         is_on_rabbitmq = self.broker == "rabbitmq"
@@ -102,13 +107,15 @@ class Comparison:
 
     def hidden(self, task):
         """An autoscaler starts the first worker only if it sees a queued message."""
-        control, chard = self.control.last("scale_from_zero"), self.chard.last("scale_from_zero")
+        control = self.control.last("scale_from_zero")
+        chard = self.chard.last("scale_from_zero")
         if chard and control.queued and not chard.queued and self.control.start(task.tag) > control.at:
             if self.chard.due(task) + SLACK < chard.at < self.lateness.end_of_wait(task):
                 return "was due while no worker ran, but the queues were empty"
 
     def late(self, task):
-        chard, end = self.chard, self.lateness.end_of_wait(task)
+        chard = self.chard
+        end = self.lateness.end_of_wait(task)
         has_expired = task.tag not in chard.runs and end == chard.expiry(task)
         if has_expired or task.tag in chard.runs or chard.discarded(task) < math.inf:
             limit = LATE_AND_EXPIRED if has_expired else LATE

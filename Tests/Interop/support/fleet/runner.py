@@ -45,8 +45,11 @@ class Runner:
     """`services` may be None if no history runs on RabbitMQ. `close` sets `cpu`: seconds by kind of process."""
 
     def __init__(self, folder, chard, environment, services):
-        self.folder, self.chard, self.services = folder, chard, services
-        self.address, self.cpu = f"chard-fleet-{uuid.uuid4().hex}", {}
+        self.folder = folder
+        self.chard = chard
+        self.services = services
+        self.address = f"chard-fleet-{uuid.uuid4().hex}"
+        self.cpu = {}
         self.starting = threading.Semaphore(STARTING_AT_ONCE)
         variables = {"PYTHONPATH": str(Path(__file__).parents[2]), "CHARD_PYTHON": sys.executable, "C_FORCE_ROOT": "1"}
         self.launcher = subprocess.Popen(

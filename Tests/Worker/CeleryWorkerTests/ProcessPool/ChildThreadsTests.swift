@@ -8,7 +8,8 @@ import Testing
 struct ChildThreadsTests {
     /// A body that burns its thread is cancelled by what is read meanwhile, and the next one runs on the thread that has read it.
     @Test func aBodyThatNeverSuspendsKeepsNobodyFromBeingHeard() async throws {
-        let (threads, said) = (ChildThreads(), Tally<String>())
+        let threads = ChildThreads()
+        let said = Tally<String>()
         let frames = Mutex<[UInt8]>([1, 2, 3])
         let burning = Mutex<Task<Void, Never>?>(nil)
         threads.start(

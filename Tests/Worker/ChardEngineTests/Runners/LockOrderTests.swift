@@ -18,7 +18,9 @@ struct LockOrderTests {
 
     /// As when a worker starts beside a backlog and is assigned a partition.
     @Test func aQueueIsAddedWhileAMessageIsAnnounced() async throws {
-        let (pool, lanes, done) = (Self.pool(), LaneTable([Self.lane(0, "first")]), Tally<String>())
+        let pool = Self.pool()
+        let lanes = LaneTable([Self.lane(0, "first")])
+        let done = Tally<String>()
         pool.connect(handle: { _, _, _, _ in }, idle: {})
         let tell: @Sendable (Int) -> Void = { index in
             let isAdding = DispatchSemaphore(value: 0)
@@ -40,7 +42,8 @@ struct LockOrderTests {
     }
 
     @Test func queuesThatAreAddedAtOnceGetOneLaneEach() async throws {
-        let (lanes, done) = (LaneTable([]), Tally<Int>())
+        let lanes = LaneTable([])
+        let done = Tally<Int>()
         for _ in 0..<4 {
             Thread.detachNewThread {
                 done.add((0..<50).count { name in lanes.lane(of: "q\(name)") { Self.lane($0, "q\(name)") }.isNew })
@@ -58,7 +61,8 @@ struct LockOrderTests {
 
             deinit { onDeinit() }
         }
-        let (pool, done) = (Self.pool(), Tally<Bool>())
+        let pool = Self.pool()
+        let done = Tally<Bool>()
         do {
             let owner = Owner {
                 pool.stop()

@@ -25,7 +25,10 @@ struct WriteNameTests {
             let retries = try headers.required("retries") { $0.intValue }
             let nesting = try headers.required("replaced_task_nesting") { $0.intValue }
             let message = try TaskMessage.sample { draft in
-                (draft.id, draft.task, draft.retries, draft.replacedTaskNesting) = (id, task, retries, nesting)
+                draft.id = id
+                draft.task = task
+                draft.retries = retries
+                draft.replacedTaskNesting = nesting
                 (draft.argsRepr, draft.kwargsRepr) = reprs
                 if let again = item["headers"]?["x-chard-again"] { draft.headers["x-chard-again"] = again }
             }

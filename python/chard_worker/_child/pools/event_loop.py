@@ -102,7 +102,8 @@ class EventLoopPool(SharedPool):
         """Runs a task's body or handler on the loop, with the tracer's context variables, and returns its value."""
         thread = orm_threads.for_job(job, self._connections)
         run = CoroutineRun(job, self._loop, thread, cancels_subtasks=not self._is_child)
-        earlier, job.run = job.run, run
+        earlier = job.run
+        job.run = run
         if job.interruption and not is_handler:
             run.cancel(stops=job.interruption == STOP)
         self._suspend(run.start, body)
@@ -115,7 +116,8 @@ class EventLoopPool(SharedPool):
     def _suspend(self, begin: Callable[..., object], *arguments: Any) -> None:
         """`begin` gets a function that resumes this tracer, as its last argument."""
         if greenlet:
-            tracer, inbox = greenlet.getcurrent(), self._thread.inbox
+            tracer = greenlet.getcurrent()
+            inbox = self._thread.inbox
             begin(*arguments, lambda _: inbox.put(tracer.switch))
             tracer.parent.switch()
         else:

@@ -56,7 +56,8 @@ class ThreadPool(SharedPool):
 
     def leave(self, job: Job) -> None:
         with self._interrupting:
-            thread, job.handle = job.handle, None
+            thread = job.handle
+            job.handle = None
             if job.interruption:
                 _withdraw(thread)
 

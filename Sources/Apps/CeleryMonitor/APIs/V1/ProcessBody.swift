@@ -24,7 +24,8 @@ struct ProcessBody {
             let known = fields.keys.joined(separator: ", ")
             throw .badRequest("unknown field \(prefix)\(Format.short(key, 60)); use \(known)")
         }
-        (self.map, self.prefix) = (map, prefix)
+        self.map = map
+        self.prefix = prefix
     }
 
     static func schema(_ fields: CeleryMap, required: [String]) -> CeleryValue {

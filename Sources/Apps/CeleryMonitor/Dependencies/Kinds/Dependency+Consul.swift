@@ -12,7 +12,8 @@ extension Dependency {
             if !picture.hasLeader { return .failing("no leader") }
             return picture.servers.allSatisfy(\.isHealthy) ? .ok() : .degraded("server down")
         }
-        (dependency.link, dependency.isLocal) = (Section.services.path, true)
+        dependency.link = Section.services.path
+        dependency.isLocal = true
         return dependency
     }
 }

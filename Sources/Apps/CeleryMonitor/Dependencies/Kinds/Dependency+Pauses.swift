@@ -20,7 +20,9 @@ extension Dependency {
                 count == 0 ? "\(Format.count(pauses.count)) active" : "\(Format.number(count, "task")) held"
             )
         }
-        (dependency.link, dependency.needs, dependency.isLocal) = (Section.flow.path, [.redis], true)
+        dependency.link = Section.flow.path
+        dependency.needs = [.redis]
+        dependency.isLocal = true
         return dependency
     }
 }

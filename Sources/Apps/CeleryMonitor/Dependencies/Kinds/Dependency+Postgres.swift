@@ -16,7 +16,10 @@ extension Dependency {
         var writes: Bool
 
         package init(tables: String, privileges: [String], role: String = "", writes: Bool = true) {
-            (self.tables, self.privileges, self.role, self.writes) = (tables, privileges, role, writes)
+            self.tables = tables
+            self.privileges = privileges
+            self.role = role
+            self.writes = writes
         }
 
         /// For a read-only monitor, which may have a user or a replica of its own.

@@ -8,8 +8,11 @@ extension Dependency {
         let limit = (monitor.settings.alerts.rules[NoProgressRule.name] ?? NoProgressRule.defaults).threshold
         let watch = ProgressWatch(monitor: monitor, limit: limit)
         var dependency = Dependency(ID("progress"), "Progress") { watch.check() }
-        (dependency.link, dependency.needs, dependency.isLocal) = (Section.workers.path, [.broker], true)
-        (dependency.rule, dependency.explains) = (NoProgressRule.name, [OldestMessageRule.name, QueueStalledRule.name])
+        dependency.link = Section.workers.path
+        dependency.needs = [.broker]
+        dependency.isLocal = true
+        dependency.rule = NoProgressRule.name
+        dependency.explains = [OldestMessageRule.name, QueueStalledRule.name]
         return dependency
     }
 }
@@ -23,7 +26,9 @@ private final class ProgressWatch: Sendable {
     init(monitor: Monitor, limit: Double) { (self.monitor, self.limit) = (monitor, limit) }
 
     func check() -> DependencyCondition {
-        let (picture, workers, now) = (monitor.broker.picture, monitor.fleet.workers, monitor.now)
+        let picture = monitor.broker.picture
+        let workers = monitor.fleet.workers
+        let now = monitor.now
         guard picture.time > 0, picture.problem == nil || picture.isPartial, monitor.fleet.isListening else {
             stall.withLock { $0 = StallDetector() }
             return .unknown("The monitor has no current data from the broker.")

@@ -7,7 +7,8 @@ extension Dependency {
     /// The Redis that stores results, pauses, slots and locks.
     static func resultBackend(_ monitor: Monitor) -> Dependency? {
         guard let client = monitor.celery.resultClient else { return nil }
-        let (configuration, writes) = (monitor.celery.configuration, !monitor.settings.isReadOnly)
+        let configuration = monitor.celery.configuration
+        let writes = !monitor.settings.isReadOnly
         let key = configuration.resultBackend.keyPrefix + "celery-task-meta-check"
         return redis(.redis, "Redis", client, setting: "result_backend.url", key: writes ? key : nil) { timeout in
             writes ? try await RedisPermissions.missing(for: configuration, client: client, timeout: timeout) : []

@@ -6,7 +6,8 @@ extension Dependency {
     static func workers(_ monitor: Monitor) -> Dependency {
         var dependency = Dependency(.workers, "Workers") {
             guard monitor.fleet.isListening else { return .unknown("The monitor has no current events.") }
-            let (workers, now) = (monitor.fleet.workers, monitor.now)
+            let workers = monitor.fleet.workers
+            let now = monitor.now
             let alive = workers.count(where: \.isAlive)
             let busy = monitor.quietWorkers
             guard alive + busy.count > 0 else {
@@ -19,7 +20,9 @@ extension Dependency {
                 "\(Format.count(alive)) online" + (busy.isEmpty ? "" : ", \(Format.count(busy.count)) \(quiet)")
             return lost == 0 ? .ok(online) : .degraded("\(online), \(Format.count(lost)) lost")
         }
-        (dependency.link, dependency.needs, dependency.isLocal) = (Section.workers.path, [.broker], true)
+        dependency.link = Section.workers.path
+        dependency.needs = [.broker]
+        dependency.isLocal = true
         return dependency
     }
 }

@@ -54,7 +54,8 @@ struct Changes: Sendable {
             var kind: Annotation.Kind
             var text: String
         }
-        var (groups, places): ([[Annotation]], [Key: Int]) = ([], [:])
+        var groups: [[Annotation]] = []
+        var places: [Key: Int] = [:]
         for one in annotations {
             let key = Key(point: (one.time / step).rounded(.down), kind: one.kind, text: one.text)
             if one.kind == .worker, let place = places[key] {

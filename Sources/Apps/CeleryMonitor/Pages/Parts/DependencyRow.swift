@@ -16,10 +16,14 @@ struct DependencyRow: Sendable {
     var checked: FormattedTime?
 
     init(_ status: DependencyStatus, now: Double) {
-        let (dependency, condition) = (status.dependency, status.condition)
-        (dependencyID, dependencyName, dependencyPath) = (dependency.id.text, dependency.name, dependency.link)
+        let dependency = status.dependency
+        let condition = status.condition
+        dependencyID = dependency.id.text
+        dependencyName = dependency.name
+        dependencyPath = dependency.link
         address = dependency.server?.address ?? ""
-        (state, summary) = (condition.state.rawValue, condition.summary)
+        state = condition.state.rawValue
+        summary = condition.summary
         stateClass =
             condition.state == .unknown || !condition.isChecked
             ? "off" : condition.state == .ok ? "good" : Verdict.name(status.severity)

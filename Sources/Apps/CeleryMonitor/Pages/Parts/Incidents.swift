@@ -101,11 +101,13 @@ struct Incidents: Sendable {
 
     static func sorted(_ incidents: [Incident]) -> [Incident] {
         incidents.enumerated().sorted { one, other in
-            let (a, b) = (one.element, other.element)
+            let a = one.element
+            let b = other.element
             if a.severity != b.severity { return a.severity > b.severity }
             if a.rank != b.rank { return a.rank < b.rank }
             if a.rank == 0 { return one.offset < other.offset }
-            let (since, otherSince) = (a.since ?? .infinity, b.since ?? .infinity)
+            let since = a.since ?? .infinity
+            let otherSince = b.since ?? .infinity
             return since == otherSince ? one.offset < other.offset : since > otherSince
         }.map(\.element)
     }
@@ -212,7 +214,8 @@ extension Incidents.Incident {
         )
         // The subject of these is an ID, which means nothing to a reader.
         if alert.rule == StuckProcessRule.name {
-            (text, link) = ("Process \(alert.text)", "/processes/\(Format.path(alert.subject))")
+            text = "Process \(alert.text)"
+            link = "/processes/\(Format.path(alert.subject))"
             advice = "Retry, skip or resolve the step on the page of the process."
         } else if alert.rule == ProcessDecisionRule.name {
             text = "Step \(alert.text)"

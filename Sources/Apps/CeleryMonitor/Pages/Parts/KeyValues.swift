@@ -48,7 +48,8 @@ struct KeyValues: Sendable {
 
     private init?(_ entries: [Entry]) {
         guard !entries.isEmpty else { return nil }
-        var (bytes, omitted) = (0, 0)
+        var bytes = 0
+        var omitted = 0
         var pending = entries.reversed().map { (entry: $0, depth: 1) }
         while let (entry, depth) = pending.popLast() {
             guard valuePairs.count < Self.maxPairs, bytes < Self.maxTotalBytes else {

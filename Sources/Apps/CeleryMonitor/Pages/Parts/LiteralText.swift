@@ -87,7 +87,8 @@ indirect enum LiteralText: Sendable {
 
         /// Celery's `saferepr` escapes only the single quote, so other escapes are decoded only in JSON strings.
         private mutating func string() -> String {
-            let (start, quote) = (place, bytes[place])
+            let start = place
+            let quote = bytes[place]
             var content: [UInt8] = []
             place += 1
             while place < bytes.count, bytes[place] != quote {

@@ -17,7 +17,8 @@ struct ProgressBar: Sendable {
         fromBackend?.label = label
         let fromEvents = try? await monitor.history.progress(of: [task.id])[task.id]
         guard let progress = fromEvents ?? fromBackend else { return nil }
-        (progressPercent, progressText) = (progress.percent, progress.text)
+        progressPercent = progress.percent
+        progressText = progress.text
         progressLabel = progress.label.map { Format.short($0, 300) }
     }
 

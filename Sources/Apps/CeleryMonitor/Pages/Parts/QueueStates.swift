@@ -31,7 +31,9 @@ struct QueueStates: Sendable {
 
     /// - Parameter consumed: The queues of each worker that has reported them.
     init(held: HeldCounts, activity: QueueActivity, consumed: [String: [String]] = [:], silent: [String] = []) {
-        (self.held, self.activity, unheard) = (held, activity, Set(silent.flatMap { consumed[$0] ?? [] }))
+        self.held = held
+        self.activity = activity
+        unheard = Set(silent.flatMap { consumed[$0] ?? [] })
         for (worker, counts) in activity.withoutQueue {
             let phases = counts.filter { $0.value > 0 }.keys
             if consumed[worker] == nil { unplacedAnywhere.formUnion(phases) }

@@ -45,6 +45,7 @@ struct StackSection: Sendable {
         stackLines = stack.frames.enumerated().map { index, frame in
             Line(frameText: frame.text, frameClass: index == culprit ? "culprit" : frame.isApp ? "own" : "foreign")
         }
-        (stackText, stackNote) = (stack.text, stack.note)
+        stackText = stack.text
+        stackNote = stack.note
     }
 }

@@ -33,7 +33,8 @@ struct ImportOptions: ParsableArguments {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let control = try BeatControl(celery)
-        var (imported, failed) = (0, 0)
+        var imported = 0
+        var failed = 0
         for schedule in schedules {
             do {
                 let plan = try await control.plan(schedule, overwrite: overwrite)

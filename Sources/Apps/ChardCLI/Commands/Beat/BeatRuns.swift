@@ -117,7 +117,8 @@ struct BeatBackfillCommand: AsyncParsableCommand {
 
     /// Warns if the period would have other runs in the entry's time zone.
     private func noteZone(of known: BeatEntry, _ times: [Timestamp], _ control: BeatControl, now: Timestamp) async {
-        let (start, end) = (from.time(in: known.zone), to?.time(in: known.zone))
+        let start = from.time(in: known.zone)
+        let end = to?.time(in: known.zone)
         guard start != from.time || end != to?.time,
             let local = try? await control.times(of: known.name, from: start, to: end ?? now, limit: limit),
             local != times

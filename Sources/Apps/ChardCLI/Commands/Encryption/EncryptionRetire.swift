@@ -22,7 +22,8 @@ struct EncryptionReencrypt: EncryptionSubcommand {
     var dryRun = false
 
     func run() async throws {
-        let (configuration, keys) = (try settings.load().quiet, try KeyRing.load(path()))
+        let configuration = try settings.load().quiet
+        let keys = try KeyRing.load(path())
         let before = try await scan(configuration, to: dryRun ? nil : keys)
         // A second scan verifies the outcome, as workers may have moved or copied values meanwhile.
         let after = dryRun ? before : try await scan(configuration, to: nil)

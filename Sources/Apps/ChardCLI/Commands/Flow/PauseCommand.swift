@@ -62,7 +62,8 @@ struct PauseCommand: AsyncParsableCommand {
             until: until,
             who: Celery.user
         )
-        let (flow, details) = (try FlowControl(celery), until.map { "until \($0.iso); \(reason)" } ?? reason)
+        let flow = try FlowControl(celery)
+        let details = until.map { "until \($0.iso); \(reason)" } ?? reason
         let shown = pause.redacted(celery.configuration.redaction)
         if pause.isOfWholeQueue {
             try await celery.audited("queue-pause", queue ?? "", details: details) {

@@ -37,7 +37,8 @@ struct InitCommand: AsyncParsableCommand {
         var app: (settings: CeleryMap, notes: [String])?
         if let from { app = try await PythonApp.export(from, python: python) }
         let accepted = try AcceptedSettings(app?.settings ?? Self.plain)
-        let (text, notes) = (accepted.text, (app?.notes ?? []) + accepted.notes)
+        let text = accepted.text
+        let notes = (app?.notes ?? []) + accepted.notes
         for note in notes { StandardError.write("note: \(note)") }
         guard output != "-" else { return print(text, terminator: "") }
         do {

@@ -74,11 +74,13 @@ enum DefinitionPaths {
 
     /// - Throws: The problems of all definitions.
     static func read(_ files: [String], and built: [AppDefinition] = []) throws(DefinitionProblems) -> [Source] {
-        var (sources, problems) = ([Source](), [DefinitionProblem]())
+        var sources = [Source]()
+        var problems = [DefinitionProblem]()
         for place in 0..<files.count + built.count {
             do throws(DefinitionProblems) {
                 let source = place < files.count ? try source(files[place]) : try built[place - files.count].read()
-                let (file, definition) = (source.file, source.definition)
+                let file = source.file
+                let definition = source.definition
                 if let other = sources.first(where: { $0.definition.title == definition.title }) {
                     guard other.definition != definition else { continue }
                     let text = "\(other.file) also defines \(definition.title); give one of them a new version"

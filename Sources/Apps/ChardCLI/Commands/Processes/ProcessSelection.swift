@@ -143,7 +143,8 @@ extension BulkProcessCommand {
     }
 
     private func report(_ ids: [String], _ outcomes: [Result<ProcessState.Status, any Error>], _ verb: String) throws {
-        var (rows, failures) = ([CeleryValue](), 0)
+        var rows = [CeleryValue]()
+        var failures = 0
         for (id, outcome) in zip(ids, outcomes) {
             switch outcome {
             case .success(let status):

@@ -27,7 +27,8 @@ struct ProcessShow: ProcessSubcommand {
             return (details, try await engine.parentID(of: details.summary))
         }
         if output.json { return Self.value(details, parent: parent).printAsJSON() }
-        let (summary, state) = (details.summary, details.state)
+        let summary = details.summary
+        let state = details.state
         print(
             "\(details.definition.title)  \(summary.status.rawValue)  since \((summary.ended ?? summary.started).iso)"
         )

@@ -64,7 +64,8 @@ struct ProcessTestCommand: ParsableCommand {
     }
 
     private func cases(in paths: [String]) throws -> [ProcessTestCase] {
-        var (cases, problems) = ([ProcessTestCase](), [DefinitionProblem]())
+        var cases = [ProcessTestCase]()
+        var problems = [DefinitionProblem]()
         var library = DefinitionLibrary()
         for file in try paths.flatMap(Self.tests) {
             do {
@@ -121,7 +122,8 @@ struct ProcessTestCommand: ParsableCommand {
             guard names.count == 1, let definition = found.max(by: { $0.version < $1.version }) else {
                 throw ValidationError("a dry run takes one process; add its name: \(names.joined(separator: ", "))")
             }
-            var (library, others) = (DefinitionLibrary(), [ProcessDefinition]())
+            var library = DefinitionLibrary()
+            var others = [ProcessDefinition]()
             if definition.steps.contains(where: { $0.kind == "process" }) {
                 others =
                     built.isEmpty

@@ -16,7 +16,8 @@ package enum Arithmetic: String, Sendable, Hashable {
         }
         switch (left, right) {
         case (.decimal, _), (_, .decimal):
-            let (first, second) = (ExactNumber(left), ExactNumber(right))
+            let first = ExactNumber(left)
+            let second = ExactNumber(right)
             if let first, let second { return try exact(first, second).decimal }
             let result = float(one, other)
             return ExactNumber(.double(result))?.decimal ?? .decimal(CeleryValue.double(result).interpolated)

@@ -55,7 +55,8 @@ extension ExactNumber {
         if isNegative || rest.first == UInt8(ascii: "+") { rest.removeFirst() }
         if let mark = rest.firstIndex(where: { $0 | 0x20 == UInt8(ascii: "e") }) {
             guard let power = Int32(String(decoding: rest[(mark + 1)...], as: UTF8.self)) else { return nil }
-            (exponent, rest) = (Int(power), rest[..<mark])
+            exponent = Int(power)
+            rest = rest[..<mark]
         }
         if let point = rest.firstIndex(of: UInt8(ascii: ".")) {
             exponent -= rest.endIndex - point - 1

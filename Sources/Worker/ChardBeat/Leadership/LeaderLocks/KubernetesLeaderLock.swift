@@ -38,7 +38,8 @@ package final class KubernetesLeaderLock: LeaderLock {
     package func acquire() async throws -> LeaderLockAttempt {
         var lease = try await client.lease(named: name) ?? KubernetesLease(name: name)
         if let holder = lease.holder, holder != identity, !hasExpired(lease) { return .taken(retryAfter: .seconds(1)) }
-        let (start, now) = (self.now, WallClock.microseconds)
+        let start = self.now
+        let now = WallClock.microseconds
         var annotations = lease.metadata.annotations ?? [:]
         let last = annotations[Self.fenceAnnotation].flatMap { Int($0) } ?? 0
         let fence = max(last &+ 1, Int(now / 1000))
@@ -56,7 +57,8 @@ package final class KubernetesLeaderLock: LeaderLock {
     }
 
     private func hasExpired(_ lease: KubernetesLease) -> Bool {
-        let (version, now) = (lease.metadata.resourceVersion, self.now)
+        let version = lease.metadata.resourceVersion
+        let now = self.now
         let duration = lease.spec?.leaseDurationSeconds.map { Duration.seconds($0) } ?? ttl
         return seen.withLock { seen in
             if let seen, seen.version == version { return now - seen.since >= duration }
