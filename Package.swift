@@ -35,18 +35,14 @@ let sources: Layers = [
         OrderedCollections ServiceLifecycle
         """,
         "ChardCLI": """
-        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAlerts ChardAutoscaler ChardBuiltinTasks
-        ChardChildProcesses ChardCommit ChardConsul ChardCrypto ChardDeadLetters ChardDependencyChecks
-        ChardDurableProcesses ChardGateway ChardHistory ChardHTTP ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS
-        ChardOutbox ChardPostgres ChardPython ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardReencryption
-        ChardSecurityAudit ChardServices ChardSettingsSchema ChardSharding ChardState ChardStores ChardTenantStore
-        Cluster ProcessEngine ArgumentParser Logging OrderedCollections ServiceLifecycle UnixSignals
+        CeleryMonitor CeleryProtocol CeleryWorker ChardAdmin ChardAIClients ChardAlerts ChardAutoscaler
+        ChardBuiltinTasks ChardChildProcesses ChardCommit ChardConsul ChardCrypto ChardDeadLetters ChardDurableProcesses
+        ChardGateway ChardHistory ChardHTTP ChardInference ChardIO ChardKubernetes ChardMonitorModel ChardNIOTLS
+        ChardOutbox ChardPostgres ChardPython ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices
+        ChardSettings ChardSharding ChardState ChardStores ChardTenantStore ChardWeb Cluster ProcessEngine
+        ArgumentParser Logging OrderedCollections ServiceLifecycle UnixSignals
         """,
         "ChardCommit": "CChardCommit",
-        "ChardDependencyChecks": """
-        CeleryMonitor CeleryWorker ChardAIClients ChardAlerts ChardBuiltinTasks ChardGateway ChardInference
-        ChardMonitorModel ChardOutbox ChardPostgres ChardRedis ChardSharding ChardTenantStore
-        """,
         "ChardGateway": """
         CeleryWorker ChardAdmin ChardCrypto ChardHTTP ChardIO ChardNIOTLS ChardPostgres ChardPython ChardRedis
         ChardServices ChardStores ChardWeb ProcessEngine NIOCore NIOHTTP1 NIOPosix
@@ -97,11 +93,6 @@ let sources: Layers = [
         ChardRabbitMQManagement ChardRedisBroker ChardStores ChardWeb ProcessEngine OrderedCollections
         """,
         "ChardOutbox": "CeleryWorker ChardAdmin ChardCrypto ChardIO ChardPostgres ChardStores ProcessEngine Logging",
-        "ChardReencryption": "CeleryWorker ChardCrypto ChardPostgres ChardRedis ProcessEngine",
-        "ChardSecurityAudit": """
-        CeleryWorker ChardAdmin ChardConsul ChardIO ChardOutbox ChardPostgres ChardRabbitMQManagement ChardRedis
-        ChardServices ChardWeb ProcessEngine
-        """,
         "ChardWeb": """
         CChardJose CeleryProtocol ChardConfig ChardCrypto ChardHTTP ChardIO ChardSettings Logging NIOCore
         OrderedCollections
@@ -164,7 +155,6 @@ let sources: Layers = [
         "ChardSettings": """
         CeleryProtocol ChardConfig ChardCrypto ChardIO ChardRedis ChardSchedules Logging OrderedCollections Yams
         """,
-        "ChardSettingsSchema": "ChardSettings",
     ],
     "IO": [
         "ChardChildProcesses": "CChardProcess CChardReactor ChardIO ChardSystemCalls",
@@ -194,7 +184,7 @@ let tests: Layers = [
         ChardRabbitMQManagement ChardRedisBroker ChardTestClock ChardTestHistory ChardTestServers ChardWeb GRDB
         HTTPTypes Hummingbird HummingbirdCore Logging Mustache NIOCore NIOEmbedded OrderedCollections
         """,
-        "ChardCLITests": "ChardCLI ArgumentParser",
+        "ChardCLITests": "CeleryWorker ChardAdmin ChardCLI ChardConfig ChardSettings ArgumentParser",
         "ChardGatewayTests": """
         CeleryWorker ChardClient ChardConfig ChardGateway ChardIO ChardRedis ChardServices ChardSettings ChardStores
         ChardTestClock ChardWeb NIOCore NIOEmbedded NIOHTTP1
@@ -245,7 +235,6 @@ let tests: Layers = [
         CeleryProtocol CeleryWorker ChardHTTP ChardMonitorModel ChardRabbitMQManagement OrderedCollections
         """,
         "ChardOutboxTests": "CeleryWorker ChardBroker ChardOutbox Logging",
-        "ChardSecurityAuditTests": "CeleryWorker ChardAdmin ChardSecurityAudit",
         "ChardWebTests": "ChardHTTP ChardIO ChardWeb Logging",
         "ClusterTests": """
         CeleryWorker ChardAutoscaler ChardClient ChardConsul ChardEngine ChardHTTP ChardIO ChardServices Cluster
@@ -306,8 +295,8 @@ let tests: Layers = [
         "CeleryProtocolTests": "CeleryProtocol ChardTestRandom OrderedCollections",
         "ChardSettingsTests": """
         CeleryProtocol CeleryWorker ChardAdmin ChardAMQP ChardBeat ChardClient ChardConfig ChardHTTP ChardIO ChardPython
-        ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings ChardSettingsSchema
-        ChardTestSettings OrderedCollections
+        ChardRabbitMQ ChardRabbitMQManagement ChardRedis ChardServices ChardSettings ChardTestSettings
+        OrderedCollections
         """,
     ],
     "IO": [
@@ -344,6 +333,9 @@ let tests: Layers = [
 ]
 
 let withFixtures = "CeleryProtocolTests ChardBeatTests ChardClientTests ChardDurableProcessesTests ChardEngineTests"
+
+/// For each module, the files in its folder `Lua`, which are compiled into it. See `LuaLibrary`.
+let luaFiles: [String: String] = [:]
 
 let systemLibraries = [
     system("Brokers/CChardRabbitMQ", pkgConfig: "librabbitmq", apt: "librabbitmq-dev"),
@@ -411,7 +403,8 @@ let package = Package(
             let path = "\(root)/\(layer)/\(name)"
             if name == "ChardCLI" { return program(name, in: path, uses: uses) }
             guard name.hasSuffix("Tests") else {
-                let resources: [Resource] = name == "ChardRedis" ? [.embedInCode("redis_scripts.lua")] : []
+                var resources = words(luaFiles[name] ?? "").map { Resource.embedInCode("Lua/\($0).lua") }
+                if name == "ChardRedis" { resources.append(.embedInCode("redis_scripts.lua")) }
                 return .target(name: name, dependencies: imports(uses), path: path, resources: resources)
             }
             let resources: [Resource] = words(withFixtures).contains(name) ? [.copy("Fixtures")] : []

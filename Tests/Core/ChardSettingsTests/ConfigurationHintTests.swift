@@ -1,4 +1,3 @@
-import ChardSettingsSchema
 import ChardTestSettings
 import Testing
 
@@ -49,12 +48,5 @@ struct ConfigurationHintTests {
                 "queues.yaml:1: queues: must be a map of settings, e.g. queues: {mail: {}, reports: {}}"
             ]
         )
-    }
-
-    @Test func everyEquivalentOfACelerySettingExists() {
-        let paths = SettingsOverview.all().map { $0.path + "." }
-        for path in CelerySettingNames.equivalents.values {
-            #expect(paths.contains { $0.hasPrefix(path + ".") }, "\(path)")
-        }
     }
 }

@@ -4,7 +4,6 @@ import ChardAdmin
 import ChardBuiltinTasks
 import ChardGateway
 import ChardIO
-import ChardSecurityAudit
 import ChardTenantStore
 
 /// `chard check --security`.

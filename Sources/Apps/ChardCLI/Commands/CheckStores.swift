@@ -3,7 +3,6 @@ import CeleryWorker
 import ChardAdmin
 import ChardAlerts
 import ChardBuiltinTasks
-import ChardDependencyChecks
 import ChardMonitorModel
 import ChardPostgres
 import ChardTenantStore

@@ -2,7 +2,6 @@ import ArgumentParser
 import CeleryMonitor
 import CeleryWorker
 import ChardChildProcesses
-import ChardDependencyChecks
 import ChardHistory
 import ChardPython
 import Cluster

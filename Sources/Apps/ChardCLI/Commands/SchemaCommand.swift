@@ -1,7 +1,6 @@
 import ArgumentParser
 import CeleryWorker
 import ChardDurableProcesses
-import ChardSettingsSchema
 
 /// `chard schema`: JSON Schemas for editors and linters.
 struct SchemaCommand: ParsableCommand {

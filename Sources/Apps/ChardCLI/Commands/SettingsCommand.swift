@@ -1,7 +1,6 @@
 import ArgumentParser
 import CeleryWorker
 import ChardServices
-import ChardSettingsSchema
 
 /// `chard settings`: a reference of the settings in queues.yaml.
 struct SettingsCommand: ParsableCommand {

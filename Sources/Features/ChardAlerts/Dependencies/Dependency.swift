@@ -1,7 +1,7 @@
 /// Something that tasks need, and how to check it.
 ///
 /// A new kind is one file in the monitor's Dependencies/Kinds and one line in `Dependencies.all`, or is in
-/// ChardDependencyChecks. It then appears on the Overview, in alerts, in `/metrics` and in the API.
+/// ChardCLI/DependencyChecks. It then appears on the Overview, in alerts, in `/metrics` and in the API.
 package struct Dependency: Sendable {
     /// Stable: metrics, alerts and the API use it.
     package struct ID: Sendable, Hashable {

@@ -1,7 +1,6 @@
 import ArgumentParser
 import CeleryWorker
 import ChardCrypto
-import ChardReencryption
 
 /// `chard encryption reencrypt`.
 struct EncryptionReencrypt: EncryptionSubcommand {

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardSettingsSchema
 
 /// Writes a queues.yaml, with the description from `chard settings` above the first use of each setting.
 struct SettingsWriter {

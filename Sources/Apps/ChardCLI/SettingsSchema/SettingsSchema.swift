@@ -1,7 +1,7 @@
 import ChardSettings
 
 /// The JSON Schema of queues.yaml. Keys, types and ranges come from the readers, so they cannot drift apart.
-package struct SettingsSchema {
+struct SettingsSchema {
     private let sections: [String: [ConfigKey]]
     private let forms: [String: [SettingForm]]
 
@@ -23,7 +23,7 @@ package struct SettingsSchema {
     ]
 
     /// Covers the sections that are registered.
-    package static func document() -> CeleryValue {
+    static func document() -> CeleryValue {
         let context = SettingsContext(file: "", environment: [:], overrides: [:])
         context.sections = []
         context.forms = [:]

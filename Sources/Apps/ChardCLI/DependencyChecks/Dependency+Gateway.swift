@@ -5,7 +5,7 @@ import ChardGateway
 
 extension Dependency {
     /// The replicas of `chard gateway`. Their absence is a problem only if the monitor's settings have gateway clients.
-    package static func gateway(_ celery: Celery) -> Dependency {
+    static func gateway(_ celery: Celery) -> Dependency {
         let isExpected = !celery.configuration.section(GatewaySettings.self).clientNames.isEmpty
         var dependency = Dependency(ID("gateway"), "Gateway") {
             let replicas = try await GatewayReplicas.all(celery)

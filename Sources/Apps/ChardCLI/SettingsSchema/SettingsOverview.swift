@@ -1,14 +1,14 @@
 import ChardSettings
 
 /// Every setting that this program reads. The readers record them, so none can be missing.
-package enum SettingsOverview {
-    package struct Setting: Sendable, Hashable {
+enum SettingsOverview {
+    struct Setting: Sendable, Hashable {
         /// As in `queues.Q.concurrency`, with a letter for a name of the user's choice.
-        package let path: String
-        package let key: ConfigKey
+        let path: String
+        let key: ConfigKey
 
         /// The environment variable that overrides it; nil unless it is a single value.
-        package var environment: String? {
+        var environment: String? {
             key.isScalar ? key.environment ?? ConfigKeys.environmentName(of: path) : nil
         }
     }
@@ -48,7 +48,7 @@ package enum SettingsOverview {
     }
 
     /// In the order in which they are read.
-    package static func all() -> [Setting] {
+    static func all() -> [Setting] {
         let context = SettingsContext(file: "", environment: [:], overrides: [:])
         context.sections = []
         read(example, context: context)

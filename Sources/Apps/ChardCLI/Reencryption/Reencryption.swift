@@ -8,12 +8,12 @@ import ProcessEngine
 ///
 /// It needs no knowledge of the values, because a ciphertext can be found and replaced as text. Each replacement is a
 /// compare-and-swap, so that it never undoes a worker's write.
-package final class Reencryption {
-    package struct Use: Hashable, Comparable {
-        package let store: String
-        package let keyID: String
+final class Reencryption {
+    struct Use: Hashable, Comparable {
+        let store: String
+        let keyID: String
 
-        package static func < (one: Use, other: Use) -> Bool { (one.store, one.keyID) < (other.store, other.keyID) }
+        static func < (one: Use, other: Use) -> Bool { (one.store, one.keyID) < (other.store, other.keyID) }
     }
 
     let configuration: WorkerConfiguration
@@ -21,13 +21,13 @@ package final class Reencryption {
     private var uses: [Use: Int] = [:]
 
     /// - Parameter keys: Nil to change nothing.
-    package init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
+    init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
         self.configuration = configuration
         self.keys = keys
     }
 
     /// - Returns: How many ciphertexts each key had, or nil if no store is configured.
-    package func run() async throws -> [Use: Int]? {
+    func run() async throws -> [Use: Int]? {
         let servers = Set([configuration.resultBackend.url, configuration.state.url].compactMap { $0 })
         let database = configuration.section(ProcessSettings.self).url
         guard !servers.isEmpty || database != nil else { return nil }

@@ -3,9 +3,9 @@ import CeleryWorker
 import ChardAlerts
 
 /// The dependencies whose settings the monitor does not know. To add a kind, add a line here.
-package enum MonitoredDependencies {
+enum MonitoredDependencies {
     /// - Parameter writes: False for a read-only monitor, whose users may not be allowed to write.
-    package static func all(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
+    static func all(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
         Array(
             [
                 Dependency.state(configuration, writes: writes),
@@ -16,7 +16,7 @@ package enum MonitoredDependencies {
     }
 
     /// The shards, vector stores and model servers.
-    package static func stores(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
+    static func stores(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
         Dependency.shards(configuration, writes: writes) + Dependency.vectorStores(configuration)
             + Dependency.modelServers(configuration)
     }

@@ -3,7 +3,7 @@ import ChardAdmin
 import Foundation
 import Testing
 
-@testable import ChardSecurityAudit
+@testable import ChardCLI
 
 @Suite("The audit of settings")
 struct SecurityAuditTests {

@@ -7,7 +7,7 @@ import ChardTenantStore
 import Foundation
 
 /// What the stores hold, for the monitor's page Shards; asked at most every few seconds, however many look.
-package final class StoresReporter: ShardsReporter {
+final class StoresReporter: ShardsReporter {
     private static let age = Duration.seconds(8)
 
     private let layout: TenantLayout?
@@ -15,19 +15,19 @@ package final class StoresReporter: ShardsReporter {
     private let known = Remembered<ShardsReport>()
 
     /// Nil when the settings name no store.
-    package init?(_ configuration: WorkerConfiguration) {
+    init?(_ configuration: WorkerConfiguration) {
         layout = configuration.section(ShardSettings.self).layout
         // Throws only when no store is named.
         vectors = try? configuration.vectors(logger: .errorsOnly)
         if layout == nil, vectors == nil { return nil }
     }
 
-    package func report() async -> ShardsReport {
+    func report() async -> ShardsReport {
         // What is asked here throws nothing.
         (try? await known.value(age: Self.age) { await self.ask() }) ?? ShardsReport(servers: [], tables: [])
     }
 
-    package var lastReport: ShardsReport? { known.last }
+    var lastReport: ShardsReport? { known.last }
 
     private func ask() async -> ShardsReport {
         async let postgres = askPostgres()

@@ -4,21 +4,21 @@ import ChardPostgres
 
 /// `chard check --security`: lists what is unencrypted, unauthenticated or over-privileged. It changes nothing, and
 /// contacts only the configured servers.
-package struct SecurityAudit {
+struct SecurityAudit {
     static let timeout = Duration.seconds(5)
 
     let configuration: WorkerConfiguration
 
     // The caller adds what is configured in the sections of higher layers.
-    package var listenerFindings: [SecurityFinding] = []
-    package var listenerKeyPaths: [String] = []
+    var listenerFindings: [SecurityFinding] = []
+    var listenerKeyPaths: [String] = []
     /// The settings file counts as secret if it contains one of these.
-    package var apiKeys: [String] = []
-    package var databases: [(setting: String, url: PostgresURL)] = []
+    var apiKeys: [String] = []
+    var databases: [(setting: String, url: PostgresURL)] = []
 
-    package init(_ configuration: WorkerConfiguration) { self.configuration = configuration }
+    init(_ configuration: WorkerConfiguration) { self.configuration = configuration }
 
-    package func findings() async -> [SecurityFinding] {
+    func findings() async -> [SecurityFinding] {
         var servers = await broker()
         servers += await management()
         servers += await redis()

@@ -4,9 +4,9 @@ import ChardBuiltinTasks
 import ChardInference
 
 /// Checks that a model server has `inference.embedding_model`.
-package enum EmbeddingModelCheck {
+enum EmbeddingModelCheck {
     /// Nil if one has it, or if one cannot be asked.
-    package static func problem(_ configuration: WorkerConfiguration) async -> String? {
+    static func problem(_ configuration: WorkerConfiguration) async -> String? {
         let settings = configuration.section(InferenceSettings.self)
         guard let model = settings.embeddingModel, !settings.service.instances.isEmpty,
             configuration.consul.discover.inference == nil
