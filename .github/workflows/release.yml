@@ -1,4 +1,4 @@
-# A tag such as v0.3.0 builds every file, runs tasks with each, and creates the GitHub release.
+# A tag such as v0.4.0 builds every file, runs tasks with each, and creates the GitHub release.
 # A manual run does the same but publishes nothing. docs/development.md explains how to enable PyPI and a registry.
 name: Release
 

@@ -74,7 +74,7 @@ struct Chard: AsyncParsableCommand {
 
     func validate() throws { try rejectWithoutApp(["-A": app]) }
 
-    /// For example `0.3.0 (1a2b3c4)`, or only the version if the build did not record its commit.
+    /// For example `0.4.0 (1a2b3c4)`, or only the version if the build did not record its commit.
     private static var versionAndCommit: String {
         let commit = Commit.current
         return commit.isEmpty ? ChardVersion.current : "\(ChardVersion.current) (\(commit))"
