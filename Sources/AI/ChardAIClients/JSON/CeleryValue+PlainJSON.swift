@@ -8,13 +8,11 @@ extension CeleryValue {
     package init(plainJSON bytes: [UInt8]) throws {
         var input = JSONInput(bytes)
         try self.init(reading: &input)
-        input.skipSpace()
-        guard input.position == bytes.count else { throw input.error("the end of the text") }
+        try input.expectEnd()
     }
 
     private init(reading input: inout JSONInput) throws {
-        input.skipSpace()
-        switch input.byte {
+        switch input.peek() {
         case UInt8(ascii: "{"):
             var map = CeleryMap()
             try input.object { name, input in map[name] = try Self(reading: &input) }

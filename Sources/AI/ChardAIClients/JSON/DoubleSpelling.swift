@@ -11,12 +11,21 @@ package enum DoubleSpelling: Sendable, CaseIterable {
     /// For a store that rounds only in the request, or never.
     case roundedInRequest
 
+    /// The text to send for `number`. If no text gives exactly that number, this is its usual text.
     package func text(for number: Double) -> String {
         guard number.isFinite, !Self.isStable(number) else { return number.description }
-        guard self != .roundedInRequest else { return Self.text(parsedAs: number) ?? number.description }
-        let origins = (-4...4).map { number + Double($0) * number.ulp }.filter { Self.reparsed($0) == number }
-        let texts = self == .roundedTwice ? origins.compactMap(Self.text(parsedAs:)) : origins.map(\.description)
-        return texts.first ?? number.description
+        let corrected: String? =
+            switch self {
+            case .roundedInRequest: Self.text(parsedAs: number)
+            case .roundedInternally: Self.neighbours(reparsedAs: number).first?.description
+            case .roundedTwice: Self.neighbours(reparsedAs: number).compactMap(Self.text(parsedAs:)).first
+            }
+        return corrected ?? number.description
+    }
+
+    /// The nearby doubles that become `number` when a store prints and parses them.
+    private static func neighbours(reparsedAs number: Double) -> [Double] {
+        (-4...4).map { number + Double($0) * number.ulp }.filter { reparsed($0) == number }
     }
 
     /// Whether the usual text of the number survives any number of such parsers.
@@ -37,17 +46,19 @@ package enum DoubleSpelling: Sendable, CaseIterable {
         return digits < 1_000_000_000_000_000 && exponent.magnitude <= 22
     }
 
-    private static let powers = (0...308).map { Double("1e\($0)") ?? 1 }
+    private static let powersOfTen = (0...308).map { Double("1e\($0)") ?? 1 }
 
+    /// The double that `serde_json` reads from this text.
     private static func parsed(_ text: String) -> Double {
         let (digits, exponent) = decimal(text)
         return (text.utf8.first == UInt8(ascii: "-") ? -1 : 1) * scaled(Double(digits), by: exponent)
     }
 
+    /// `number` times ten to the power of `exponent`, with the rounding errors of `serde_json`.
     private static func scaled(_ number: Double, by exponent: Int) -> Double {
         if exponent < -308 { return scaled(number / 1e308, by: exponent + 308) }
         if exponent > 308 { return scaled(number * 1e308, by: exponent - 308) }
-        return exponent < 0 ? number / powers[-exponent] : number * powers[exponent]
+        return exponent < 0 ? number / powersOfTen[-exponent] : number * powersOfTen[exponent]
     }
 
     /// The digits and the power of ten of a text with at most 19 significant digits.

@@ -1,141 +1,78 @@
+import CeleryProtocol
+
 /// Reads the JSON of a store's answer from front to back, without a tree in between: vectors are big.
 ///
 /// The caller says what it expects; anything else throws ``JSONInputError``. At most 64 levels deep.
 package struct JSONInput {
-    let bytes: [UInt8]
-    var position = 0
+    private static let maxDepth = 64
+
+    var scanner: JSONScanner
     private var depth = 0
 
-    package init(_ bytes: [UInt8]) { self.bytes = bytes }
+    /// Models write line breaks into strings without escaping them, so the scanner is not strict.
+    package init(_ bytes: [UInt8]) {
+        scanner = JSONScanner(bytes, range: bytes.indices, maxDepth: Self.maxDepth, isStrict: false)
+    }
+
+    var bytes: [UInt8] { scanner.bytes }
+    var position: Int { scanner.position }
 
     /// Calls `body` for each member; it must read the value, or skip it. Keys that occur twice are given twice.
     package mutating func object(_ body: (String, inout JSONInput) throws -> Void) throws {
-        try enter(UInt8(ascii: "{"))
-        skipSpace()
-        guard byte != UInt8(ascii: "}") else { return leave() }
-        while true {
-            skipSpace()
-            let key = try string()
-            try expect(UInt8(ascii: ":"))
-            try body(key, &self)
-            guard try another(before: UInt8(ascii: "}")) else {
-                depth -= 1
-                return
-            }
+        try elements(between: UInt8(ascii: "{"), and: UInt8(ascii: "}")) { input in
+            let key = try input.string()
+            try input.expect(UInt8(ascii: ":"))
+            try body(key, &input)
         }
     }
 
     /// Calls `body` for each element; it must read the value, or skip it.
     package mutating func array(_ body: (inout JSONInput) throws -> Void) throws {
-        try enter(UInt8(ascii: "["))
-        skipSpace()
-        guard byte != UInt8(ascii: "]") else { return leave() }
-        while true {
-            try body(&self)
-            guard try another(before: UInt8(ascii: "]")) else {
-                depth -= 1
-                return
-            }
-        }
-    }
-
-    /// True, past it, when the value is `null`.
-    package mutating func null() -> Bool {
-        skipSpace()
-        return word("null")
-    }
-
-    package mutating func bool() throws -> Bool {
-        skipSpace()
-        if word("true") { return true }
-        if word("false") { return false }
-        throw error("true or false")
-    }
-
-    /// A string, a number, true or false; nil, past it, for `null`, an array or an object.
-    package mutating func scalar() throws -> MetadataValue? {
-        skipSpace()
-        switch byte {
-        case UInt8(ascii: "\""): return .string(try string())
-        case UInt8(ascii: "t"), UInt8(ascii: "f"): return .bool(try bool())
-        case UInt8(ascii: "n"), UInt8(ascii: "["), UInt8(ascii: "{"):
-            try skip()
-            return nil
-        default:
-            let start = position
-            let number = try number()
-            let text = bytes[start..<position]
-            guard !text.contains(where: { $0 == 0x2E || $0 | 0x20 == 0x65 }) else { return .double(number) }
-            return Int(String(decoding: text, as: UTF8.self)).map { .int($0) } ?? .double(number)
-        }
+        try elements(between: UInt8(ascii: "["), and: UInt8(ascii: "]"), body)
     }
 
     /// Goes past any value.
     package mutating func skip() throws {
-        skipSpace()
-        switch byte {
-        case UInt8(ascii: "{"): try object { try $1.skip() }
-        case UInt8(ascii: "["): try array { try $0.skip() }
-        case UInt8(ascii: "\""): try skipString()
-        case UInt8(ascii: "t"), UInt8(ascii: "f"): _ = try bool()
-        case UInt8(ascii: "n"): guard null() else { throw error("null") }
-        default: _ = try number()
+        scanner.skipSpace()
+        do {
+            try scanner.skipValue(depth: depth)
+        } catch {
+            throw JSONInputError(offset: error.offset, expected: "a valid value")
         }
     }
 
-    package mutating func int() throws -> Int {
-        skipSpace()
-        let start = position
-        let number = try number()
-        guard let exact = Int(String(decoding: bytes[start..<position], as: UTF8.self)) ?? Int(exactly: number) else {
-            throw error("an integer")
-        }
-        return exact
+    /// The first byte of the next token, or 0 at the end.
+    mutating func peek() -> UInt8 {
+        scanner.skipSpace()
+        return scanner.byte
     }
-}
 
-extension JSONInput {
-    /// The byte at the current place, or 0 at the end.
-    @inline(__always)
-    var byte: UInt8 { position < bytes.count ? bytes[position] : 0 }
-
-    @inline(__always)
-    mutating func skipSpace() {
-        while byte == 0x20 || byte == 0x0A || byte == 0x0D || byte == 0x09 { position &+= 1 }
+    mutating func expectEnd() throws {
+        guard (try? scanner.expectEnd()) != nil else { throw error("the end of the text") }
     }
 
     func error(_ expected: String) -> JSONInputError { JSONInputError(offset: position, expected: expected) }
 
-    mutating func expect(_ wanted: UInt8) throws {
-        skipSpace()
-        guard byte == wanted else { throw error("\"\(Character(Unicode.Scalar(wanted)))\"") }
-        position &+= 1
+    private mutating func expect(_ wanted: UInt8) throws {
+        guard peek() == wanted else { throw error("\"\(Character(Unicode.Scalar(wanted)))\"") }
+        scanner.position &+= 1
     }
 
-    mutating func word(_ word: StaticString) -> Bool {
-        let matches = word.withUTF8Buffer { wanted in
-            position + wanted.count <= bytes.count && bytes[position..<(position + wanted.count)].elementsEqual(wanted)
-        }
-        if matches { position += word.utf8CodeUnitCount }
-        return matches
-    }
-
-    private mutating func enter(_ open: UInt8) throws {
+    @inline(__always)
+    private mutating func elements(
+        between open: UInt8,
+        and close: UInt8,
+        _ body: (inout JSONInput) throws -> Void
+    ) throws {
         try expect(open)
         depth += 1
-        guard depth <= 64 else { throw error("at most 64 levels of arrays and objects") }
-    }
-
-    private mutating func leave() {
-        position &+= 1
+        guard depth <= Self.maxDepth else { throw error("at most \(Self.maxDepth) levels of arrays and objects") }
+        var hasMore = scanner.first(before: close)
+        while hasMore {
+            try body(&self)
+            guard let another = try? scanner.another(before: close) else { throw error("\",\" or the closing bracket") }
+            hasMore = another
+        }
         depth -= 1
-    }
-
-    private mutating func another(before close: UInt8) throws -> Bool {
-        skipSpace()
-        let found = byte
-        guard found == UInt8(ascii: ",") || found == close else { throw error("\",\" or the closing bracket") }
-        position &+= 1
-        return found != close
     }
 }

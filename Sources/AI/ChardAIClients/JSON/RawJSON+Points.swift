@@ -1,4 +1,6 @@
-/// Conversions from and to the parts of a point. They leave out what does not fit, so compare the round trip.
+/// Conversions between JSON and a point's vector and metadata.
+///
+/// Reading leaves out values of other types. To detect such a loss, convert the result back and compare it.
 extension RawJSON {
     package init(vector: [Float]) { self = .array(vector.map { .number($0.description) }) }
 

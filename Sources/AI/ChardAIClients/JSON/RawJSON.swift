@@ -20,19 +20,36 @@ package enum RawJSON: Sendable, Hashable {
     package init(_ text: String) { self = .string(ExactString(text)) }
     package init(_ number: Int) { self = .number(String(number)) }
 
-    /// The members of an object, otherwise none.
-    package var members: [Member] { if case .object(let members) = self { members } else { [] } }
-    /// The elements of an array, otherwise none.
-    package var elements: [RawJSON] { if case .array(let elements) = self { elements } else { [] } }
-    package var string: String? { if case .string(let string) = self { string.text } else { nil } }
-    package var int: Int? { if case .number(let text) = self { Int(text) } else { nil } }
+    /// The members of an object. Empty for any other value.
+    package var members: [Member] {
+        guard case .object(let members) = self else { return [] }
+        return members
+    }
 
-    /// A number that is written with a fraction or an exponent.
+    /// The elements of an array. Empty for any other value.
+    package var elements: [RawJSON] {
+        guard case .array(let elements) = self else { return [] }
+        return elements
+    }
+
+    package var string: String? {
+        guard case .string(let string) = self else { return nil }
+        return string.text
+    }
+
+    package var int: Int? {
+        guard case .number(let text) = self else { return nil }
+        return Int(text)
+    }
+
+    /// The value of a number that is written with a fraction or an exponent. Nil for an integer.
     package var double: Double? {
-        guard case .number(let text) = self, text.utf8.contains(where: { $0 == 0x2E || $0 | 0x20 == 0x65 }) else {
-            return nil
-        }
+        guard case .number(let text) = self, text.utf8.contains(where: Self.marksFloatingPoint) else { return nil }
         return Double(text)
+    }
+
+    private static func marksFloatingPoint(_ byte: UInt8) -> Bool {
+        byte == UInt8(ascii: ".") || byte == UInt8(ascii: "e") || byte == UInt8(ascii: "E")
     }
 
     /// A missing member reads as `null`, and assigning `null` removes the member.
@@ -44,14 +61,14 @@ package enum RawJSON: Sendable, Hashable {
         }
     }
 
-    /// Without the members that are `null` or have one of these names, at every level of nested objects.
+    /// A copy without the members that are `null` or have one of these names, also in nested objects.
     package func pruned(of names: Set<String> = []) -> RawJSON {
         guard case .object(let members) = self else { return self }
         let kept = members.filter { $0.value != .null && !names.contains($0.name.text) }
         return .object(kept.map { Member($0.name.text, $0.value.pruned(of: names)) })
     }
 
-    /// With every double written in this way.
+    /// A copy in which every floating-point number has this spelling.
     package func spelled(_ spelling: DoubleSpelling) -> RawJSON {
         switch self {
         case .array(let elements): .array(elements.map { $0.spelled(spelling) })
@@ -64,57 +81,8 @@ package enum RawJSON: Sendable, Hashable {
 extension RawJSON: ExpressibleByDictionaryLiteral, ExpressibleByStringLiteral {
     /// Members that are `null` are left out.
     package init(dictionaryLiteral members: (String, RawJSON)...) {
-        self = .object(members.filter { $0.1 != .null }.map { Member($0.0, $0.1) })
+        self = .object(members.map(Member.init).filter { $0.value != .null })
     }
 
     package init(stringLiteral text: String) { self = .string(ExactString(text)) }
-}
-
-extension JSONInput {
-    package mutating func raw() throws -> RawJSON {
-        skipSpace()
-        switch byte {
-        case UInt8(ascii: "{"):
-            var members: [RawJSON.Member] = []
-            try object { name, input in members.append(RawJSON.Member(name, try input.raw())) }
-            return .object(members)
-        case UInt8(ascii: "["):
-            var elements: [RawJSON] = []
-            try array { elements.append(try $0.raw()) }
-            return .array(elements)
-        case UInt8(ascii: "\""): return .string(ExactString(try string()))
-        case UInt8(ascii: "t"), UInt8(ascii: "f"): return .bool(try bool())
-        default:
-            if null() { return .null }
-            let start = position
-            _ = try number()
-            return .number(String(decoding: bytes[start..<position], as: UTF8.self))
-        }
-    }
-}
-
-extension JSONOutput {
-    package init(_ json: RawJSON) {
-        self.init()
-        write(json)
-    }
-
-    package mutating func write(_ json: RawJSON) {
-        switch json {
-        case .null: raw("null")
-        case .bool(let flag): value(flag)
-        case .number(let text): append(text.utf8)
-        case .string(let string): value(string.text)
-        case .array(let elements): array(elements) { $0.write($1) }
-        case .object(let members):
-            raw("{")
-            for (index, member) in members.enumerated() {
-                if index > 0 { raw(",") }
-                value(member.name.text)
-                raw(":")
-                write(member.value)
-            }
-            raw("}")
-        }
-    }
 }

@@ -8,16 +8,20 @@ import OrderedCollections
 package struct StoredJSON: Sendable, Hashable {
     /// Below the limit of the decoders, so that a value also fits into a task's result.
     static let maxDepth = 100
-    /// The most that Python converts to an integer.
+    /// The most digits that Python converts to an integer.
     static let maxDigits = 4_300
 
     package var bytes: [UInt8]
 
     package init(_ bytes: [UInt8]) { self.bytes = bytes }
 
+    /// Whether the text is a JSON object. Only its first and last characters are checked.
     package var isMap: Bool {
-        bytes.first { $0 > 0x20 } == UInt8(ascii: "{") && bytes.last { $0 > 0x20 } == UInt8(ascii: "}")
+        bytes.first(where: Self.isNotSpace) == UInt8(ascii: "{")
+            && bytes.last(where: Self.isNotSpace) == UInt8(ascii: "}")
     }
+
+    private static func isNotSpace(_ byte: UInt8) -> Bool { byte > UInt8(ascii: " ") }
 
     /// The value of a key of this map. The key must need no escaping.
     package func member(_ key: String) throws -> CeleryValue? {
@@ -31,27 +35,33 @@ package struct StoredJSON: Sendable, Hashable {
         if let range = range(ofMember: key) {
             changed.replaceSubrange(range, with: text)
         } else if let end = bytes.lastIndex(of: UInt8(ascii: "}")) {
-            let isEmpty = bytes[..<end].last { $0 > 0x20 } == UInt8(ascii: "{")
-            changed.insert(contentsOf: Array("\(isEmpty ? "" : ", ")\"\(key)\":".utf8) + text, at: end)
+            let isEmpty = bytes[..<end].last(where: Self.isNotSpace) == UInt8(ascii: "{")
+            let separator = isEmpty ? "" : ", "
+            changed.insert(contentsOf: Array("\(separator)\"\(key)\":".utf8) + text, at: end)
         }
         return StoredJSON(changed)
     }
 
-    /// Why a reader would reject or misread this text, which was encoded from `value`.
+    /// Why a reader would reject or misread this text, which was encoded from `value`. Nil if every reader accepts it.
     func problem(encoding value: some Encodable) -> String? {
+        var depth = 0
         var deepest = 0
-        var digits = 0
         var mostDigits = 0
         var hasEnvelope = false
-        scan { index, depth in
-            let byte = bytes[index]
-            deepest = max(deepest, depth)
-            digits = (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) ? digits + 1 : 0
-            mostDigits = max(mostDigits, digits)
-            if byte == UInt8(ascii: "\""), index + 1 < bytes.count, bytes[index + 1] == UInt8(ascii: "_") {
-                hasEnvelope = hasEnvelope || bytes[index...].starts(with: #""__type__""#.utf8)
+        for token in JSONTokens(bytes) {
+            switch Unicode.Scalar(bytes[token.lowerBound]) {
+            case "[", "{":
+                depth += 1
+                deepest = max(deepest, depth)
+            case "]", "}":
+                depth -= 1
+            case "\"":
+                hasEnvelope = hasEnvelope || bytes[token].elementsEqual(#""__type__""#.utf8)
+            default:
+                if token.count > Self.maxDigits { mostDigits = max(mostDigits, longestRunOfDigits(in: token)) }
             }
         }
+
         if deepest > Self.maxDepth { return "it has more than \(Self.maxDepth) levels of lists and maps" }
         if mostDigits > Self.maxDigits { return "it has an integer with more than \(Self.maxDigits) digits" }
         guard hasEnvelope else { return nil }
@@ -61,6 +71,12 @@ package struct StoredJSON: Sendable, Hashable {
         return (try? JSONParser.parse(bytes)) == nil ? "it has an invalid date, time, decimal or UUID" : nil
     }
 
+    private func longestRunOfDigits(in token: Range<Int>) -> Int {
+        let digits = UInt8(ascii: "0")...UInt8(ascii: "9")
+        return bytes[token].split { !digits.contains($0) }.map(\.count).max() ?? 0
+    }
+
+    /// Whether the value contains a map that kombu would read as one of its typed envelopes.
     private static func hasReservedMap(_ value: CeleryValue) -> Bool {
         switch value {
         case .array(let items): items.contains(where: hasReservedMap)
@@ -71,46 +87,14 @@ package struct StoredJSON: Sendable, Hashable {
         }
     }
 
-    /// The last of equal keys counts, as in the decoders.
+    /// Where this map has the value for `key`. If the key occurs twice, the last one counts, as in the decoders.
     private func range(ofMember key: String) -> Range<Int>? {
-        let quoted = Array("\"\(key)\"".utf8)
-        var found: Range<Int>?
-        var isKey = true
-        var isMatch = false
-        var start = 0
-        scan { index, depth in
-            guard depth == 1 else { return }
-            switch bytes[index] {
-            case UInt8(ascii: "\"") where isKey: isMatch = bytes[index...].starts(with: quoted)
-            case UInt8(ascii: ":"): (isKey, start) = (false, index + 1)
-            case UInt8(ascii: ","), UInt8(ascii: "}"):
-                if isMatch, !isKey { found = start..<index }
-                isKey = true
-                isMatch = false
-            default: break
-            }
+        let quotedKey = Array("\"\(key)\"".utf8)
+        var valueRange: Range<Int>?
+        JSONTokens(bytes).forEachMember { name, value in
+            if bytes[name].elementsEqual(quotedKey) { valueRange = value }
         }
-        return found
-    }
-
-    /// Visits the bytes outside strings, and each opening quote. A bracket counts as inside its list or map.
-    private func scan(_ visit: (_ index: Int, _ depth: Int) -> Void) {
-        var index = 0
-        var depth = 0
-        var isInString = false
-        while index < bytes.count {
-            let byte = bytes[index]
-            if isInString {
-                if byte == UInt8(ascii: "\\") { index += 1 }
-                isInString = byte != UInt8(ascii: "\"")
-            } else {
-                if byte == UInt8(ascii: "[") || byte == UInt8(ascii: "{") { depth += 1 }
-                visit(index, depth)
-                if byte == UInt8(ascii: "]") || byte == UInt8(ascii: "}") { depth -= 1 }
-                isInString = byte == UInt8(ascii: "\"")
-            }
-            index += 1
-        }
+        return valueRange
     }
 }
 

@@ -30,7 +30,7 @@ extension JSONScanner {
     }
 
     /// Reads a number or one of Python's tokens `NaN`, `Infinity`, `-Infinity`.
-    mutating func number() throws(JSONError) -> JSONNumber {
+    package mutating func number() throws(JSONError) -> JSONNumber {
         let start = position
         let negative = byte == ASCII.minus
         if negative { position &+= 1 }
@@ -125,7 +125,7 @@ extension JSONScanner {
 
     /// `mantissa` times ten to the `scale`, when both are exact in binary, so that one rounding gives the right result
     /// (Clinger, "How to read floating point numbers accurately", 1990).
-    private static func exactProduct(_ mantissa: UInt64, _ scale: Int) -> Double? {
+    static func exactProduct(_ mantissa: UInt64, _ scale: Int) -> Double? {
         guard mantissa <= 1 << 53, scale >= -22, scale <= 22 else { return nil }
         let value = Double(mantissa)
         return scale < 0 ? value / powers[-scale] : value * powers[scale]

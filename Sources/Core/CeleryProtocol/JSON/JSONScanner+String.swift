@@ -2,7 +2,7 @@ extension JSONScanner {
     /// Reads a string; the current byte is its opening quote.
     ///
     /// Halves of surrogate pairs that stand alone become U+FFFD: Swift's strings cannot hold them.
-    mutating func string() throws(JSONError) -> String {
+    package mutating func string() throws(JSONError) -> String {
         let start = position &+ 1
         var index = start
         var seen: UInt8 = 0
@@ -13,7 +13,7 @@ extension JSONScanner {
                 return try text(start..<index, isASCII: seen < 0x80)
             }
             if byte == ASCII.backslash { return try escapedString(from: start, plainUntil: index) }
-            guard byte >= ASCII.space else { throw JSONError("control character in a string", offset: index) }
+            if byte < ASCII.space { try checkControlCharacter(at: index) }
             seen |= byte
             index &+= 1
         }
@@ -38,16 +38,21 @@ extension JSONScanner {
                 index = try skipEscape(at: index)
                 continue
             }
-            guard byte >= ASCII.space else { throw JSONError("control character in a string", offset: index) }
+            if byte < ASCII.space { try checkControlCharacter(at: index) }
             seen |= byte
             index &+= 1
         }
         throw error("a string without its closing quote")
     }
 
+    private func checkControlCharacter(at index: Int) throws(JSONError) {
+        if isStrict { throw JSONError("control character in a string", offset: index) }
+    }
+
     private func text(_ range: Range<Int>, isASCII: Bool) throws(JSONError) -> String {
         if isASCII { return String(decoding: bytes[range], as: UTF8.self) }
         guard let text = String(validating: bytes[range], as: UTF8.self) else {
+            guard isStrict else { return String(decoding: bytes[range], as: UTF8.self) }
             throw JSONError("a string that is not UTF-8", offset: range.lowerBound)
         }
         return text
@@ -61,6 +66,7 @@ extension JSONScanner {
             if byte == ASCII.quote {
                 position = index &+ 1
                 guard let text = String(validating: buffer, as: UTF8.self) else {
+                    guard isStrict else { return String(decoding: buffer, as: UTF8.self) }
                     throw JSONError("a string that is not UTF-8", offset: start)
                 }
                 return text
@@ -69,7 +75,7 @@ extension JSONScanner {
                 index = try appendEscape(at: index, to: &buffer)
                 continue
             }
-            guard byte >= ASCII.space else { throw JSONError("control character in a string", offset: index) }
+            if byte < ASCII.space { try checkControlCharacter(at: index) }
             buffer.append(byte)
             index &+= 1
         }

@@ -1,21 +1,24 @@
 /// A place in a JSON text and the steps that can be taken from there.
 ///
 /// It reads what Python's `json.loads` reads: RFC 8259, and the bare tokens `NaN`, `Infinity` and `-Infinity`.
-struct JSONScanner {
-    let bytes: [UInt8]
-    var position: Int
+package struct JSONScanner {
+    package let bytes: [UInt8]
+    package var position: Int
     /// The first byte that is not part of the text; never beyond the array.
     let end: Int
     let maxDepth: Int
+    /// If false, a string may contain control characters, and its invalid UTF-8 becomes U+FFFD.
+    let isStrict: Bool
     /// Whether a skipped object had a key that may turn it into one of kombu's envelopes.
     private(set) var metEnvelope = false
 
-    init(_ bytes: [UInt8], range: Range<Int>, maxDepth: Int) {
+    package init(_ bytes: [UInt8], range: Range<Int>, maxDepth: Int, isStrict: Bool = true) {
         self.bytes = bytes
         let whole = range.clamped(to: 0..<bytes.count)
         position = whole.lowerBound
         end = whole.upperBound
         self.maxDepth = maxDepth
+        self.isStrict = isStrict
     }
 
     func error(_ reason: String) -> JSONError { JSONError(reason, offset: position) }
@@ -25,10 +28,10 @@ struct JSONScanner {
 
     /// The byte at the current place, or 0 at the end.
     @inline(__always)
-    var byte: UInt8 { position < end ? bytes[position] : 0 }
+    package var byte: UInt8 { position < end ? bytes[position] : 0 }
 
     @inline(__always)
-    mutating func skipSpace() {
+    package mutating func skipSpace() {
         while position < end {
             let byte = bytes[position]
             guard byte <= ASCII.space else { return }
@@ -46,14 +49,14 @@ struct JSONScanner {
     }
 
     /// Complains when anything but space is left.
-    mutating func expectEnd() throws(JSONError) {
+    package mutating func expectEnd() throws(JSONError) {
         skipSpace()
         guard atEnd else { throw error("extra data after the value") }
     }
 
     /// Goes past a bare word such as `null`, whose first letter has been seen.
     @inline(__always)
-    mutating func word(_ word: String) throws(JSONError) {
+    package mutating func word(_ word: String) throws(JSONError) {
         var index = position
         for letter in word.utf8 {
             guard index < end, bytes[index] == letter else { throw error("expected a value") }
@@ -64,7 +67,7 @@ struct JSONScanner {
 
     /// After an element: true past a comma, false past the closing byte.
     @inline(__always)
-    mutating func another(before close: UInt8) throws(JSONError) -> Bool {
+    package mutating func another(before close: UInt8) throws(JSONError) -> Bool {
         skipSpace()
         let byte = byte
         guard byte == ASCII.comma || byte == close else { throw error("expected ',' or the closing bracket") }
@@ -75,7 +78,7 @@ struct JSONScanner {
 
     /// After an opening byte: true when an element follows, false past the closing byte.
     @inline(__always)
-    mutating func first(before close: UInt8) -> Bool {
+    package mutating func first(before close: UInt8) -> Bool {
         skipSpace()
         guard byte == close else { return true }
         position &+= 1
@@ -83,7 +86,7 @@ struct JSONScanner {
     }
 
     /// Checks one whole value without building it. `depth` is the number of arrays and maps around it.
-    mutating func skipValue(depth: Int) throws(JSONError) {
+    package mutating func skipValue(depth: Int) throws(JSONError) {
         switch byte {
         case ASCII.quote: _ = try skipString()
         case ASCII.openBracket: try skipArray(depth: depth &+ 1)

@@ -9,6 +9,7 @@ extension JSONScanner {
         return first(before: ASCII.closeBrace)
     }
 
+    /// Whether the bytes in `range` are exactly `text`.
     @inline(__always)
     func holds(_ text: String, at range: Range<Int>) -> Bool {
         guard range.count == text.utf8.count, range.upperBound <= end else { return false }
@@ -65,6 +66,7 @@ extension JSONScanner {
         }
     }
 
+    /// Appends the object member at the current position as a table entry: a length byte, the name and the value.
     mutating func appendEntry(to table: inout [UInt8], depth: Int) throws(JSONError) {
         guard byte == ASCII.quote else { throw error("expected a property name in double quotes") }
         table.append(0)
@@ -99,6 +101,7 @@ extension JSONScanner {
         closeBlock(start, in: &table)
     }
 
+    /// Appends any value after its AMQP type tag: `S` string, `V` null, `t` Boolean, `A` array, `F` table, `d` double.
     private mutating func appendValue(to table: inout [UInt8], depth: Int) throws(JSONError) {
         switch byte {
         case ASCII.quote:
@@ -148,6 +151,7 @@ extension JSONScanner {
         closeBlock(start, in: &table)
     }
 
+    /// Appends a type tag and room for a length. Returns the start of the content, which `closeBlock` needs.
     @inline(__always)
     private func openBlock(_ type: UInt8, in table: inout [UInt8]) -> Int {
         table.append(type)
@@ -155,7 +159,7 @@ extension JSONScanner {
         return table.count
     }
 
-    /// A value in Redis has at most 512 MB, so its length fits.
+    /// Fills in the length of the block that began at `start`. A Redis value has at most 512 MB, so 32 bits suffice.
     @inline(__always)
     private func closeBlock(_ start: Int, in table: inout [UInt8]) {
         BigEndian.patch(UInt32(clamping: table.count - start), at: start - 4, in: &table)

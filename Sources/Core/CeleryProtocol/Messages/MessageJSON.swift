@@ -14,12 +14,12 @@ package enum MessageJSON {
         json.append(ASCII.openBracket)
         json.append(ASCII.openBrace)
         // Chard's own headers describe this delivery. A retry would copy them to the next one.
-        let custom = writeEntries(raw.headers ?? 0..<0, bytes, keepingOwn: false, &json)
+        let customProperties = writeEntries(raw.headers ?? 0..<0, bytes, keepingOwn: false, &json)
         json.append(ASCII.closeBrace)
         json.append(ASCII.comma)
         json.append(ASCII.openBrace)
         writeProperties(raw, bytes, &json)
-        if let custom { writeEntries(custom, bytes, keepingOwn: true, &json) }
+        if let customProperties { writeEntries(customProperties, bytes, keepingOwn: true, &json) }
         json.append(ASCII.closeBrace)
         json.append(ASCII.comma)
         JSONWriter.append(info.exchange, to: &json)
@@ -30,7 +30,10 @@ package enum MessageJSON {
         json.append(ASCII.closeBracket)
     }
 
-    /// Appends a table's entries to an open object, and returns where `KombuMessage.propertiesHeader` has its entries.
+    /// Appends the entries of an AMQP table to an open JSON object.
+    ///
+    /// - Parameter keepingOwn: Whether Chard's own `x-chard-` headers are written too.
+    /// - Returns: The entries of `KombuMessage.propertiesHeader`, which are properties and are not written here.
     @discardableResult
     static func writeEntries(
         _ range: Range<Int>,
@@ -38,14 +41,14 @@ package enum MessageJSON {
         keepingOwn: Bool,
         _ json: inout [UInt8]
     ) -> Range<Int>? {
-        var custom: Range<Int>?
-        var at = range.lowerBound
-        while at < range.upperBound, let name = try? AMQPTable.entryName(bytes.span, &at, range.upperBound),
-            let value = try? AMQPFieldValue.read(bytes.span, &at, range.upperBound)
+        var customProperties: Range<Int>?
+        var position = range.lowerBound
+        while position < range.upperBound, let name = try? AMQPTable.entryName(bytes.span, &position, range.upperBound),
+            let value = try? AMQPFieldValue.read(bytes.span, &position, range.upperBound)
         {
             if isOwnHeader(name, bytes) {
                 if case .table(let entries) = value, bytes[name].elementsEqual(KombuMessage.propertiesHeader.utf8) {
-                    custom = entries
+                    customProperties = entries
                     continue
                 }
                 guard keepingOwn else { continue }
@@ -67,9 +70,10 @@ package enum MessageJSON {
                 JSONWriter.write(restored ?? .null, into: &json)
             }
         }
-        return custom
+        return customProperties
     }
 
+    /// The length and the first byte rule out most names before they are compared.
     private static func isOwnHeader(_ name: Range<Int>, _ bytes: [UInt8]) -> Bool {
         name.count > 8 && bytes[name.lowerBound] == UInt8(ascii: "x") && bytes[name].starts(with: "x-chard-".utf8)
     }
@@ -104,6 +108,7 @@ package enum MessageJSON {
         text(#""cluster_id":"#, raw.clusterID)
     }
 
+    /// Appends a JSON string. Text that needs no escapes is copied without making a `String`.
     static func writeText(_ range: Range<Int>, _ bytes: [UInt8], _ json: inout [UInt8]) {
         guard isPlain(range, bytes) else { return JSONWriter.append(AMQPTable.text(bytes, range), to: &json) }
         writePlain(range, bytes, &json)

@@ -11,9 +11,14 @@ struct PlainJSONTests {
         #expect(try CeleryValue(plainJSON: Array(text.utf8)).plainJSONText == text)
     }
 
-    @Test(arguments: ["NaN", "1 2", String(repeating: "[", count: 65) + String(repeating: "]", count: 65)])
+    @Test(arguments: ["NaN", "-Infinity", "1 2", String(repeating: "[", count: 65) + String(repeating: "]", count: 65)])
     func rejects(text: String) {
         #expect(throws: JSONInputError.self) { try CeleryValue(plainJSON: Array(text.utf8)) }
+    }
+
+    @Test func stringsMayHaveLineBreaksAndInvalidBytes() throws {
+        #expect(try CeleryValue(plainJSON: Array("\"a\nb\"".utf8)) == .string("a\nb"))
+        #expect(try CeleryValue(plainJSON: Array("\"a".utf8) + [0xFF] + Array("\"".utf8)) == .string("a\u{FFFD}"))
     }
 
     @Test func absentMembersAreOmitted() {
