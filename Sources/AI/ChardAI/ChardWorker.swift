@@ -4,8 +4,8 @@ import ChardChildProcesses
 import ProcessEngine
 public import ServiceLifecycle
 
-/// A worker with your tasks, the built-in tasks, health checks and Consul registration. It reads `queues.yaml`, and your tasks
-/// can use `TaskContext.tenant(_:)` and `TaskContext.inference`.
+/// A worker with your tasks, the built-in tasks, health checks and Consul registration. It reads `queues.yaml`, and
+/// your tasks can use `TaskContext.tenant(_:)` and `TaskContext.inference`.
 ///
 /// It is a service for your own `ServiceGroup`, which handles signals and ends the process:
 ///
@@ -17,17 +17,17 @@ public import ServiceLifecycle
 ///
 ///     await ChardWorker.run { celery in celery.register(Answer.self) }
 public struct ChardWorker: Service {
-    private let parts: BuiltinWorker
+    private let worker: BuiltinWorker
     private let runtime: WorkerRuntime
     private let services: [any Service]
 
     /// The worker's client, for your other services. It closes when the worker has stopped.
-    public var celery: Celery { parts.celery }
+    public var celery: Celery { worker.celery }
 
     /// Reads the settings and registers the tasks.
     ///
-    /// A child of `pool: .processes` is another instance of your program. There, this runs tasks and never returns, so the
-    /// child starts none of your services.
+    /// A child of `pool: .processes` is another instance of your program. In a child, this initializer runs tasks and
+    /// never returns, so the child starts none of your services.
     ///
     /// - Parameters:
     ///   - queues: The queues to consume. The default is all in `queues.yaml`.
@@ -47,9 +47,10 @@ public struct ChardWorker: Service {
         }
     }
 
-    /// A worker with the services that its tasks use.
+    /// Creates a worker together with the services that its tasks use.
     ///
-    /// The services that the setup appends start before the first task, and stop after the last, even if your group is cancelled.
+    /// The services that the setup appends start before the first task, and stop after the last, even if your group is
+    /// cancelled.
     public init(
         queues: [String]? = nil,
         beat: Bool = false,
@@ -61,21 +62,25 @@ public struct ChardWorker: Service {
         guard queues?.isEmpty != true else {
             throw CeleryError.notRunning("starting a worker: `queues` is empty; name a queue, or pass nil for all")
         }
+
         var overrides = overrides
         overrides.queues = queues?.joined(separator: ",") ?? overrides.queues
+
         var services: [any Service] = []
-        parts = try await BuiltinWorker(overrides, logger: logger) { try await setUp($0, &services) }
+        worker = try await BuiltinWorker(overrides, logger: logger) { try await setUp($0, &services) }
         self.services = services
-        try await WorkerRuntime.prepare(parts.celery, companion: parts.companion)
-        runtime = try WorkerRuntime(parts.celery, companion: parts.companion, sendsPeriodicTasks: beat)
+
+        try await WorkerRuntime.prepare(worker.celery, companion: worker.companion)
+        runtime = try WorkerRuntime(worker.celery, companion: worker.companion, sendsPeriodicTasks: beat)
     }
 
     /// Runs tasks until its group shuts down or is cancelled. Running tasks then get `worker.grace_period` to finish.
     ///
-    /// - Throws: An error if the worker cannot start, or if it has stopped because the program must read its settings again.
+    /// - Throws: An error if the worker cannot start, or if it has stopped because the program must read its settings
+    ///   again.
     public func run() async throws {
         defer { celery.close() }
-        try await parts.run { try await runtime.runAsService(services: services) }
+        try await worker.run { try await runtime.runAsService(services: services) }
     }
 
     /// Runs `chard worker` with your tasks added, and ends the process.
@@ -109,11 +114,14 @@ public struct ChardWorker: Service {
         prepareProcess()
         await Celery.runProgram { options in
             var services: [any Service] = []
-            let parts = try await BuiltinWorker(options.overrides, logger: logger) { try await setUp($0, &services) }
-            try await parts.run { try await options.run(parts.celery, companion: parts.companion, services: services) }
+            let worker = try await BuiltinWorker(options.overrides, logger: logger) { try await setUp($0, &services) }
+            try await worker.run {
+                try await options.run(worker.celery, companion: worker.companion, services: services)
+            }
         }
     }
 
+    /// Does the process-wide setup that must precede reading the settings.
     private static func prepareProcess() {
         ProcessImage.rememberPath()
         WorkerConfiguration.register(sections: BuiltinTasks.sections + [ProcessSettings.self])

@@ -19,22 +19,23 @@ public struct Inference: Sendable {
     /// A model's response.
     public struct Completion: Sendable {
         public let text: String
-        /// Whether it ended at the token limit.
+        /// Whether the response was cut off at the token limit.
         public let isTruncated: Bool
-        /// Nil if the server does not count them.
+        /// The number of tokens in the prompt, or nil if the server does not count them.
         public let promptTokens: Int?
+        /// The number of tokens in the response, or nil if the server does not count them.
         public let answerTokens: Int?
     }
 
     let access: StoreAccess
 
-    /// Has a model respond to a prompt.
+    /// Generates a model's response to a prompt.
     ///
     /// - Parameters:
     ///   - prompt: The user's text.
-    ///   - model: Its name on the servers.
+    ///   - model: The model's name on the servers.
     ///   - system: The system prompt.
-    ///   - options: By Ollama's names: `["temperature": 0, "num_predict": 200]`.
+    ///   - options: The model's options, under Ollama's names: `["temperature": 0, "num_predict": 200]`.
     ///   - format: `"json"`, or a JSON schema that the response must follow.
     public func generate(
         _ prompt: String,
@@ -46,7 +47,7 @@ public struct Inference: Sendable {
         try await complete(.prompt(prompt, system: system), model: model, options: options, format: format)
     }
 
-    /// Has a model continue a conversation. The other parameters are those of `generate`.
+    /// Generates the next message of a conversation. The other parameters are those of `generate`.
     public func chat(
         _ messages: [Message],
         model: String,
@@ -56,7 +57,8 @@ public struct Inference: Sendable {
         try await complete(.messages(messages.map(\.message)), model: model, options: options, format: format)
     }
 
-    /// The vectors of up to `inference.max_texts` texts, in their order. The default model is `inference.embedding_model`.
+    /// Returns the vectors of up to `inference.max_texts` texts, in their order. The default model is
+    /// `inference.embedding_model`.
     public func embed(_ texts: [String], model: String? = nil) async throws -> [[Float]] {
         guard !texts.isEmpty else { return [] }
         return try await access.call { try await $0.embed(texts, model: model, owner: access.cacheOwner) }

@@ -1,9 +1,11 @@
 import CeleryWorker
 import ChardTenantStore
 
-/// The calls for keyed rows, which a tenant and its transactions share.
+/// Encodes and decodes keyed rows. ``Tenant`` and ``Tenant/Transaction`` both use it, each with its own way of running
+/// an operation.
 struct KeyedRows {
     let tenant: Int
+    /// Runs an operation in the store, and returns the rows that it read.
     let run: (KeyedOperation) async throws -> [KeyedRow]
 
     func put(_ value: some Encodable, key: String) async throws {
@@ -12,7 +14,8 @@ struct KeyedRows {
     }
 
     func get<Value: Decodable>(_ type: Value.Type, key: String) async throws -> Value? {
-        try await run(.get(key)).first.map { try decode($0, as: type) }
+        guard let row = try await run(.get(key)).first else { return nil }
+        return try decode(row, as: type)
     }
 
     func list<Value: Decodable>(
@@ -21,7 +24,8 @@ struct KeyedRows {
         after: String?,
         limit: Int
     ) async throws -> [(key: String, value: Value)] {
-        try await run(.list(prefix: prefix, after: after, limit: limit)).map { ($0.key, try decode($0, as: type)) }
+        let rows = try await run(.list(prefix: prefix, after: after, limit: limit))
+        return try rows.map { row in (key: row.key, value: try decode(row, as: type)) }
     }
 
     private func decode<Value: Decodable>(_ row: KeyedRow, as type: Value.Type) throws -> Value {

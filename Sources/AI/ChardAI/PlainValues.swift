@@ -4,7 +4,7 @@ public import Foundation
 // Only literals become `CeleryValue`s by themselves. These overloads apply when a dictionary contains a variable.
 
 extension Tenant {
-    /// A page of rows that contain these members, which can be any `Encodable` values.
+    /// Returns a page of rows that contain these members, which can be any `Encodable` values.
     @_disfavoredOverload
     public func rows<Value: Decodable>(
         of type: Value.Type,
@@ -28,7 +28,7 @@ extension Tenant {
 }
 
 extension Tenant.Document {
-    /// A document with Swift values as its metadata.
+    /// Creates a document with Swift values as its metadata.
     @_disfavoredOverload
     public init(
         id: String,
@@ -70,7 +70,7 @@ extension Tenant.Collection {
 }
 
 extension Inference {
-    /// Has a model respond to a prompt, with Swift values as its options.
+    /// Generates a model's response to a prompt, with Swift values as its options.
     @_disfavoredOverload
     public func generate(
         _ prompt: String,
@@ -88,7 +88,7 @@ extension Inference {
         )
     }
 
-    /// Has a model continue a conversation, with Swift values as its options.
+    /// Generates the next message of a conversation, with Swift values as its options.
     @_disfavoredOverload
     public func chat(
         _ messages: [Message],

@@ -1,52 +1,65 @@
 import ChardTenantStore
 import Synchronization
 
-/// What one run of a task has done with tenants' rows.
+/// Tracks what one attempt of a task has done with tenants' rows.
+///
+/// It detects a transaction name that is used twice, and keeps a repeated task from deleting the rows that its earlier
+/// attempt inserted.
 final class RunWrites: Sendable {
-    private struct Name: Hashable {
+    /// Identifies a transaction or an insert of one tenant.
+    private struct RecordKey: Hashable {
         let tenant: Int
         let record: String
     }
 
     private struct State {
-        var transactions: Set<Name> = []
-        /// The IDs that the run has read of its task's own inserts.
-        var readRows: [Name: Set<Int>] = [:]
-        var keptRows: [Int: Set<Int>] = [:]
+        /// The named transactions that this attempt has begun.
+        var transactions: Set<RecordKey> = []
+        /// For each insert of this task, the IDs of its rows that this attempt has read.
+        var readRows: [RecordKey: Set<Int>] = [:]
+        /// For each tenant, the IDs of the rows that this attempt must not delete.
+        var protectedRows: [Int: Set<Int>] = [:]
     }
 
     private let state = Mutex(State())
 
-    /// False if the run has used this record already.
+    /// Records that a transaction begins.
+    ///
+    /// - Returns: False if this attempt has already used the record.
     func begin(transaction record: String, tenant: Int) -> Bool {
-        state.withLock { $0.transactions.insert(Name(tenant: tenant, record: record)).inserted }
+        state.withLock { $0.transactions.insert(RecordKey(tenant: tenant, record: record)).inserted }
     }
 
     /// Lets the task try a failed transaction again.
     func forget(transaction record: String, tenant: Int) {
-        state.withLock { _ = $0.transactions.remove(Name(tenant: tenant, record: record)) }
+        state.withLock { _ = $0.transactions.remove(RecordKey(tenant: tenant, record: record)) }
     }
 
-    /// - Parameter ownInserts: The prefix of the task's records.
+    /// Remembers which of the rows that a query returned were inserted by this task.
+    ///
+    /// - Parameter ownInserts: The prefix of the task's insert records.
     func note(read rows: [TenantRow], ownInserts: String) {
         for row in rows {
             guard let record = row.task, record.hasPrefix(ownInserts) else { continue }
-            let name = Name(tenant: row.tenantID, record: InsertRecord.firstName(record))
-            state.withLock { _ = $0.readRows[name, default: []].insert(Int(row.id)) }
+            let key = RecordKey(tenant: row.tenantID, record: InsertRecord.firstName(record))
+            state.withLock { _ = $0.readRows[key, default: []].insert(Int(row.id)) }
         }
     }
 
-    /// An earlier attempt has made this insert. If the run has read its rows before, it takes them for old ones that it
-    /// has just replaced, but they are the replacement.
+    /// Records that an insert was skipped because an earlier attempt had made it.
+    ///
+    /// If this attempt has already read that insert's rows, the task mistakes them for old rows that it has just
+    /// replaced. They are the replacement, so they are protected from deletion.
     func note(skippedInsert record: String, tenant: Int) {
         state.withLock { state in
-            guard let ids = state.readRows[Name(tenant: tenant, record: record)] else { return }
-            state.keptRows[tenant, default: []].formUnion(ids)
+            guard let ids = state.readRows[RecordKey(tenant: tenant, record: record)] else { return }
+            state.protectedRows[tenant, default: []].formUnion(ids)
         }
     }
 
+    /// Returns the IDs without those of protected rows.
     func deletable(_ ids: [Int], tenant: Int) -> [Int] {
-        let kept = state.withLock { $0.keptRows[tenant] } ?? []
-        return ids.filter { !kept.contains($0) }
+        let protected = state.withLock { $0.protectedRows[tenant] } ?? []
+        return ids.filter { !protected.contains($0) }
     }
 }

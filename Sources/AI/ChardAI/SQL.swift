@@ -28,14 +28,19 @@ extension Tenant {
 
             /// Sends any value as JSON, such as an array for a `jsonb` column.
             public mutating func appendInterpolation(json value: some Encodable) {
-                parts.append(
-                    .value(Result { .string(String(decoding: try CeleryEncoder().json(value), as: UTF8.self)) })
-                )
+                let json = Result<CeleryValue, any Error> {
+                    .string(String(decoding: try CeleryEncoder().json(value), as: UTF8.self))
+                }
+                parts.append(.value(json))
             }
 
-            /// The same, with NULL for nil.
+            /// Sends an optional value as JSON, or NULL if it is nil.
             public mutating func appendInterpolation(json value: (some Encodable)?) {
-                if let value { appendInterpolation(json: value) } else { parts.append(.value(.success(.null))) }
+                if let value {
+                    appendInterpolation(json: value)
+                } else {
+                    parts.append(.value(.success(.null)))
+                }
             }
 
             /// Inserts other SQL with its parameters, such as an optional condition.
@@ -44,6 +49,7 @@ extension Tenant {
 
         fileprivate enum Part {
             case text(String)
+            /// An interpolation cannot throw, so an encoding error is kept until the statement is built.
             case value(Result<CeleryValue, any Error>)
         }
 
@@ -53,6 +59,7 @@ extension Tenant {
 
         public init(stringInterpolation: StringInterpolation) { parts = stringInterpolation.parts }
 
+        /// Builds the statement, with a numbered placeholder for each value.
         func statement() throws -> AppStatement {
             var sql = ""
             var values: [CeleryValue] = []

@@ -7,10 +7,10 @@ extension Tenant {
     ///
     /// - Parameters:
     ///   - value: The row.
-    ///   - key: Unique for the tenant. Up to 1,024 bytes.
+    ///   - key: Identifies the row among the tenant's rows. It may have up to 1,024 bytes.
     public func put(_ value: some Encodable, key: String) async throws { try await keyed.put(value, key: key) }
 
-    /// Nil if no row has this key.
+    /// Returns the value of the row with this key, or nil if there is none.
     public func get<Value: Decodable>(_ type: Value.Type, key: String) async throws -> Value? {
         try await keyed.get(type, key: key)
     }
@@ -18,7 +18,7 @@ extension Tenant {
     /// Deletes the row with this key, if it exists.
     public func delete(key: String) async throws { _ = try await keyed.run(.delete(key)) }
 
-    /// A page of keyed rows, ordered by the bytes of their keys. It is the last page if it has fewer than `limit`.
+    /// Returns a page of keyed rows, ordered by the bytes of their keys. The last page has fewer than `limit` rows.
     ///
     /// - Parameters:
     ///   - type: Every row of the page must decode as this type.
@@ -35,6 +35,8 @@ extension Tenant {
     }
 
     private var keyed: KeyedRows {
-        KeyedRows(tenant: id) { operation in try await access.callRows { try await $0.run(operation, tenant: id) } }
+        KeyedRows(tenant: id) { operation in
+            try await access.callRows { store in try await store.run(operation, tenant: id) }
+        }
     }
 }

@@ -2,7 +2,7 @@ import CeleryWorker
 import ChardTenantStore
 
 extension Tenant {
-    /// The most bytes of JSON that a named transaction may return.
+    /// The maximum size of the JSON that a named transaction may return.
     private static var maxResultBytes: Int { 1 << 20 }
 
     /// Carries an error of the task's code past the stores' error handling.
@@ -12,11 +12,13 @@ extension Tenant {
 
     /// Runs a transaction that only reads. All of its statements see the same snapshot.
     ///
-    /// - Parameter body: It may run again after a move or an outage.
+    /// - Parameter body: Runs the statements. It may run again after the tenant has moved or after an outage.
     public func transaction<Value: Sendable>(
         _ body: @escaping @Sendable (Transaction) async throws -> Value
     ) async throws -> Value {
-        try await unwrapped { rows in try await rows.read(tenant: id) { try await run(body, in: $0) } }
+        try await callRowsUnwrappingErrors { rows in
+            try await rows.read(tenant: id) { transaction in try await run(body, in: transaction) }
+        }
     }
 
     /// Runs a transaction that commits once for each task. After that, the task's retries and redeliveries get the
@@ -43,11 +45,10 @@ extension Tenant {
             }
             return String(decoding: json, as: UTF8.self)
         }
+
         do {
-            return try CeleryDecoder(limits: DecodingLimits().exact).decode(
-                Value.self,
-                json: Array((json ?? "null").utf8)
-            )
+            let decoder = CeleryDecoder(limits: DecodingLimits().exact)
+            return try decoder.decode(Value.self, json: Array((json ?? "null").utf8))
         } catch {
             throw ExceptionRecord.valueError(
                 "transaction \"\(name)\" has committed, but its stored result is not a valid \(Value.self): \(error)"
@@ -55,7 +56,7 @@ extension Tenant {
         }
     }
 
-    /// The same for a body without a result.
+    /// Runs a transaction that commits once for each task, and has no result.
     public func transaction(
         _ name: String,
         key: String? = nil,
@@ -67,12 +68,14 @@ extension Tenant {
         }
     }
 
+    /// Runs a named transaction, unless it has already committed. Returns the JSON of its result.
     private func write(
         _ name: String,
         key: String?,
         _ body: @escaping @Sendable (Transaction) async throws -> String?
     ) async throws -> String? {
         let record = access.transactionRecord(name, key: key)
+        // A transaction with a key may be repeated, so only those without one are tracked.
         let writes = key == nil ? access.writes : nil
         guard writes?.begin(transaction: record, tenant: id) != false else {
             throw ExceptionRecord.valueError(
@@ -80,8 +83,9 @@ extension Tenant {
                     + "or key"
             )
         }
+
         do {
-            return try await unwrapped { rows in
+            return try await callRowsUnwrappingErrors { rows in
                 try await rows.write(tenant: id, record: record) { try await run(body, in: $0) }
             }
         } catch {
@@ -90,6 +94,7 @@ extension Tenant {
         }
     }
 
+    /// Runs the app's code in an open transaction, and wraps whatever it throws in a `BodyError`.
     private func run<Value>(
         _ body: (Transaction) async throws -> Value,
         in transaction: any RowTransaction
@@ -103,7 +108,8 @@ extension Tenant {
         }
     }
 
-    private func unwrapped<Value>(_ call: (any RowStore) async throws -> Value) async throws -> Value {
+    /// Calls the row store, and rethrows the app's own errors as they were thrown.
+    private func callRowsUnwrappingErrors<Value>(_ call: (any RowStore) async throws -> Value) async throws -> Value {
         do {
             return try await access.callRows(call)
         } catch let failure as BodyError {

@@ -6,14 +6,14 @@ public import Foundation
 /// One tenant's data. No call can reach another tenant's.
 ///
 /// Calls find the tenant's server, and follow the tenant when it moves. While that server is unavailable, they throw a
-/// `TaskRetry`. Do not catch it: the task then waits in the broker, and starts again when the server is back. Other errors are
-/// `ExceptionRecord`s.
+/// `TaskRetry`. Do not catch it: the task then waits in the broker, and starts again when the server is back. Other
+/// errors are `ExceptionRecord`s.
 public struct Tenant: Sendable {
     /// A stored value.
     public struct Row<Value> {
         /// Later rows have higher IDs.
         public let id: Int
-        /// Nil if the row was inserted without one.
+        /// The agent that the row belongs to, or nil if it was inserted without one.
         public let agent: UUID?
         public let createdAt: Date
         public let value: Value
@@ -22,7 +22,10 @@ public struct Tenant: Sendable {
     public let id: Int
     let access: StoreAccess
 
-    package init(id: Int, access: StoreAccess) { (self.id, self.access) = (id, access) }
+    package init(id: Int, access: StoreAccess) {
+        self.id = id
+        self.access = access
+    }
 
     /// Stores each value as a row of JSON, all or none.
     ///
@@ -38,6 +41,7 @@ public struct Tenant: Sendable {
                 "\(values.count) rows are too many for one insert; the limit is \(NewTenantRow.maxCount)"
             )
         }
+
         let agent = agent ?? AgentArgument.none
         var digest = RowsDigest()
         let rows = try values.map { value in
@@ -45,12 +49,15 @@ public struct Tenant: Sendable {
             if key == nil { digest.add(json) }
             return NewTenantRow(agentID: agent, data: String(decoding: json, as: UTF8.self))
         }
-        let write = access.writeID(key: key) { "\(id) \(agent) \(digest.value)" }
-        let count = try await access.callRows { try await $0.insert(rows, tenant: id, task: write) }
-        if count == 0 { access.writes?.note(skippedInsert: write, tenant: id) }
+
+        let writeID = access.writeID(key: key) { "\(id) \(agent) \(digest.value)" }
+        let insertedCount = try await access.callRows { try await $0.insert(rows, tenant: id, task: writeID) }
+        if insertedCount == 0 {
+            access.writes?.note(skippedInsert: writeID, tenant: id)
+        }
     }
 
-    /// A page of rows, oldest first. It is the last page if it has fewer than `limit`.
+    /// Returns a page of rows, oldest first. The last page has fewer than `limit` rows.
     ///
     /// - Parameters:
     ///   - type: Every row of the page must decode as this type.
@@ -72,19 +79,24 @@ public struct Tenant: Sendable {
         guard (1...TenantRow.maxPage).contains(limit) else {
             throw ExceptionRecord.valueError("limit must be from 1 to \(TenantRow.maxPage), not \(limit)")
         }
+
+        let requiredJSON =
+            containing.isEmpty ? nil : String(decoding: JSONWriter.bytes(.map(containing)), as: UTF8.self)
         let rows = try await access.callRows { store in
             try await store.query(
                 tenant: id,
                 agent: agent,
-                containing: containing.isEmpty
-                    ? nil : String(decoding: JSONWriter.bytes(.map(containing)), as: UTF8.self),
+                containing: requiredJSON,
                 since: since.map { Timestamp($0) },
                 until: until.map { Timestamp($0) },
                 after: after.map { Int64($0) },
                 limit: limit
             )
         }
-        if let prefix = access.ownInserts { access.writes?.note(read: rows, ownInserts: prefix) }
+        if let prefix = access.ownInserts {
+            access.writes?.note(read: rows, ownInserts: prefix)
+        }
+
         return try rows.map { row in
             Row(
                 id: Int(row.id),
@@ -108,6 +120,7 @@ public struct Tenant: Sendable {
                 """
             )
         }
+
         let ids = deletable.map { Int64($0) }
         guard !ids.isEmpty else { return }
         _ = try await access.callRows { try await $0.delete(tenant: id, ids: ids, ownInserts: access.ownInserts) }

@@ -13,7 +13,7 @@ extension Tenant {
         /// - Returns: The number of rows that it changed.
         @discardableResult
         public func execute(_ sql: SQL) async throws -> Int {
-            try await translating { try await rows.run(sql.statement()).count }
+            try await withPublicErrors { try await rows.run(sql.statement()).count }
         }
 
         /// Runs one statement, and decodes its rows.
@@ -21,21 +21,23 @@ extension Tenant {
         /// Each property takes the column of its name, ignoring case and underscores: `accountID` takes `account_id`.
         /// A single column that no property takes decodes as the value itself.
         public func query<Row: Decodable>(_ sql: SQL, as type: Row.Type) async throws -> [Row] {
-            try await translating { try await rows.run(sql.statement()).decoded(as: type) }
+            try await withPublicErrors { try await rows.run(sql.statement()).decoded(as: type) }
         }
 
-        /// As ``Tenant/put(_:key:)``.
+        /// Stores a value under a key, as ``Tenant/put(_:key:)`` does.
         public func put(_ value: some Encodable, key: String) async throws { try await keyed.put(value, key: key) }
 
-        /// As ``Tenant/get(_:key:)``. A named transaction locks the key until it ends, even if it has no row.
+        /// Reads a row, as ``Tenant/get(_:key:)`` does. A named transaction locks the key until it ends, even if the
+        /// key has no row.
         public func get<Value: Decodable>(_ type: Value.Type, key: String) async throws -> Value? {
             try await keyed.get(type, key: key)
         }
 
-        /// As ``Tenant/delete(key:)``.
+        /// Deletes a row, as ``Tenant/delete(key:)`` does.
         public func delete(key: String) async throws { _ = try await keyed.run(.delete(key)) }
 
-        /// As ``Tenant/list(_:prefix:after:limit:)``. A named transaction locks the rows until it ends.
+        /// Reads a page of rows, as ``Tenant/list(_:prefix:after:limit:)`` does. A named transaction locks the rows
+        /// until it ends.
         public func list<Value: Decodable>(
             _ type: Value.Type,
             prefix: String = "",
@@ -46,10 +48,13 @@ extension Tenant {
         }
 
         private var keyed: KeyedRows {
-            KeyedRows(tenant: tenant) { operation in try await translating { try await rows.run(operation) } }
+            KeyedRows(tenant: tenant) { operation in
+                try await withPublicErrors { try await rows.run(operation) }
+            }
         }
 
-        private func translating<Value>(_ call: () async throws -> Value) async throws -> Value {
+        /// Runs a call, and converts the store's errors into public types.
+        private func withPublicErrors<Value>(_ call: () async throws -> Value) async throws -> Value {
             do {
                 return try await call()
             } catch {

@@ -3,7 +3,7 @@ import ChardAIClients
 import ChardBuiltinTasks
 import ChardTenantStore
 
-/// The stores as a test's tasks see them. The test itself uses them without faults.
+/// Wraps a test's stores for its tasks, and injects the failures of ``StoreFaults``. The test's own calls bypass it.
 struct FaultyStores: TaskStores {
     let stores: MemoryStores
     let faults: StoreFaults

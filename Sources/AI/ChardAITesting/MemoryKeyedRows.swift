@@ -4,34 +4,48 @@ import Synchronization
 
 /// One tenant's keyed rows and transaction records.
 struct MemoryKeyedRows {
-    /// JSON by the bytes of the key.
+    /// The JSON of each row. The keys are bytes, because PostgreSQL does not normalize Unicode as `String` does.
     private(set) var rows: [[UInt8]: String] = [:]
+    /// The result of each committed transaction, by the name of its record.
     var results: [String: String?] = [:]
 
+    /// Applies an operation, and returns the rows that it read.
     mutating func run(_ operation: KeyedOperation) -> [KeyedRow] {
         switch operation {
         case .get(let key):
-            return rows[Array(key.utf8)].map { [KeyedRow(key: key, data: $0)] } ?? []
+            guard let data = rows[Array(key.utf8)] else { return [] }
+            return [KeyedRow(key: key, data: data)]
         case .list(let prefix, let after, let limit):
-            let page = rows.filter { key, _ in
-                key.starts(with: prefix.utf8) && after?.utf8.lexicographicallyPrecedes(key) != false
-            }
-            return page.sorted { $0.key.lexicographicallyPrecedes($1.key) }.prefix(limit)
-                .map { KeyedRow(key: String(decoding: $0.key, as: UTF8.self), data: $0.value) }
+            return list(prefix: prefix, after: after, limit: limit)
         case .put(let row):
             rows[Array(row.key.utf8)] = row.data
+            return []
         case .delete(let key):
             rows[Array(key.utf8)] = nil
+            return []
         }
-        return []
+    }
+
+    private func list(prefix: String, after: String?, limit: Int) -> [KeyedRow] {
+        let matching = rows.filter { key, _ in
+            let isPastCursor = after?.utf8.lexicographicallyPrecedes(key) ?? true
+            return key.starts(with: prefix.utf8) && isPastCursor
+        }
+        let sorted = matching.sorted { $0.key.lexicographicallyPrecedes($1.key) }
+        return sorted.prefix(limit).map { key, data in
+            KeyedRow(key: String(decoding: key, as: UTF8.self), data: data)
+        }
     }
 }
 
-/// Works on a copy of the rows. It commits only if its reads would still return the same, and otherwise runs again.
+/// An optimistic transaction on a copy of a tenant's keyed rows.
+///
+/// It commits only if its reads would still return the same rows. Otherwise ``MemoryRows`` runs it again.
 final class MemoryTransaction: RowTransaction {
     private struct State {
         var rows: MemoryKeyedRows
-        var steps: [(operation: KeyedOperation, found: [KeyedRow])] = []
+        /// Every operation so far, with the rows that it read.
+        var steps: [(operation: KeyedOperation, result: [KeyedRow])] = []
     }
 
     private let writes: Bool
@@ -46,9 +60,9 @@ final class MemoryTransaction: RowTransaction {
         try MemoryRows.check(operation)
         guard writes || !operation.isWrite else { throw TenantError.readOnly }
         return state.withLock { state in
-            let found = state.rows.run(operation)
-            state.steps.append((operation, found))
-            return found
+            let result = state.rows.run(operation)
+            state.steps.append((operation, result))
+            return result
         }
     }
 
@@ -56,9 +70,12 @@ final class MemoryTransaction: RowTransaction {
         throw ExceptionRecord.runtimeError("the stores in memory cannot run SQL; use TestStores.withPostgres")
     }
 
-    /// Nil if others have changed what the transaction read.
+    /// Replays the transaction on the current rows. Returns nil if others have changed what the transaction read.
     func applied(to current: MemoryKeyedRows) -> MemoryKeyedRows? {
         var rows = current
-        return state.withLock { $0.steps }.allSatisfy { rows.run($0.operation) == $0.found } ? rows : nil
+        for step in state.withLock({ $0.steps }) {
+            guard rows.run(step.operation) == step.result else { return nil }
+        }
+        return rows
     }
 }

@@ -3,10 +3,12 @@ import ChardTenantStore
 import Foundation
 import Synchronization
 
-/// Tenants' rows in memory, by PostgreSQL's rules.
+/// Keeps tenants' rows in memory for tests, and follows the same rules as the store in PostgreSQL.
 final class MemoryRows: RowStore {
+    /// The data of all tenants. Each dictionary is keyed by the tenant's ID.
     private struct Table {
         var rows: [Int: [TenantRow]] = [:]
+        /// The records of the inserts that have been made, so that none is repeated.
         var writes: [Int: Set<String>] = [:]
         var keyed: [Int: MemoryKeyedRows] = [:]
         var lastID: Int64 = 0
@@ -14,9 +16,12 @@ final class MemoryRows: RowStore {
 
     private let table = Mutex(Table())
 
+    /// A summary of each tenant's rows, for comparing two runs.
     var contents: [TableContents] {
         table.withLock { table in
-            let appended = table.rows.map { TableContents(tenant: $0, table: TableContents.appended, count: $1.count) }
+            let appended = table.rows.map { tenant, rows in
+                TableContents(tenant: tenant, table: TableContents.appended, count: rows.count)
+            }
             let keyed = table.keyed.map { tenant, keyed in
                 let keys = keyed.rows.keys.map { String(decoding: $0, as: UTF8.self) }
                 return TableContents(tenant: tenant, table: TableContents.keyed, count: keys.count, keys: keys)
@@ -37,12 +42,14 @@ final class MemoryRows: RowStore {
         try prepare(rows, tenant: tenant)
         let now = Timestamp(Date())
         return table.withLock { table in
+            // If the task has deleted rows of this insert, the insert is made again under the next record.
             var record = record
             while table.writes[tenant]?.contains(record.name + InsertRecord.deletedMark) == true {
                 table.rows[tenant]?.removeAll { $0.task == record.task }
                 record = record.next
             }
             guard !rows.isEmpty, table.writes[tenant, default: []].insert(record.name).inserted else { return 0 }
+
             for row in rows {
                 table.lastID += 1
                 var stored = TenantRow(
@@ -69,13 +76,14 @@ final class MemoryRows: RowStore {
         limit: Int
     ) throws -> [TenantRow] {
         try prepare([], tenant: tenant)
-        let wanted = try containing.map(Self.parse)
+        let requiredMembers = try containing.map(Self.parse)
         var page: [TenantRow] = []
         for row in table.withLock({ $0.rows[tenant] ?? [] }) where page.count < limit {
-            guard row.id > after ?? 0, row.agentID == agent ?? row.agentID, row.createdAt >= since ?? row.createdAt,
-                until.map({ row.createdAt < $0 }) ?? true,
-                try wanted.map({ Self.contains(try Self.parse(row.data), $0) }) ?? true
-            else { continue }
+            if row.id <= after ?? 0 { continue }
+            if let agent, row.agentID != agent { continue }
+            if let since, row.createdAt < since { continue }
+            if let until, row.createdAt >= until { continue }
+            if let requiredMembers, try !Self.contains(Self.parse(row.data), requiredMembers) { continue }
             page.append(row)
         }
         return page
@@ -95,8 +103,9 @@ final class MemoryRows: RowStore {
 
     func deleteAll(of tenant: Int) -> Int {
         table.withLock { table in
-            let keyed = table.keyed.removeValue(forKey: tenant)?.rows.count ?? 0
-            return keyed + (table.rows.removeValue(forKey: tenant)?.count ?? 0)
+            let keyedCount = table.keyed.removeValue(forKey: tenant)?.rows.count ?? 0
+            let appendedCount = table.rows.removeValue(forKey: tenant)?.count ?? 0
+            return keyedCount + appendedCount
         }
     }
 
@@ -118,9 +127,11 @@ final class MemoryRows: RowStore {
         record: String,
         _ body: @escaping @concurrent @Sendable (any RowTransaction) async throws -> String?
     ) async throws -> String? {
+        // The loop ends when the record has a result. After a conflict it has none, so the body runs again.
         while true {
             let rows = try keyedRows(of: tenant)
             if let stored = rows.results[record] { return stored }
+
             let transaction = MemoryTransaction(rows, writes: true)
             let result = try await body(transaction)
             table.withLock { table in
@@ -132,6 +143,7 @@ final class MemoryRows: RowStore {
         }
     }
 
+    /// Rejects an operation that PostgreSQL would reject.
     static func check(_ operation: KeyedOperation) throws {
         try operation.check()
         guard case .put(let row) = operation, try !isFinite(parse(row.data)) else { return }
@@ -154,12 +166,13 @@ final class MemoryRows: RowStore {
         }
     }
 
-    /// The operator `@>` of `jsonb`.
+    /// Whether a value contains a part, by the rules of the `jsonb` operator `@>`.
     private static func contains(_ value: CeleryValue, _ part: CeleryValue) -> Bool {
         switch (value, part) {
         case (.map(let map), .map(let parts)):
             parts.allSatisfy { key, part in map[key].map { contains($0, part) } ?? false }
-        case (.array(let items), .array(let parts)): parts.allSatisfy { part in items.contains { contains($0, part) } }
+        case (.array(let items), .array(let parts)):
+            parts.allSatisfy { part in items.contains { item in contains(item, part) } }
         case (.int(let whole), .double(let number)), (.double(let number), .int(let whole)):
             Int(exactly: number) == whole
         case (.string(let text), .string(let other)): text.utf8.elementsEqual(other.utf8)

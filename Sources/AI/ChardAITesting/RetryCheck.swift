@@ -2,11 +2,12 @@ import ChardAI
 import ChardTesting
 import Synchronization
 
-/// A task gave another outcome when it was interrupted and retried. The `checkRetries` methods of ``TestStores`` throw it.
+/// A task had a different outcome when it was interrupted and retried. The `checkRetries` methods of ``TestStores``
+/// throw this error.
 public struct RetryCheckFailure: Error, Sendable, CustomStringConvertible {
     /// The name of the task that was interrupted.
     public let task: String
-    /// Where it was interrupted, such as "after store call 2". The calls of models count too.
+    /// Where the task was interrupted, such as "after store call 2". Calls to models count too.
     public let place: String
     /// How the outcome differs from that of an undisturbed run.
     public let differences: [String]
@@ -20,26 +21,36 @@ public struct RetryCheckFailure: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// Runs the same work on new stores, first undisturbed, and then with an interruption around each of its calls, and at each task's end.
+/// Checks that a task or a workflow is safe to retry.
+///
+/// It runs the work on new stores each time: first undisturbed, and then once for each point at which a task can be
+/// interrupted. Those points are before and after each store call, and at each task's end.
 struct RetryCheck<Extra: Equatable> {
+    /// The outcome of running the work once.
     private struct Run {
         var contents: StoreContents
         let extra: Extra
+        /// The points at which the run could have been interrupted, in order.
         let points: [StoreFaults.Point]
     }
 
     let configuration: WorkerConfiguration
+    /// The URL of a PostgreSQL server, or nil to keep the rows in memory.
     let postgres: String?
+    /// The directory of the app's migrations.
     let migrations: String?
     let model: (@Sendable (String) async throws -> String)?
     let register: (Celery) throws -> Void
     let setUp: (TestStores) async throws -> Void
+    /// Reads a value that the test wants compared in addition to the stores' contents.
     let extra: (TestStores) async throws -> Extra
 
     nonisolated(nonsending) func check(_ work: Signature) async throws {
         guard postgres != nil || migrations == nil else {
             throw ExceptionRecord.valueError("migrations need a server; pass its URL as `postgres`")
         }
+
+        // Two undisturbed runs reveal which keys and IDs are random, and so cannot be compared.
         var expected = try await run(work, interruptAt: nil)
         let repeated = try await run(work, interruptAt: nil)
         expected.contents.keepNames(sharedWith: repeated.contents)
@@ -48,22 +59,28 @@ struct RetryCheck<Extra: Equatable> {
                 "retries cannot be checked, because undisturbed runs differ: \(difference)"
             )
         }
+
         for (number, point) in zip(1..., expected.points) {
-            let found: [String]
+            let changes: [String]
             do {
-                found = differences(of: try await run(work, interruptAt: number), from: expected)
+                changes = differences(of: try await run(work, interruptAt: number), from: expected)
             } catch let failure as TaskFailure {
-                found = ["a failure: \(failure)"]
+                changes = ["a failure: \(failure)"]
             }
-            guard !found.isEmpty else { continue }
-            let call = expected.points.prefix(number).count { $0.task == point.task && $0.moment == point.moment }
-            let place =
-                switch point.moment {
-                case .beforeCall: "before store call \(call)"
-                case .afterCall: "after store call \(call)"
-                case .end: "at its end"
-                }
-            throw RetryCheckFailure(task: point.task, place: place, differences: found)
+            guard !changes.isEmpty else { continue }
+            let place = Self.describe(point, among: expected.points.prefix(number))
+            throw RetryCheckFailure(task: point.task, place: place, differences: changes)
+        }
+    }
+
+    /// Describes where a point is in its task. `pointsSoFar` ends with that point.
+    private static func describe(_ point: StoreFaults.Point, among pointsSoFar: ArraySlice<StoreFaults.Point>) -> String
+    {
+        let call = pointsSoFar.count { $0.task == point.task && $0.moment == point.moment }
+        return switch point.moment {
+        case .beforeCall: "before store call \(call)"
+        case .afterCall: "after store call \(call)"
+        case .end: "at its end"
         }
     }
 
@@ -87,15 +104,17 @@ struct RetryCheck<Extra: Equatable> {
     ) async throws -> Run {
         try await setUp(stores)
         let worker = try TestWorker(configuration, stores: stores) { celery in
-            // First, so that it follows the work of the app's own middleware.
+            // This middleware is the outermost, so it interrupts after the app's own middleware has finished.
             celery.use(EndInterruption(faults: stores.faults))
             try register(celery)
         }
+
         stores.faults.interrupt(at: point)
         _ = try await worker.run(work)
         try await worker.runFollowingTasks()
         let points = stores.faults.points
         stores.faults.interrupt(at: nil)
+
         let extra = try await extra(stores)
         return Run(contents: try await StoreContents(of: stores.memory), extra: extra, points: points)
     }

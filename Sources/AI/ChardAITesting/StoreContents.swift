@@ -1,15 +1,17 @@
 import ChardBuiltinTasks
 import ChardTenantStore
 
-/// How many rows and documents the stores hold, and their keys and IDs.
+/// A summary of a test's stores, for comparing two runs: how many rows and documents they hold, and their keys and IDs.
 struct StoreContents {
-    private struct Place {
+    /// The contents of one table of one tenant, or of one collection.
+    private struct Summary {
         var count = 0
+        /// The keys of the rows, or the IDs of the documents.
         var names: Set<String> = []
     }
 
-    /// By a description of the table or collection.
-    private var places: [String: Place] = [:]
+    /// The summaries, by a description of the table or collection.
+    private var summaries: [String: Summary] = [:]
 
     init(of stores: MemoryStores) async throws {
         var tables = (stores.rows as? MemoryRows)?.contents ?? []
@@ -17,14 +19,13 @@ struct StoreContents {
             tables = try await TemporaryShard.contents(of: rows, logger: .errorsOnly)
         }
         for table in tables {
-            places["\(Self.name(of: table.table)) of tenant \(table.tenant)"] = Place(
-                count: table.count,
-                names: Set(table.keys)
-            )
+            let label = "\(Self.name(of: table.table)) of tenant \(table.tenant)"
+            summaries[label] = Summary(count: table.count, names: Set(table.keys))
         }
+
         for collection in try await stores.vectorStore.collections() {
             let ids = try await stores.vectorStore.ids(in: collection.name)
-            places["documents in the collection \(collection.name)"] = Place(count: ids.count, names: Set(ids))
+            summaries["documents in the collection \(collection.name)"] = Summary(count: ids.count, names: Set(ids))
         }
     }
 
@@ -38,26 +39,37 @@ struct StoreContents {
 
     /// Forgets the keys and IDs that another undisturbed run lacks, such as random ones. They are still counted.
     mutating func keepNames(sharedWith other: StoreContents) {
-        for place in places.keys { places[place]?.names.formIntersection(other.places[place]?.names ?? []) }
-    }
-
-    /// One line for each table or collection that differs.
-    func differences(from expected: StoreContents) -> [String] {
-        Set(places.keys).union(expected.places.keys).sorted().compactMap { name in
-            let found = places[name] ?? Place()
-            let wanted = expected.places[name] ?? Place()
-            let missing = wanted.names.subtracting(found.names)
-            guard found.count != wanted.count || !missing.isEmpty else { return nil }
-            let count = found.count == wanted.count ? [] : ["\(found.count) instead of \(wanted.count)"]
-            let details =
-                Self.list(missing, as: "missing") + Self.list(found.names.subtracting(wanted.names), as: "new")
-            return "\(name): " + (count + details).joined(separator: "; ")
+        for label in summaries.keys {
+            summaries[label]?.names.formIntersection(other.summaries[label]?.names ?? [])
         }
     }
 
-    private static func list(_ names: Set<String>, as label: String) -> [String] {
-        guard !names.isEmpty else { return [] }
-        let shown = names.sorted().prefix(5).map { "\"\($0)\"" }.joined(separator: ", ")
-        return ["\(label): \(shown)\(names.count > 5 ? ", …" : "")"]
+    /// Returns one line for each table or collection that differs.
+    func differences(from expected: StoreContents) -> [String] {
+        Set(summaries.keys).union(expected.summaries.keys).sorted().compactMap { name in
+            let actual = summaries[name] ?? Summary()
+            let wanted = expected.summaries[name] ?? Summary()
+            let missing = wanted.names.subtracting(actual.names)
+            guard actual.count != wanted.count || !missing.isEmpty else { return nil }
+
+            var details: [String] = []
+            if actual.count != wanted.count {
+                details.append("\(actual.count) instead of \(wanted.count)")
+            }
+            if !missing.isEmpty {
+                details.append("missing: \(Self.abbreviate(missing))")
+            }
+            let added = actual.names.subtracting(wanted.names)
+            if !added.isEmpty {
+                details.append("new: \(Self.abbreviate(added))")
+            }
+            return "\(name): " + details.joined(separator: "; ")
+        }
+    }
+
+    /// Lists the first few names in quotes.
+    private static func abbreviate(_ names: Set<String>, limit: Int = 5) -> String {
+        let shown = names.sorted().prefix(limit).map { "\"\($0)\"" }.joined(separator: ", ")
+        return names.count > limit ? "\(shown), …" : shown
     }
 }

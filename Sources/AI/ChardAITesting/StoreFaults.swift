@@ -2,14 +2,17 @@ import ChardAI
 import ChardTesting
 import Synchronization
 
-/// The outages and the interruption that a test has set up for its tasks.
+/// Injects the failures that a test has set up into its tasks' store calls.
+///
+/// A test can make a store unavailable for any time, or interrupt a task once at a given point.
 final class StoreFaults: TestOutages {
+    /// A task has used a store that the test made unavailable.
     struct Outage: Error {
         let store: TestStores.Store
     }
 
     /// One attempt of one task.
-    private struct Run: Equatable {
+    private struct TaskAttempt: Equatable {
         let id: String
         let retries: Int
 
@@ -19,6 +22,7 @@ final class StoreFaults: TestOutages {
         }
     }
 
+    /// When an interruption happens, relative to a task's store calls.
     enum Moment {
         case beforeCall
         case afterCall
@@ -34,9 +38,12 @@ final class StoreFaults: TestOutages {
 
     private struct State {
         var unavailable: Set<TestStores.Store> = []
+        /// The points that tasks have passed since counting started.
         var points: [Point] = []
+        /// The number of the point at which to interrupt, counted from 1.
         var interruptAt: Int?
-        var interrupted: Run?
+        /// The attempt that was interrupted. Its further calls fail too, even if it has caught the error.
+        var interruptedAttempt: TaskAttempt?
     }
 
     private let state = Mutex(State())
@@ -45,7 +52,11 @@ final class StoreFaults: TestOutages {
 
     func set(_ store: TestStores.Store, isAvailable: Bool) {
         state.withLock { state in
-            if isAvailable { state.unavailable.remove(store) } else { state.unavailable.insert(store) }
+            if isAvailable {
+                state.unavailable.remove(store)
+            } else {
+                state.unavailable.insert(store)
+            }
         }
     }
 
@@ -57,15 +68,22 @@ final class StoreFaults: TestOutages {
         }
     }
 
+    /// Throws an `Outage` if the test has made the store unavailable.
     func require(_ store: TestStores.Store) throws {
         if state.withLock({ $0.unavailable.contains(store) }) { throw Outage(store: store) }
     }
 
-    func isUnavailable(_ server: String) -> Bool { state.withLock { $0.unavailable.contains { $0.name == server } } }
+    func isUnavailable(_ server: String) -> Bool {
+        state.withLock { state in
+            state.unavailable.contains { $0.name == server }
+        }
+    }
 
     /// Runs a task's call, and ends its attempt as a worker does for an unavailable server.
     func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value {
-        guard state.withLock({ $0.interrupted }) != Run(context) else { throw Self.interruption(of: context) }
+        guard state.withLock({ $0.interruptedAttempt }) != TaskAttempt(context) else {
+            throw Self.interruption(of: context)
+        }
         try pass(context, .beforeCall)
         let value: Value
         do {
@@ -82,20 +100,21 @@ final class StoreFaults: TestOutages {
         let isInterrupted = state.withLock { state in
             state.points.append(Point(task: context.message.task, moment: moment))
             guard state.points.count == state.interruptAt else { return false }
-            state.interrupted = Run(context)
+            state.interruptedAttempt = TaskAttempt(context)
             return true
         }
         if isInterrupted { throw Self.interruption(of: context) }
     }
 
+    /// The error with which a worker would end the attempt during this outage.
     private static func error(for store: TestStores.Store, _ context: TaskContext) -> any Error {
         let cause = ExceptionRecord.builtin("ConnectionError", "the test has made \(store.name) unavailable")
         if store == .models { return context.retry(cause: cause) }
-        return context.allowsRetries
-            ? context.retry(whenAvailable: store.name, after: .seconds(1), cause: cause) : cause
+        guard context.allowsRetries else { return cause }
+        return context.retry(whenAvailable: store.name, after: .seconds(1), cause: cause)
     }
 
-    /// Like a redelivery, it uses up none of the task's retries.
+    /// The error that interrupts an attempt. Like a redelivery, it uses up none of the task's retries.
     private static func interruption(of context: TaskContext) -> TaskRetry {
         let cause = ExceptionRecord.builtin("ConnectionError", "the test has interrupted this attempt")
         return context.retry(whenAvailable: "the interrupted store", after: .seconds(1), cause: cause)

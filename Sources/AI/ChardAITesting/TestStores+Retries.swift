@@ -3,19 +3,22 @@ public import ChardAI
 extension TestStores {
     /// Checks that a task is safe to retry.
     ///
-    /// It runs the task on new stores again and again, interrupts it before and after each store call, and at its end,
-    /// and retries it. The registered tasks that it sends without a delay run too. The numbers of rows and documents, and their keys
-    /// and IDs, must be those of an undisturbed run. Keys and IDs that differ between undisturbed runs are only counted.
+    /// The check runs the task repeatedly, each time on new stores. It interrupts the task before and after each store
+    /// call and at its end, and then retries it. Registered tasks that the task sends without a delay run too. The
+    /// numbers of rows and documents, and their keys and IDs, must match those of an undisturbed run. Keys and IDs that
+    /// differ between undisturbed runs are only counted.
     ///
     /// - Parameters:
-    ///   - task: It must succeed when undisturbed.
+    ///   - task: The task to check. It must succeed when undisturbed.
     ///   - configuration: The settings, as for a `TestWorker`.
     ///   - postgres: For tasks that use SQL, a server as in ``withPostgres(_:migrations:model:_:)``.
     ///   - migrations: The folder of your SQL files.
-    ///   - model: As in ``init(model:)``. By default, the same prompt gets another response each time.
+    ///   - model: Responds to prompts, as in ``init(model:)``. By default, the same prompt gets a different response
+    ///     each time.
     ///   - register: Registers the tasks.
     ///   - setUp: Fills the new stores of each run.
-    ///   - comparing: Reads more from the stores after each run, such as a balance. It must be equal in all runs.
+    ///   - comparing: Reads a further value from the stores after each run, such as a balance. The value must be equal
+    ///     in all runs.
     /// - Throws: ``RetryCheckFailure``, or the error of an undisturbed run.
     public nonisolated(nonsending) static func checkRetries<Extra: Equatable>(
         of task: some CeleryTask,

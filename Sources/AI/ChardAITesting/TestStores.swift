@@ -23,8 +23,10 @@ public struct TestStores: Sendable {
     let memory: MemoryStores
     let faults = StoreFaults()
 
-    /// - Parameter model: Gives a model's response to a prompt. A conversation's prompt has one line for each message. The
-    ///   default repeats the prompt.
+    /// Creates empty stores.
+    ///
+    /// - Parameter model: Returns a model's response to a prompt. A conversation's prompt has one line for each
+    ///   message. The default repeats the prompt.
     public init(model: @escaping @Sendable (_ prompt: String) async throws -> String = { $0 }) {
         memory = MemoryStores(model: model)
     }
@@ -38,7 +40,7 @@ public struct TestStores: Sendable {
     /// - Parameters:
     ///   - url: A server whose user may create databases and roles, such as `postgres://postgres@localhost/postgres`.
     ///   - migrations: The folder of your SQL files.
-    ///   - model: As in ``init(model:)``.
+    ///   - model: Responds to prompts, as in ``init(model:)``.
     ///   - body: The test.
     public nonisolated(nonsending) static func withPostgres<Result>(
         _ url: String,
@@ -62,7 +64,7 @@ public struct TestStores: Sendable {
 }
 
 extension TestWorker {
-    /// A worker whose tasks use these stores.
+    /// Creates a worker whose tasks use these stores.
     public convenience init(
         _ configuration: WorkerConfiguration = WorkerConfiguration(),
         stores: TestStores,

@@ -14,8 +14,9 @@ package struct ChatMessage: Sendable, Hashable {
     package var toolCalls: [ToolCall] = []
     /// The call whose result a tool message holds.
     package var toolCallID: String?
+    /// The tool whose result a tool message holds.
     package var toolName: String?
-    /// In Base64.
+    /// The attached images, in Base64.
     package var images: [String] = []
     /// Members that Chard does not know. The server gets them unchanged.
     package var others = CeleryMap()
@@ -25,38 +26,50 @@ package struct ChatMessage: Sendable, Hashable {
         self.content = content
     }
 
-    /// The form of Chard's results and stored conversations, which is also Ollama's.
+    /// The message in the form of Chard's results and stored conversations, which is also Ollama's.
     package var json: CeleryValue {
-        let known: KeyValuePairs<String, CeleryValue?> = [
-            "role": .string(role.rawValue), "content": .string(content),
+        let members: KeyValuePairs<String, CeleryValue?> = [
+            "role": .string(role.rawValue),
+            "content": .string(content),
             "thinking": thinking.isEmpty ? nil : .string(thinking),
             "tool_calls": toolCalls.isEmpty ? nil : .array(toolCalls.map(\.json)),
-            "tool_call_id": toolCallID.map(CeleryValue.string), "tool_name": toolName.map(CeleryValue.string),
+            "tool_call_id": toolCallID.map(CeleryValue.string),
+            "tool_name": toolName.map(CeleryValue.string),
             "images": images.isEmpty ? nil : .array(images.map(CeleryValue.string)),
         ]
-        return .compacting(known, others: others)
+        return .compacting(members, others: others)
     }
+}
+
+/// Whether this tool message can hold the result of a call. Without an ID or a name, it matches every call.
+private func canBeResult(of call: ToolCall) -> Bool {
+    if let toolCallID { return call.id == toolCallID }
+    if let toolName { return call.name == toolName }
+    return true
 }
 
 extension [ChatMessage] {
     /// Gives each tool result both the ID of its call, which OpenAI needs, and the tool's name, which Ollama needs.
     /// A result with neither belongs to the first call that has no result yet.
     func linkingToolResults() -> [ChatMessage] {
-        var open: [ToolCall] = []
-        return enumerated().map { number, message in
+        var pendingCalls: [ToolCall] = []
+        return enumerated().map { position, message in
             var message = message
             for index in message.toolCalls.indices where message.toolCalls[index].id.isEmpty {
-                message.toolCalls[index].id = "call_\(number)_\(index)"
+                message.toolCalls[index].id = "call_\(position)_\(index)"
             }
-            if message.role == .assistant { open = message.toolCalls }
-            guard message.role == .tool else { return message }
-            let index = open.firstIndex { call in
-                if let id = message.toolCallID { call.id == id } else { call.name == message.toolName ?? call.name }
-            }
-            if let index {
-                let call = open.remove(at: index)
-                message.toolCallID = call.id
-                message.toolName = call.name
+
+            switch message.role {
+            case .assistant:
+                pendingCalls = message.toolCalls
+            case .tool:
+                if let index = pendingCalls.firstIndex(where: message.canBeResult(of:)) {
+                    let call = pendingCalls.remove(at: index)
+                    message.toolCallID = call.id
+                    message.toolName = call.name
+                }
+            case .system, .user:
+                break
             }
             return message
         }

@@ -3,17 +3,31 @@ import Foundation
 extension ModelServerError {
     /// Messages with which Ollama and llama.cpp report a mistake in the request as a server error.
     private static let requestMistakes = [
-        "invalid json schema", "invalid format", "schema conversion failed", "required for format",
-        "failed to parse grammar", "failed to parse input", "failed to parse messages", "failed to parse tool",
-        "jinja exception", "requires --jinja", "input is not supported", "does not logits computation",
-        "too large to process", "exceeds the context length", "unsupported value: nan",
+        "invalid json schema",
+        "invalid format",
+        "schema conversion failed",
+        "required for format",
+        "failed to parse grammar",
+        "failed to parse input",
+        "failed to parse messages",
+        "failed to parse tool",
+        "jinja exception",
+        "requires --jinja",
+        "input is not supported",
+        "does not logits computation",
+        "too large to process",
+        "exceeds the context length",
+        "unsupported value: nan",
     ]
 
     /// Classifies a server error, or an error in the middle of a stream (status 200), by its cause.
     static func reported(status: Int, message: String, retryAfter: Duration? = nil) -> ModelServerError {
         let text = message.lowercased()
         if status == 503, text.contains("loading model") { return .loading }
-        if status == 501 || [200, 500].contains(status) && requestMistakes.contains(where: text.contains) {
+
+        let isUnsupported = status == 501
+        let isRequestMistake = [200, 500].contains(status) && requestMistakes.contains(where: text.contains)
+        if isUnsupported || isRequestMistake {
             return .refused(status: status, message: message)
         }
         return .failed(status: status, message: message, retryAfter: retryAfter)

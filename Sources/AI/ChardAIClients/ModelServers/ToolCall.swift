@@ -2,10 +2,10 @@ import CeleryProtocol
 
 /// A model's request to call a function.
 package struct ToolCall: Sendable, Hashable {
-    /// Empty if the caller or the server has assigned none.
+    /// The call's ID, which is empty if neither the caller nor the server has assigned one.
     package var id: String
     package var name: String
-    /// An object.
+    /// The function's arguments, which are always a JSON object.
     package var arguments: CeleryValue
 
     package init(id: String, name: String, arguments: CeleryValue) {
@@ -19,15 +19,22 @@ package struct ToolCall: Sendable, Hashable {
         guard let name = json["function"]?["name"]?.stringValue, !name.isEmpty else { return nil }
         var arguments = json["function"]?[member: "arguments"] ?? [:]
         if let text = arguments.stringValue {
-            arguments = text.isEmpty ? [:] : (try? CeleryValue(plainJSON: Array(text.utf8))) ?? .null
+            arguments = Self.parseArguments(text) ?? .null
         }
         guard arguments.mapValue != nil else { return nil }
         self.init(id: json["id"]?.stringValue ?? "", name: name, arguments: arguments)
     }
 
-    /// The form of Chard's results, which Ollama accepts too.
+    /// Parses arguments that arrived as JSON text. An empty text means no arguments.
+    private static func parseArguments(_ text: String) -> CeleryValue? {
+        guard !text.isEmpty else { return .map([:]) }
+        return try? CeleryValue(plainJSON: Array(text.utf8))
+    }
+
+    /// The call in the form of Chard's results, which Ollama accepts too.
     package var json: CeleryValue { json(arguments: arguments) }
 
+    /// The call with its arguments in another form, such as the JSON text that OpenAI expects.
     func json(arguments: CeleryValue) -> CeleryValue {
         let function: CeleryValue = ["name": .string(name), "arguments": arguments]
         return .compacting(["id": id.isEmpty ? nil : .string(id), "type": "function", "function": function])
@@ -37,7 +44,9 @@ package struct ToolCall: Sendable, Hashable {
 extension ToolCall: Codable {
     /// The arguments are JSON text, because keyed containers do not keep their order.
     private struct Stored: Codable {
-        let id, name, arguments: String
+        let id: String
+        let name: String
+        let arguments: String
     }
 
     package init(from decoder: any Decoder) throws {

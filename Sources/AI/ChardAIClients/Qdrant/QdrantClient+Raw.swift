@@ -12,10 +12,11 @@ extension QdrantClient {
         return try await result(method, path(collection, rest), body: body, attempt) { try $0.raw() }
     }
 
-    /// The collection that each alias stands for.
+    /// Returns the name of the collection that each alias stands for.
     package func aliases() async throws -> [ExactString: ExactString] {
         var aliases: [ExactString: ExactString] = [:]
-        for entry in try await result("GET", "/aliases", "listing aliases", { try $0.raw() })["aliases"].elements {
+        let response = try await result("GET", "/aliases", "listing aliases") { try $0.raw() }
+        for entry in response["aliases"].elements {
             guard let alias = entry["alias_name"].string, let name = entry["collection_name"].string else { continue }
             aliases[ExactString(alias)] = ExactString(name)
         }
