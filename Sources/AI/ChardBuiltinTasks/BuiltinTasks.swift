@@ -3,7 +3,7 @@ import Cluster
 
 /// The tasks that `chard worker` includes, with the connections to their servers.
 package struct BuiltinTasks: Sendable {
-    /// Their sections of queues.yaml.
+    /// The sections of `queues.yaml` that configure the built-in tasks.
     package static let sections: [any SettingsSection.Type] = [
         ShardSettings.self, VectorSettings.self, StateSettings.self, InferenceSettings.self, TrainingSettings.self,
     ]
@@ -18,10 +18,12 @@ package struct BuiltinTasks: Sendable {
         celery.use(stores.availability)
     }
 
-    /// Their servers that Consul discovers.
+    /// The tasks' servers that are discovered through Consul.
     package var discoveryTargets: [ServiceTarget] { stores.targets(celery.configuration) }
 
+    /// Registers all built-in tasks with the app.
     package func register() { Tasks.register(in: celery, stores) }
 
+    /// Closes the connections to the stores and model servers.
     package func close() async { await stores.close() }
 }

@@ -5,19 +5,23 @@ import Synchronization
 
 /// The stores and models behind tasks: a worker's servers, or their stand-ins in a unit test.
 package protocol TaskStores: Sendable {
-    /// Runs a call of a user's task to these stores.
+    /// Runs a call that an app's task makes to these stores, and turns its transient errors into retries.
     func perform<Value>(for context: TaskContext, _ call: () async throws -> Value) async throws -> Value
 
-    /// - Parameter queue: Each has connections of its own.
+    /// Returns the tenants' rows. Each queue has its own connections.
     func rows(for queue: String) throws -> any RowStore
 
+    /// Returns the vector collections.
     func vectors() throws -> Vectors
 
+    /// Returns the vectors of the texts, in their order.
+    ///
     /// - Parameters:
-    ///   - model: Nil for `inference.embedding_model`.
+    ///   - model: The model's name, or nil for `inference.embedding_model`.
     ///   - owner: Separates the cache entries of tenants and clients.
     func embed(_ texts: [String], model: String?, owner: String) async throws -> [[Float]]
 
+    /// Returns a model's response to a request. `owner` separates cache entries, as for `embed`.
     func complete(_ request: ModelRequest, owner: String) async throws -> ModelCompletion
 }
 
@@ -28,12 +32,16 @@ extension TaskStores {
 }
 
 extension Celery {
-    private final class Slot: Sendable {
+    /// The attachment in which an app keeps its stores.
+    private final class StoresAttachment: Sendable {
         let stores = Mutex<(any TaskStores)?>(nil)
     }
 
-    /// Nil in a program that has not added them.
-    package var taskStores: (any TaskStores)? { attachments.one(Slot.init).stores.withLock { $0 } }
+    /// The stores that the app's tasks use, or nil in a program that has not added any.
+    package var taskStores: (any TaskStores)? { attachments.one(StoresAttachment.init).stores.withLock { $0 } }
 
-    package func use(_ stores: any TaskStores) { attachments.one(Slot.init).stores.withLock { $0 = stores } }
+    /// Makes the app's tasks use these stores.
+    package func use(_ stores: any TaskStores) {
+        attachments.one(StoresAttachment.init).stores.withLock { $0 = stores }
+    }
 }

@@ -2,10 +2,11 @@ import CeleryProtocol
 import OrderedCollections
 
 extension CeleryValue {
-    /// Leaves room for the levels of a session or a result around a message.
+    /// The deepest nesting that a model's value may have. It leaves room for the levels of a session or a result around
+    /// the value.
     private static let maxDepth = 80
 
-    /// False if it contains NaN or an infinity, which JSON cannot represent.
+    /// Whether the value is free of NaN and infinities, which JSON cannot represent.
     var hasOnlyFiniteNumbers: Bool {
         switch self {
         case .double(let number): number.isFinite
@@ -15,7 +16,8 @@ extension CeleryValue {
         }
     }
 
-    /// What in it would make a result or a stored conversation unusable; nil if nothing would.
+    /// Describes the part of the value that would make a result or a stored conversation unusable. Returns nil if there
+    /// is none.
     func unstorablePart(depth: Int = 0) -> String? {
         guard depth <= Self.maxDepth else { return "more than \(Self.maxDepth) levels of lists and maps" }
         switch self {

@@ -3,7 +3,7 @@ import ChardAIClients
 import ChardHTTP
 
 extension ModelRequest {
-    /// Whether the options make the model give the same answer each time. By default a model samples at random.
+    /// Whether the options make the model give the same response each time. By default a model samples at random.
     var isDeterministic: Bool {
         // Servers use the lower 32 bits, and pick a random seed if all of them are set.
         if case .integer(let seed)? = options["seed"], seed >= 0, UInt32(truncatingIfNeeded: seed) != .max {
@@ -12,13 +12,14 @@ extension ModelRequest {
         return options["top_k"] == .integer(1) || [.integer(0), .number(0)].contains(options["temperature"])
     }
 
-    /// The smallest request to the same model, if this one has anything that could make a healthy server fail.
+    /// A minimal request to the same model, which shows whether the server works. It is nil if this request has nothing
+    /// that could make a healthy server fail.
     var control: ModelRequest? {
         if case .prompt = input, options.isEmpty, format == nil, think == nil { return nil }
         return ModelRequest(model: model, input: .prompt("Hi", system: nil), options: ["num_predict": .integer(1)])
     }
 
-    /// Why a completion is not an answer to this request; nil if it is one.
+    /// Describes why a completion is not a usable response to this request. Returns nil if it is usable.
     func problem(with completion: ModelCompletion) -> String? {
         for call in completion.toolCalls {
             if let part = call.arguments.unstorablePart() {
@@ -26,24 +27,29 @@ extension ModelRequest {
             }
         }
         guard completion.toolCalls.isEmpty else { return nil }
+
         let isCutOff = completion.finishReason == "length"
         if completion.text.isEmpty, !completion.thinking.isEmpty {
             return isCutOff
                 ? "the model reached its token limit while thinking; raise num_predict or pass think=False"
                 : "the model stopped after thinking, without an answer; change the prompt or pass think=False"
         }
+
         // Ollama discards a tool call that it cannot parse.
-        if completion.text.isEmpty, !tools.isEmpty, isCutOff || completion.answerTokens ?? 0 > 1 {
+        let hasGeneratedTokens = (completion.answerTokens ?? 0) > 1
+        if completion.text.isEmpty, !tools.isEmpty, isCutOff || hasGeneratedTokens {
             return isCutOff
                 ? "the model reached its token limit in the middle of a tool call; raise num_predict"
                 : "the model wrote a tool call that the server could not parse; describe the tools more clearly"
         }
+
         if format != nil, !isCutOff, (try? CeleryValue(plainJSON: Array(completion.text.utf8))) == nil {
             return "the answer is not JSON; \(adviceOnFormat)"
         }
         return nil
     }
 
+    /// The most likely fix for a response that should have been JSON.
     private var adviceOnFormat: String {
         if case .array(let stops)? = options["stop"], !stops.isEmpty {
             return "the option stop may have cut it short, so remove that option"

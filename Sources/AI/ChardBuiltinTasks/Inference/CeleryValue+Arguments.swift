@@ -2,7 +2,8 @@ import CeleryWorker
 import ChardInference
 
 extension CeleryValue {
-    /// The value with only JSON's types: dates, decimals and UUIDs become strings, and big integers become floats.
+    /// Converts the value to JSON's types, so that a model server can read it. Dates, decimals and UUIDs become
+    /// strings, and big integers become floats.
     ///
     /// - Parameter name: The argument's name, for the error.
     /// - Throws: `InferenceError.invalid` for bytes.

@@ -1,30 +1,38 @@
 import CeleryWorker
 
-/// `chard.session.*` and `chard.agent.*`.
+/// The tasks `chard.session.*` and `chard.agent.*`, through which any Celery client reads and writes those documents.
 ///
 /// The ID is never positional, because partitions and the gateway's policy find it by its name. `data` is the first
 /// parameter, so that a chain can store the result of its previous task.
 enum DocumentTasks<Kind: DocumentKind> {
+    /// The name of the argument that holds the document's ID.
     private static var idName: String { "\(Kind.name)_id" }
 
     static func register(in celery: Celery) {
         let store = Kind.store(celery)
+
         register("create", ["data"], keywords: ["ttl"], in: celery) { id, document, arguments, _ in
             let version = try await document.create(arguments.value("data"), ttl: arguments.expiry())
             return StateValues.written(id, version: version)
         }
+
         register("read", in: celery) { id, _, _, _ in try await read(id, from: store) }
+
         register("write", ["data"], keywords: ["if_version", "ttl"], in: celery) { id, document, arguments, _ in
-            let (data, expected) = (try arguments.value("data"), try arguments.integer("if_version"))
-            let version = try await document.write(data, ifVersion: expected, ttl: arguments.expiry())
+            let data = try arguments.value("data")
+            let expectedVersion = try arguments.integer("if_version")
+            let version = try await document.write(data, ifVersion: expectedVersion, ttl: arguments.expiry())
             return StateValues.written(id, version: version)
         }
+
         register("delete", keywords: ["if_version"], in: celery) { _, document, arguments, _ in
             .bool(try await document.delete(ifVersion: arguments.integer("if_version")))
         }
+
         register("expire", keywords: ["ttl"], in: celery) { _, document, arguments, _ in
             .bool(try await document.expire(arguments.expiry()))
         }
+
         register("watch", keywords: ["version", "timeout"], in: celery) { id, _, arguments, context in
             guard context.partition == nil else {
                 throw ExceptionRecord.valueError(
@@ -36,6 +44,7 @@ enum DocumentTasks<Kind: DocumentKind> {
         }
     }
 
+    /// Registers the task for one action. The ID comes from the task's arguments, or else from a message header.
     private static func register(
         _ action: String,
         _ positional: [String] = [],
@@ -43,9 +52,8 @@ enum DocumentTasks<Kind: DocumentKind> {
         in celery: Celery,
         _ body: @escaping @Sendable (_ id: String, TaskSession, StateArguments, TaskContext) async throws -> CeleryValue
     ) {
-        celery.register(state: "chard.\(Kind.name).\(action)", positional, keywords: [idName] + keywords) {
-            arguments,
-            context in
+        let taskName = "chard.\(Kind.name).\(action)"
+        celery.register(state: taskName, positional, keywords: [idName] + keywords) { arguments, context in
             let id = try arguments.id(idName, orElse: context.message.header(idName))
             return try await body(id, Kind.document(id, in: context), arguments, context)
         }
@@ -69,13 +77,15 @@ enum DocumentTasks<Kind: DocumentKind> {
             events.cancel()
         }
         defer { timer.cancel() }
+
         var iterator = events.makeAsyncIterator()
         repeat {
             let current = try await read(id, from: store)
             if current["version"]?.intValue != version { return current }
         } while await iterator.next() != nil
+
         try Task.checkCancellation()
-        // An expiry is not announced.
+        // An expiry causes no event, so the document may have changed without one.
         return try await read(id, from: store)
     }
 }

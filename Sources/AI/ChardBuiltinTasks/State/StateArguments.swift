@@ -1,9 +1,10 @@
 import CeleryWorker
 import OrderedCollections
 
-/// The arguments of a state task, bound as Python binds a call. None counts as absent, except for `data`.
+/// The arguments of a state task, bound to their names as Python binds a call. `None` counts as absent, except for
+/// `data`.
 struct StateArguments {
-    /// Ten years, as for `state.session_ttl`.
+    /// The longest duration that an argument may have: ten years, as for `state.session_ttl`.
     static let maxSeconds = 315_360_000.0
 
     private let task: String
@@ -12,11 +13,12 @@ struct StateArguments {
     init(_ task: String, positional: [String], keywords: [String], args: [CeleryValue], kwargs: CeleryMap) throws {
         self.task = task
         values = kwargs
-        let known = positional + keywords
-        if let unknown = kwargs.keys.first(where: { !known.contains($0) }) {
+
+        let parameters = positional + keywords
+        if let unknown = kwargs.keys.first(where: { !parameters.contains($0) }) {
             throw ExceptionRecord.typeError(
                 "\(task)() got an unexpected keyword argument '\(unknown.prefix(100))'; it takes "
-                    + known.joined(separator: ", ")
+                    + parameters.joined(separator: ", ")
             )
         }
         guard args.count <= positional.count else {
@@ -24,6 +26,7 @@ struct StateArguments {
                 "\(task)() got too many positional arguments; pass \(keywords.joined(separator: ", ")) by keyword"
             )
         }
+
         for (name, value) in zip(positional, args) {
             guard values.updateValue(value, forKey: name) == nil else {
                 throw ExceptionRecord.typeError("\(task)() got multiple values for argument '\(name)'")
@@ -31,53 +34,59 @@ struct StateArguments {
         }
     }
 
+    /// Returns a required argument of any type, which may be `None`.
     func value(_ name: String) throws -> CeleryValue {
-        guard let value = values[name] else { throw missing(name) }
+        guard let value = values[name] else { throw missingArgument(name) }
         return value
     }
 
-    /// A string, or an integer as Python prints it.
+    /// Returns a required identifier: a string, or an integer as Python prints it.
     func id(_ name: String, orElse header: CeleryValue? = nil) throws -> String {
-        guard let value = given(name) ?? header else { throw missing(name) }
-        guard let id = AgentID.text(value) else { throw wrong(name, "a string that is not empty") }
+        guard let value = nonNullValue(name) ?? header else { throw missingArgument(name) }
+        guard let id = AgentID.text(value) else { throw wrongType(name, "a string that is not empty") }
         return id
     }
 
     func bytes(_ name: String) throws -> [UInt8] {
-        guard let bytes = try value(name).bytesValue else { throw wrong(name, "bytes") }
+        guard let bytes = try value(name).bytesValue else { throw wrongType(name, "bytes") }
         return bytes
     }
 
     func integer(_ name: String) throws -> Int? {
-        guard let value = given(name) else { return nil }
-        guard let number = value.intValue else { throw wrong(name, "an integer") }
+        guard let value = nonNullValue(name) else { return nil }
+        guard let number = value.intValue else { throw wrongType(name, "an integer") }
         return number
     }
 
     func seconds(_ name: String, atMost limit: Double = maxSeconds) throws -> Duration? {
-        guard let value = given(name) else { return nil }
-        guard let seconds = value.doubleValue else { throw wrong(name, "a number of seconds") }
+        guard let value = nonNullValue(name) else { return nil }
+        guard let seconds = value.doubleValue else { throw wrongType(name, "a number of seconds") }
         guard (0.001...limit).contains(seconds) else {
             throw ExceptionRecord.valueError("\(name) must be from 0.001 to \(Int(limit)) seconds, not \(seconds)")
         }
         return .seconds(seconds)
     }
 
-    /// The argument `ttl`: seconds, or "never".
+    /// Returns the argument `ttl`, which is a number of seconds or "never".
     func expiry() throws -> Expiry {
-        given("ttl") == "never" ? .never : try seconds("ttl").map { .after($0) } ?? .default
+        if nonNullValue("ttl") == "never" { return .never }
+        guard let duration = try seconds("ttl") else { return .default }
+        return .after(duration)
     }
 
-    private func given(_ name: String) -> CeleryValue? { values[name]?.unlessNull }
+    private func nonNullValue(_ name: String) -> CeleryValue? { values[name]?.unlessNull }
 
-    private func missing(_ name: String) -> ExceptionRecord { .typeError("\(task)() requires the argument '\(name)'") }
+    private func missingArgument(_ name: String) -> ExceptionRecord {
+        .typeError("\(task)() requires the argument '\(name)'")
+    }
 
-    private func wrong(_ name: String, _ expected: String) -> ExceptionRecord {
+    private func wrongType(_ name: String, _ expected: String) -> ExceptionRecord {
         .typeError("the argument '\(name)' of \(task)() must be \(expected)")
     }
 }
 
 extension Celery {
+    /// Registers a state task, which is retried while Redis is unavailable.
     func register(
         state name: String,
         _ positional: [String] = [],

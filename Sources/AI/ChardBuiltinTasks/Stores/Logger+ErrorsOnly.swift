@@ -1,6 +1,7 @@
 import CeleryWorker
 
 extension Logger {
-    /// For commands and reports, which show the errors of the stores themselves.
+    /// A logger that hides the stores' own messages. It is for commands and reports, which show the stores' errors
+    /// themselves.
     package static var errorsOnly: Logger { CeleryLogHandler.logger(level: .critical) }
 }

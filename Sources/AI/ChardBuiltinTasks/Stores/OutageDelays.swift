@@ -1,20 +1,27 @@
 /// Chooses how long tasks wait in the broker for an unavailable server.
 struct OutageDelays {
-    /// Waiting tasks pass their queue each time they are due. At most 200 a second leave the worker free for the others.
+    /// The minimum time between the returns of two delayed tasks. Each passes through its queue whenever it is due, and
+    /// at most 200 a second leave the worker free for other tasks.
     private static let spacing = Duration.milliseconds(5)
-    private static let longest = Duration.seconds(300)
+    /// The longest delay that a backlog can cause.
+    private static let maxDelay = Duration.seconds(300)
 
     /// When the worker will have had time for all tasks that it has delayed.
     private var busyUntil: ContinuousClock.Instant?
 
-    /// From 2 s to 30 s as the outage goes on, and longer for a large backlog.
+    /// Returns the next task's delay. It grows from 2 s to 30 s as the outage goes on, and is longer for a large
+    /// backlog.
     ///
-    /// - Parameter random: From 0 to 1.
+    /// - Parameter random: The jitter, from 0 to 1.
     mutating func next(outage: Duration, now: ContinuousClock.Instant, random: Double) -> Duration {
-        let usual = min(max(outage / 4, .seconds(4)), .seconds(30)) * (0.5 + random / 2)
-        let backlog = max(busyUntil.map { now.duration(to: $0) } ?? .zero, .zero) + Self.spacing
-        guard backlog < Self.longest else { return max(usual, Self.longest * random) }
+        let ceiling = min(max(outage / 4, .seconds(4)), .seconds(30))
+        let backoff = ceiling * (0.5 + random / 2)
+
+        let busyTime = busyUntil.map { now.duration(to: $0) } ?? .zero
+        let backlog = max(busyTime, .zero) + Self.spacing
+        guard backlog < Self.maxDelay else { return max(backoff, Self.maxDelay * random) }
+
         busyUntil = now + backlog
-        return max(usual, backlog)
+        return max(backoff, backlog)
     }
 }

@@ -2,6 +2,8 @@ import CeleryWorker
 import ChardTenantStore
 
 extension TenantRow {
+    /// Decodes the row's JSON.
+    ///
     /// - Throws: A Python `ValueError` that names the row.
     package func decoded<Value: Decodable>(as type: Value.Type) throws(ExceptionRecord) -> Value {
         do {

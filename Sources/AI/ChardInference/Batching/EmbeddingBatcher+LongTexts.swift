@@ -1,4 +1,7 @@
 extension EmbeddingBatcher {
+    /// A text of up to this many bytes is never split.
+    private static var minSplitBytes: Int { 64 }
+
     /// Embeds a text of any length. A text that is too long for the model is halved, and gets the mean of the
     /// halves' vectors, so that a search also finds its end.
     func vector(ofAny text: String) async throws -> Vector {
@@ -6,30 +9,47 @@ extension EmbeddingBatcher {
             return try await vector(of: text)
         } catch let error as InferenceError {
             guard error.isTooLong, let halves = Self.halves(of: text) else { throw error }
-            async let first = vector(ofAny: halves.0)
-            async let second = vector(ofAny: halves.1)
-            let share = Float(halves.0.utf8.count) / Float(text.utf8.count)
-            let (one, other) = try await (first, second)
-            return Vector(values: Self.mean(one.values, other.values, share: share), instance: one.instance)
+            async let first = vector(ofAny: halves.first)
+            async let second = vector(ofAny: halves.second)
+            let share = Float(halves.first.utf8.count) / Float(text.utf8.count)
+            let firstVector = try await first
+            let secondVector = try await second
+            let mean = Self.mean(firstVector.values, secondVector.values, share: share)
+            return Vector(values: mean, instance: firstVector.instance)
         }
     }
 
-    /// Splits at the whitespace nearest to the middle, or between two characters. Nil for a short text.
-    static func halves(of text: String) -> (String, String)? {
-        guard text.utf8.count > 64 else { return nil }
+    /// Splits a text at the last whitespace before its middle, or in the middle if no whitespace is near. Returns nil
+    /// for a short text.
+    static func halves(of text: String) -> (first: String, second: String)? {
+        guard text.utf8.count > minSplitBytes else { return nil }
+
         let middle = text.index(text.startIndex, offsetBy: text.count / 2)
-        let before = text[..<middle].lastIndex(where: \.isWhitespace)
-        let cut = before.flatMap { text.distance(from: $0, to: middle) < text.count / 4 ? $0 : nil } ?? middle
-        return cut == text.startIndex ? nil : (String(text[..<cut]), String(text[cut...]))
+        var cut = middle
+        if let space = text[..<middle].lastIndex(where: \.isWhitespace),
+            text.distance(from: space, to: middle) < text.count / 4
+        {
+            cut = space
+        }
+
+        guard cut != text.startIndex else { return nil }
+        return (first: String(text[..<cut]), second: String(text[cut...]))
     }
 
-    /// The mean direction of both vectors, scaled to their mean length.
-    static func mean(_ one: [Float], _ other: [Float], share: Float) -> [Float] {
-        guard one.count == other.count else { return one }
-        let sum = zip(one, other).map { $0 * share + $1 * (1 - share) }
-        func length(_ vector: [Float]) -> Float { vector.reduce(0) { $0 + $1 * $1 }.squareRoot() }
-        let wanted = length(one) * share + length(other) * (1 - share)
-        let found = length(sum)
-        return found > 0 ? sum.map { $0 * (wanted / found) } : one
+    /// Returns the mean direction of two vectors, scaled to their mean length.
+    ///
+    /// - Parameter share: The weight of the first vector, from 0 to 1.
+    static func mean(_ first: [Float], _ second: [Float], share: Float) -> [Float] {
+        guard first.count == second.count else { return first }
+
+        let sum = zip(first, second).map { $0 * share + $1 * (1 - share) }
+        let meanLength = length(of: first) * share + length(of: second) * (1 - share)
+        let sumLength = length(of: sum)
+        guard sumLength > 0 else { return first }
+        return sum.map { $0 * (meanLength / sumLength) }
+    }
+
+    private static func length(of vector: [Float]) -> Float {
+        vector.reduce(0) { $0 + $1 * $1 }.squareRoot()
     }
 }

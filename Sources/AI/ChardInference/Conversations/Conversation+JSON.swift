@@ -1,9 +1,11 @@
 import CeleryProtocol
 import ChardAIClients
 
-/// The stored form, which docs/reference/stored-data.md describes.
+/// Converts a conversation to and from its stored form, which docs/reference/stored-data.md describes.
 extension Conversation {
-    /// - Throws: `InferenceError.invalid` if it is not a conversation.
+    /// Reads a stored conversation.
+    ///
+    /// - Throws: `InferenceError.invalid` if the value is not a conversation.
     package init(_ json: CeleryValue) throws {
         guard let exchanges = json["exchanges"]?.arrayValue else {
             throw InferenceError.invalid("exchanges must be a list")
@@ -25,16 +27,21 @@ extension Conversation {
         }
     }
 
+    /// The conversation in its stored form.
     package var json: CeleryValue {
         let exchanges = exchanges.map { exchange -> CeleryValue in
             [
-                "task_id": .string(exchange.taskID), "messages": .array(exchange.messages.map(\.json)),
-                "tokens": .int(exchange.tokens), "finish_reason": .string(exchange.finishReason),
+                "task_id": .string(exchange.taskID),
+                "messages": .array(exchange.messages.map(\.json)),
+                "tokens": .int(exchange.tokens),
+                "finish_reason": .string(exchange.finishReason),
             ]
         }
         return .compacting([
-            "system": .array(system.map(\.json)), "exchanges": .array(exchanges),
-            "instance": instance.map(CeleryValue.string), "id": id.map(CeleryValue.string),
+            "system": .array(system.map(\.json)),
+            "exchanges": .array(exchanges),
+            "instance": instance.map(CeleryValue.string),
+            "id": id.map(CeleryValue.string),
         ])
     }
 }

@@ -7,15 +7,17 @@ package struct Conversation: Sendable, Hashable {
     package struct Exchange: Sendable, Hashable {
         package var taskID: String
         package var messages: [ChatMessage]
-        /// How much of the budget it uses.
+        /// The number of tokens that the exchange uses of the budget.
         package var tokens: Int
         package var finishReason: String
 
-        /// Otherwise it holds tool results, which make no sense without the exchange before it.
+        /// Whether the exchange begins a turn. If not, it holds tool results, which make no sense without the exchange
+        /// before it.
         var startsTurn: Bool { messages.first?.role != .tool }
     }
 
-    /// Distinguishes it from one started after its deletion. Nil until the first exchange is recorded.
+    /// Distinguishes the conversation from one that is started after its deletion. It is nil until the first exchange
+    /// is recorded.
     package var id: String?
     /// The instructions, which are sent first and never dropped.
     package var system: [ChatMessage] = []
@@ -37,7 +39,7 @@ package struct Conversation: Sendable, Hashable {
 
     /// Drops the oldest turns if the history exceeds the budget.
     ///
-    /// It frees a quarter of the budget, because each drop invalidates the server's prompt cache.
+    /// It then frees a quarter of the budget, because each drop invalidates the server's prompt cache.
     mutating func fit(_ budget: Int, before new: [ChatMessage]) {
         guard tokens > budget else { return }
         drop(downTo: budget - budget / 4, before: new)
@@ -45,7 +47,7 @@ package struct Conversation: Sendable, Hashable {
 
     /// Drops whole turns, oldest first. The turn that `new` continues with tool results always stays.
     ///
-    /// - Returns: Whether any was dropped.
+    /// - Returns: Whether any turn was dropped.
     @discardableResult
     mutating func drop(downTo limit: Int, before new: [ChatMessage]) -> Bool {
         drop(downTo: limit, keepsLastTurn: new.first?.role == .tool)
@@ -57,19 +59,22 @@ package struct Conversation: Sendable, Hashable {
     package mutating func dropOlderHalf() -> Bool { drop(downTo: tokens / 2, keepsLastTurn: true) }
 
     private mutating func drop(downTo limit: Int, keepsLastTurn: Bool) -> Bool {
-        var cuts = exchanges.indices.filter { exchanges[$0].startsTurn }
-        if !keepsLastTurn { cuts.append(exchanges.count) }
-        var cut = 0
-        var rest = tokens
-        for next in cuts where rest > limit {
-            rest -= exchanges[cut..<next].reduce(0) { $0 + $1.tokens }
-            cut = next
+        // The history may only be cut where a turn starts.
+        var boundaries = exchanges.indices.filter { exchanges[$0].startsTurn }
+        if !keepsLastTurn { boundaries.append(exchanges.count) }
+
+        var droppedCount = 0
+        var remainingTokens = tokens
+        for boundary in boundaries where remainingTokens > limit {
+            remainingTokens -= exchanges[droppedCount..<boundary].reduce(0) { $0 + $1.tokens }
+            droppedCount = boundary
         }
-        exchanges.removeFirst(cut)
-        return cut > 0
+
+        exchanges.removeFirst(droppedCount)
+        return droppedCount > 0
     }
 
-    /// The exchange for new messages and the reply that the model gave after this history.
+    /// Builds the exchange for new messages and the reply that the model gave after this history.
     ///
     /// A server counts only the whole prompt. The tokens that the history does not account for are divided by size
     /// between the new messages on one side, and the instructions and tools on the other.
@@ -82,34 +87,39 @@ package struct Conversation: Sendable, Hashable {
         var reply = completion.message
         // A model needs its reasoning again only to continue after a tool call.
         if reply.toolCalls.isEmpty { reply.thinking = "" }
+
         let newSize = Self.size(of: new)
         let fixedSize = Self.size(of: system) + tools.reduce(0) { $0 + $1.plainJSON.count }
-        let asked = Self.share(of: completion.promptTokens.map { $0 - tokens }, newSize, in: newSize + fixedSize)
-        let answered = Self.share(
+        let unaccountedTokens = completion.promptTokens.map { $0 - tokens }
+        let newTokens = Self.share(of: unaccountedTokens, size: newSize, totalSize: newSize + fixedSize)
+        let replyTokens = Self.share(
             of: completion.answerTokens,
-            Self.size(of: [reply]),
-            in: Self.size(of: [completion.message])
+            size: Self.size(of: [reply]),
+            totalSize: Self.size(of: [completion.message])
         )
+
         return Exchange(
             taskID: taskID,
             messages: new + [reply],
-            tokens: asked + answered,
+            tokens: newTokens + replyTokens,
             finishReason: completion.finishReason
         )
     }
 
-    /// Without a plausible count from the server, it assumes three bytes per token, which is rather too many tokens.
-    private static func share(of tokens: Int?, _ size: Int, in total: Int) -> Int {
-        guard let tokens, (1...Int(Int32.max)).contains(tokens), total > 0 else { return (size + 2) / 3 }
-        return (tokens * size + total - 1) / total
+    /// Returns the share of the tokens that falls to `size` bytes out of `totalSize`, rounded up.
+    ///
+    /// Without a plausible count from the server, it assumes three bytes per token, which errs towards too many tokens.
+    private static func share(of tokens: Int?, size: Int, totalSize: Int) -> Int {
+        guard let tokens, (1...Int(Int32.max)).contains(tokens), totalSize > 0 else { return (size + 2) / 3 }
+        return (tokens * size + totalSize - 1) / totalSize
     }
 
-    /// In bytes. The JSON around a message stands for the markers of the chat template.
+    /// The size of the messages in bytes. The JSON around each message stands in for the markers of the chat template.
     private static func size(of messages: [ChatMessage]) -> Int { messages.reduce(0) { $0 + $1.json.plainJSON.count } }
 }
 
 extension Conversation {
-    /// The recorded reply of an exchange, as an answer that came from Redis.
+    /// Returns the recorded reply of an exchange, marked as a cached response from Redis.
     package func answer(at index: Int, model: String) -> InferenceAnswer {
         let reply = exchanges[index].messages.last ?? ChatMessage(.assistant, "")
         var completion = ModelCompletion(text: reply.content, finishReason: exchanges[index].finishReason)

@@ -1,6 +1,7 @@
 import ChardAIClients
 
-/// A call may take minutes to start responding. It is cancelled if the instance fails its health checks.
+/// Calls to one instance of a model server. A call may take minutes to start responding, so it is cancelled if the
+/// instance fails its health checks.
 extension PoolMember: ModelServer {
     var address: String { server.address }
 
@@ -10,12 +11,12 @@ extension PoolMember: ModelServer {
         _ request: ModelRequest,
         onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
-        try await whileAlive { call in
+        try await whileHealthy { call in
             try await self.whenReady(for: request.model) { name in
-                var named = request
-                named.model = name
-                return try await self.findingCause(named) { piece in
-                    // From now on the response shows whether it is alive, unless it may pause for a tool call.
+                var renamedRequest = request
+                renamedRequest.model = name
+                return try await self.completeAndDiagnose(renamedRequest) { piece in
+                    // From now on the stream shows whether the instance is alive, unless it may pause for a tool call.
                     if request.tools.isEmpty { self.forget(call) }
                     onPiece(piece)
                 }
@@ -24,14 +25,16 @@ extension PoolMember: ModelServer {
     }
 
     func embed(_ texts: [String], model: String) async throws -> ModelEmbeddings {
-        try await whileAlive { _ in
+        try await whileHealthy { _ in
             try await self.whenReady(for: model) { try await self.server.embed(texts, model: $0) }
         }
     }
 
+    /// Requests a completion, and finds out whether a failure is the server's fault or the request's.
+    ///
     /// Some requests make a healthy server fail: a bad pattern in a schema crashes Ollama's model runner, for example.
     /// A control request shows whether the failure should count against the server.
-    private func findingCause(
+    private func completeAndDiagnose(
         _ request: ModelRequest,
         onPiece: @escaping @Sendable (ModelPiece) -> Void
     ) async throws -> ModelCompletion {
@@ -41,19 +44,22 @@ extension PoolMember: ModelServer {
             guard case .failed(let status, let message, _) = error, status == 500 || status == 200,
                 let control = request.control
             else { throw error }
+
             let isHealthy = (try? await server.complete(control) { _ in }) != nil
             try Task.checkCancellation()
             throw isHealthy ? ModelServerError.failedOnRequest(message) : error
         }
     }
 
-    private func whileAlive<Answer: Sendable>(
-        _ work: @escaping @Sendable (_ call: Int) async throws -> Answer
-    ) async throws -> Answer {
+    /// Runs a call, and cancels it if the instance fails its health checks before `work` has released it with `forget`.
+    private func whileHealthy<Response: Sendable>(
+        _ work: @escaping @Sendable (_ call: Int) async throws -> Response
+    ) async throws -> Response {
         let call = nextCall()
         let task = Task { try await work(call) }
         remember(call) { task.cancel() }
         defer { forget(call) }
+
         do {
             return try await withTaskCancellationHandler {
                 try await task.value
