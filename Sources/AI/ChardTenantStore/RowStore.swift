@@ -1,7 +1,8 @@
 import CeleryProtocol
 import Foundation
 
-/// Tenants' rows, as tasks use them. ``TenantRows`` documents the calls.
+/// Tenants' rows, as tasks use them. ``TenantRows`` implements and documents the calls, and tests have an
+/// implementation in memory.
 package protocol RowStore: Sendable {
     func prepare(_ rows: [NewTenantRow], tenant: Int) async throws
 
@@ -36,6 +37,8 @@ package protocol RowStore: Sendable {
 }
 
 extension RowStore {
+    /// Inserts rows, unless an insert with the same record has been made.
+    ///
     /// - Parameter task: The name of the insert's record.
     package func insert(_ rows: [NewTenantRow], tenant: Int, task: String) async throws -> Int {
         try await insert(rows, tenant: tenant, record: InsertRecord(task))

@@ -9,7 +9,8 @@ enum VectorComparison: String, Sendable, CaseIterable {
     case greater = "$gt"
     case atLeast = "$gte"
 
-    /// Numbers are compared exactly, also an integer with a double. Strings are compared by their bytes.
+    /// Whether a stored value relates to the bound in this way. Numbers are compared exactly, even an integer with a
+    /// double. Strings are compared by their bytes.
     func holds(_ value: VectorValue?, _ bound: VectorValue) -> Bool {
         switch (value, bound) {
         case (.int(let left), .int(let right)): return holds(order: Self.order(left, right))
@@ -22,7 +23,8 @@ enum VectorComparison: String, Sendable, CaseIterable {
         }
     }
 
-    /// `order` is negative if the stored value is the smaller one, and 0 if both are equal.
+    /// Whether an ordering satisfies the comparison. `order` is negative if the stored value is the smaller one, and 0
+    /// if both are equal.
     func holds(order: Int) -> Bool {
         switch self {
         case .equal: order == 0
@@ -34,6 +36,7 @@ enum VectorComparison: String, Sendable, CaseIterable {
         }
     }
 
+    /// The filter that applies this comparison to a metadata key.
     func filter(_ key: String, _ bound: VectorValue) -> VectorFilter {
         switch self {
         case .equal: .equal(key, bound)
@@ -46,11 +49,16 @@ enum VectorComparison: String, Sendable, CaseIterable {
     }
 
     private static func order<Number: Comparable>(_ left: Number, _ right: Number) -> Int {
-        left < right ? -1 : left > right ? 1 : 0
+        if left < right { return -1 }
+        if left > right { return 1 }
+        return 0
     }
 
+    /// Orders an integer and a double exactly, although converting the integer may round it.
     private static func order(int: Int, double: Double) -> Int {
         guard Double(int) == double else { return order(Double(int), double) }
-        return Int(exactly: double).map { order(int, $0) } ?? -1
+        // The only such double that does not fit into an `Int` is 2^63, which is above all integers.
+        guard let converted = Int(exactly: double) else { return -1 }
+        return order(int, converted)
     }
 }

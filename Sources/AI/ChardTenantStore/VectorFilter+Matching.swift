@@ -1,10 +1,11 @@
 import ChardAIClients
 
 extension VectorFilter {
-    /// Whether a point with this metadata passes the filter. Every store must give the same answer.
+    /// Whether a point with this metadata passes the filter. Every store must give the same result.
     package func matches(_ metadata: [String: VectorValue]) -> Bool {
         func holds(_ key: String, _ comparison: VectorComparison, _ bound: VectorValue) -> Bool {
-            comparison.holds(metadata.first { ExactString($0.key) == ExactString(key) }?.value, bound)
+            let entry = metadata.first { ExactString($0.key) == ExactString(key) }
+            return comparison.holds(entry?.value, bound)
         }
         return switch self {
         case .equal(let key, let value): holds(key, .equal, value)

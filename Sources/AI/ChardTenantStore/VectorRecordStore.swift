@@ -5,29 +5,31 @@ import ChardAIClients
 ///
 /// Every call may be repeated. Calls throw as those of ``VectorStore`` do.
 package protocol VectorRecordStore: Sendable {
-    /// `Chroma` or `Qdrant`. Stores of one engine exchange definitions and records unchanged.
+    /// The kind of server, `Chroma` or `Qdrant`. Stores of one engine exchange definitions and records unchanged.
     var engine: String { get }
-    /// Whether it returns the vectors of a cosine collection at length 1.
+    /// Whether the store scales the vectors of a cosine collection to length 1.
     var normalizesCosine: Bool { get }
 
-    /// All collections, including those that workers cannot use.
+    /// Returns the names of all collections, including those that workers cannot use.
     func names() async throws -> [String]
 
-    /// Nil if there is no such collection.
+    /// Returns a collection's definition, or nil if there is no such collection.
     func definition(of collection: String) async throws -> CollectionDefinition?
 
     /// Creates the collection, or completes an interrupted creation. A different collection of that name is unchanged.
     func create(_ collection: String, like definition: CollectionDefinition) async throws
 
-    /// Up to about `limit` keys. Following the cursors lists every record that exists throughout, at least once.
+    /// Returns a page of up to about `limit` keys. Following the cursors lists every record that exists throughout, at
+    /// least once.
     func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage
 
-    /// The records that exist, in any order.
+    /// Returns the records with these keys that exist, in any order.
     func records(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord]
 
     /// Writes the records whose keys do not exist yet.
     func add(_ records: [StoredRecord], to collection: String, spelling: DoubleSpelling) async throws
 
+    /// Deletes the records with these keys, if they exist.
     func delete(_ keys: [RecordKey], from collection: String) async throws
 
     /// The key under which a worker stores the point with this ID.

@@ -2,30 +2,37 @@ import Synchronization
 
 /// A circuit breaker for one server: while it is down, calls end at once with a ``ServerOutage``.
 ///
-/// A failed or slow call does not decide that, because the fault may be its own. It causes a probe, and the probe decides.
+/// A failed or slow call does not open the breaker, because the fault may be the call's own. It starts a probe, and the
+/// probe decides.
 package final class ServerHealth: Sendable {
-    /// Returns why the server cannot be used, or nil. It must end by itself.
+    /// Checks the server, and returns why it cannot be used, or nil if it works. A probe must have its own timeout.
     ///
-    /// - Parameter isSuspect: Whether a failure would keep calls from the server.
+    /// - Parameter isSuspect: Whether a failure of this probe would mark the server as down.
     package typealias Probe = @Sendable (_ isSuspect: Bool) async -> String?
+
+    /// For how long a response proves that the server works, so that no probe is needed.
+    private static let responseValidity = Duration.seconds(1)
+    /// How often a call that waits for a probe checks whether the probe has ended.
+    private static let probePollInterval = Duration.milliseconds(5)
 
     private struct State {
         var server = ServerState()
-        /// Cancels each running call.
+        /// The function that cancels each running call, by the call's number.
         var calls: [Int: @Sendable () -> Void] = [:]
         var nextCall = 0
         var lastResponse: ContinuousClock.Instant?
-        var watch: Task<Void, Never>?
+        /// The task that advances the server's state with each tick.
+        var ticker: Task<Void, Never>?
     }
 
     package let name: String
     private let probe: Probe
-    private let error: @Sendable (_ reason: String) -> any Error
+    private let makeError: @Sendable (_ reason: String) -> any Error
     private let report: @Sendable (ServerOutage) -> Void
     private let state = Mutex(State())
 
     /// - Parameters:
-    ///   - name: The same in every worker, because waiting messages carry it.
+    ///   - name: The server's name. It must be the same in every worker, because waiting messages carry it.
     ///   - error: Makes the error that callers see.
     ///   - report: Called repeatedly during an outage.
     package init(
@@ -36,7 +43,7 @@ package final class ServerHealth: Sendable {
     ) {
         self.name = name
         self.probe = probe
-        self.error = error
+        self.makeError = error
         self.report = report
     }
 
@@ -52,20 +59,28 @@ package final class ServerHealth: Sendable {
             let task = Task { try await body() }
             state.nextCall += 1
             state.calls[state.nextCall] = { task.cancel() }
-            startWatch(&state)
+            startTicker(&state)
             return (state.nextCall, task)
         }
+
         let result = await withTaskCancellationHandler {
             await task.result
         } onCancel: {
             task.cancel()
         }
         state.withLock { $0.calls[number] = nil }
+
         if case .failure(let error) = result {
             try Task.checkCancellation()
-            if task.isCancelled { throw state.withLock { outage($0) } ?? outage("it did not respond") }
-            if isFailure(error) { throw await outageAfterProbe() ?? error }
+            // The caller was not cancelled, so the breaker has cancelled the call.
+            if task.isCancelled {
+                throw state.withLock { outage($0) } ?? outage("it did not respond")
+            }
+            if isFailure(error) {
+                throw await outageAfterProbe() ?? error
+            }
         }
+
         state.withLock { state in
             state.server.responded()
             state.lastResponse = .now
@@ -73,22 +88,25 @@ package final class ServerHealth: Sendable {
         return try result.get()
     }
 
-    /// Nil if the server works. It is probed unless that is known.
+    /// Returns the server's outage, or nil if it works. The server is probed unless it is down or has just responded.
     package func currentOutage() async -> ServerOutage? {
-        let (known, last) = state.withLock { (outage($0), $0.lastResponse) }
-        guard known == nil, last.map({ $0.duration(to: .now) > .seconds(1) }) ?? true else { return known }
+        let (ongoingOutage, lastResponse) = state.withLock { (outage($0), $0.lastResponse) }
+        if let ongoingOutage { return ongoingOutage }
+        if let lastResponse, lastResponse.duration(to: .now) <= Self.responseValidity { return nil }
         return await outageAfterProbe()
     }
 
-    package func close() { state.withLock { $0.watch }?.cancel() }
+    /// Stops watching the server.
+    package func close() { state.withLock { $0.ticker }?.cancel() }
 
+    /// Starts a probe unless one is running, and waits until it is clear whether the server is down.
     private func outageAfterProbe() async -> ServerOutage? {
         state.withLock { state in
             if state.server.problem == nil, state.server.callFailed() { startProbe(state) }
-            startWatch(&state)
+            startTicker(&state)
         }
         while state.withLock({ $0.server.isProbing && $0.server.problem == nil }) {
-            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { break }
+            guard (try? await Task.sleep(for: Self.probePollInterval)) != nil else { break }
         }
         return state.withLock { outage($0) }
     }
@@ -98,7 +116,7 @@ package final class ServerHealth: Sendable {
     }
 
     private func outage(_ reason: String, for duration: Duration = .zero, mayBeSlow: Bool = true) -> ServerOutage {
-        ServerOutage(server: name, cause: error(reason), duration: duration, mayBeSlow: mayBeSlow)
+        ServerOutage(server: name, cause: makeError(reason), duration: duration, mayBeSlow: mayBeSlow)
     }
 
     private func startProbe(_ state: State) {
@@ -111,31 +129,38 @@ package final class ServerHealth: Sendable {
         }
     }
 
-    /// The watch runs only while there are calls, a probe or an outage.
-    private func startWatch(_ state: inout State) {
-        guard state.watch == nil else { return }
-        state.watch = Task.detached { [weak self] in
-            while (try? await Task.sleep(for: ServerState.tick)) != nil, self?.advance() == true {}
+    /// Starts the ticker if it is not running. It runs only while there are calls, a probe or an outage.
+    private func startTicker(_ state: inout State) {
+        guard state.ticker == nil else { return }
+        state.ticker = Task.detached { [weak self] in
+            while (try? await Task.sleep(for: ServerState.tick)) != nil {
+                guard self?.advance() == true else { return }
+            }
         }
     }
 
-    /// Returns whether the watch goes on.
+    /// Advances the state by one tick, and returns whether the ticker is still needed.
     private func advance() -> Bool {
         update { state in
             if state.server.advance(hasCalls: !state.calls.isEmpty) { startProbe(state) }
-            if state.calls.isEmpty, !state.server.isProbing, state.server.problem == nil { state.watch = nil }
-            return state.watch != nil
+            let isIdle = state.calls.isEmpty && !state.server.isProbing && state.server.problem == nil
+            if isIdle { state.ticker = nil }
+            return state.ticker != nil
         }
     }
 
+    /// Changes the state. If the server is down afterwards, it reports the outage, and cancels the running calls if the
+    /// server is also silent.
     private func update<Result: Sendable>(_ change: (inout State) -> Result) -> Result {
-        let (result, found, calls) = state.withLock { state in
+        let (result, ongoingOutage, cancellations) = state.withLock { state in
             let result = change(&state)
-            let found = outage(state)
-            return (result, found, found != nil && state.server.isSilent ? Array(state.calls.values) : [])
+            let ongoingOutage = outage(state)
+            let cancelsCalls = ongoingOutage != nil && state.server.isSilent
+            return (result, ongoingOutage, cancelsCalls ? Array(state.calls.values) : [])
         }
-        if let found { report(found) }
-        for cancel in calls { cancel() }
+
+        if let ongoingOutage { report(ongoingOutage) }
+        for cancel in cancellations { cancel() }
         return result
     }
 }

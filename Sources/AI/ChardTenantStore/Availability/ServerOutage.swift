@@ -1,12 +1,12 @@
 /// A call was not served because its server is unavailable. Calls to other servers are not affected.
 package struct ServerOutage: Error, Sendable, CustomStringConvertible {
-    /// As ``ServerHealth`` names it.
+    /// The server's name in its ``ServerHealth``.
     package let server: String
     /// The error that a caller should see.
     package let cause: any Error
     /// How long the outage has lasted.
     package let duration: Duration
-    /// Whether the server has only been silent so far.
+    /// Whether the server has only been silent so far, so that it may be slow instead of down.
     package let mayBeSlow: Bool
     /// The tenant that the call was for. Its task waits for the tenant, which may turn up on another server.
     package var tenant: Int?

@@ -1,65 +1,91 @@
 /// Decides whether a server is down, from calls, probes and the passing of time.
 ///
-/// Time passes in ticks, so a pause of this process is not taken for silence of the server.
+/// It is the state machine of ``ServerHealth``, and has no clock. Time passes in ticks, so a pause of this process is
+/// not mistaken for silence of the server.
 struct ServerState {
     static let tick = Duration.milliseconds(250)
-    /// Ticks without any response before a probe is sent, and before the server counts as down.
+    /// The number of ticks without any response before a probe is sent.
     private static let ticksUntilProbe = 2
+    /// The number of ticks without any response before the server counts as down.
     private static let ticksUntilDown = 8
+    /// How often a server that is down is probed.
     private static let ticksBetweenProbes = 4
 
-    /// Why the server is down; nil while it is not.
+    /// Why the server is down, or nil while it works.
     private(set) var problem: String?
-    /// Whether only silence shows that it is down, so that it may just be slow.
+    /// Whether only silence shows that the server is down, so that it may just be slow.
     private(set) var isOnlySilent = false
     private(set) var isProbing = false
+    /// How long the current outage has lasted.
     private var ticksDown = 0
+    /// How long calls or a probe have been waiting without any response.
     private var silentTicks = 0
+    /// How long the latest probe has been running.
     private var probeTicks = 0
-    /// Slow is not dead: a server that was late for a probe gets twice that time. It shrinks with each prompt probe.
+    /// Additional time for a slow server. After a late probe it is twice the time that the probe took, and it shrinks
+    /// with each prompt probe.
     private var extraTicks = 0
+    /// Whether a call has failed since the last probe ended.
     private var hasFailedCall = false
 
     var timeDown: Duration { Self.tick * ticksDown }
 
-    /// Whether a failed probe counts. Otherwise open connections may work although a new one does not.
+    /// Whether a failed probe marks the server as down. Without other evidence it does not, because open connections
+    /// may work although a new one does not.
     var isSuspect: Bool { hasFailedCall || problem != nil }
-    /// Whether running calls should be cancelled.
+    /// Whether the server has been silent for so long that running calls should be cancelled.
     var isSilent: Bool { silentTicks >= Self.ticksUntilDown + extraTicks }
 
     mutating func responded() { silentTicks = 0 }
 
-    /// Returns whether to start a probe.
+    /// Records a failed call, and returns whether the caller should start a probe.
     mutating func callFailed() -> Bool {
         hasFailedCall = true
         return beginProbe()
     }
 
-    /// Returns whether to start a probe.
+    /// Lets one tick pass, and returns whether the caller should start a probe.
     mutating func advance(hasCalls: Bool) -> Bool {
         if isProbing { probeTicks += 1 }
-        silentTicks = hasCalls || isProbing ? silentTicks + 1 : 0
+        if hasCalls || isProbing {
+            silentTicks += 1
+        } else {
+            silentTicks = 0
+        }
+
         guard problem == nil else {
             ticksDown += 1
             return ticksDown.isMultiple(of: Self.ticksBetweenProbes) && beginProbe()
         }
-        if isProbing, isSilent { (problem, isOnlySilent) = ("it does not respond", true) }
+
+        if isProbing, isSilent {
+            problem = "it does not respond"
+            isOnlySilent = true
+        }
         return silentTicks >= Self.ticksUntilProbe && beginProbe()
     }
 
-    /// - Parameter failure: Nil if the probe has succeeded.
+    /// Records the result of a probe.
+    ///
+    /// - Parameter failure: Why the probe has failed, or nil if it has succeeded.
     mutating func probeEnded(failure: String?) {
-        defer { (isProbing, hasFailedCall, isOnlySilent) = (false, false, false) }
-        guard let failure else {
+        if failure == nil {
             extraTicks = max(2 * probeTicks, extraTicks - 1)
             problem = nil
             ticksDown = 0
             silentTicks = 0
-            return
+        } else if isSuspect {
+            problem = failure
+        } else {
+            silentTicks = 0
         }
-        if isSuspect { problem = failure } else { silentTicks = 0 }
+
+        isProbing = false
+        hasFailedCall = false
+        isOnlySilent = false
     }
 
+    /// Returns false if a probe is already running.
     private mutating func beginProbe() -> Bool {
         guard !isProbing else { return false }
         isProbing = true

@@ -2,13 +2,16 @@ import ChardPostgres
 import Logging
 import Synchronization
 
-/// Whether a PostgreSQL server is down. All queues of a worker share it.
+/// The circuit breaker of one PostgreSQL server. All queues of a worker share it.
 package final class ShardHealth: Sendable {
+    /// PostgreSQL's error code `read_only_sql_transaction`.
+    private static let readOnlyState = "25006"
+
     package let server: ServerHealth
     private let name: String
     private let probe: Probe
 
-    /// - Parameter name: As in `shards.servers`.
+    /// - Parameter name: The shard's name in `shards.servers`.
     package init(_ name: String, url: PostgresURL, report: @escaping @Sendable (ServerOutage) -> Void) {
         let probe = Probe(url)
         self.name = name
@@ -21,15 +24,17 @@ package final class ShardHealth: Sendable {
         )
     }
 
+    /// The name under which waiting messages and the log refer to a shard.
     package static func serverName(_ shard: String) -> String { "shard \(shard)" }
 
-    /// Adds a pool that tasks use.
+    /// Adds a pool that tasks use, so that the probe can fall back on its open connections.
     func add(_ pool: PostgresPool) { probe.taskPools.withLock { $0.append(pool) } }
 
+    /// Runs a call that is safe to repeat, or throws a ``ServerOutage`` if the server is down.
     func call<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async throws -> Value {
         do {
             return try await server.call(isFailure: isFailure, body)
-        } catch let error as PostgresError where error.sqlState == "25006" {
+        } catch let error as PostgresError where error.sqlState == Self.readOnlyState {
             // The server is read-only, so only this write must wait.
             let cause = TenantError.unavailable(server: name, reason: "it is read-only")
             throw ServerOutage(server: "the primary of \(server.name)", cause: cause)
@@ -41,19 +46,23 @@ package final class ShardHealth: Sendable {
         await probe.close()
     }
 
+    /// Whether an error may mean that the server is down.
     private func isFailure(_ error: any Error) -> Bool {
         if case .away = TenantRefusal(error, server: name) { true } else { false }
     }
 
-    /// Has a connection of its own, because busy tasks may hold all others.
+    /// Checks the server with a trivial query. It has its own connection, because busy tasks may hold all others.
     private final class Probe: Sendable {
         let taskPools = Mutex<[PostgresPool]>([])
         private let url: PostgresURL
-        private let opened = Mutex<PostgresPool?>(nil)
+        private let openedPool = Mutex<PostgresPool?>(nil)
 
         init(_ url: PostgresURL) { self.url = url }
 
-        /// - Parameter triesAllPools: Open connections still work when the server is full or the password has changed.
+        /// Returns why the server cannot be used, or nil if it responds.
+        ///
+        /// - Parameter triesAllPools: Whether to try the tasks' pools too. Their open connections still work when the
+        ///   server is full or the password has changed.
         func failure(triesAllPools: Bool) async -> String? {
             do {
                 _ = try await ownPool.query("SELECT 1")
@@ -66,11 +75,12 @@ package final class ShardHealth: Sendable {
             }
         }
 
-        func close() async { await opened.withLock { $0 }?.close() }
+        func close() async { await openedPool.withLock { $0 }?.close() }
 
+        /// The probe's own pool of one connection, which is opened on first use.
         private var ownPool: PostgresPool {
-            opened.withLock { opened in
-                if let opened { return opened }
+            openedPool.withLock { openedPool in
+                if let openedPool { return openedPool }
                 var options = PostgresPoolOptions(
                     size: 1,
                     acquireTimeout: .seconds(10),
@@ -81,7 +91,7 @@ package final class ShardHealth: Sendable {
                 options.idleTimeout = .seconds(5)
                 let silent = Logger(label: "probe") { _ in SwiftLogNoOpLogHandler() }
                 let pool = PostgresPool(url, options: options, logger: silent)
-                opened = pool
+                openedPool = pool
                 return pool
             }
         }

@@ -1,4 +1,4 @@
-/// A vector store whose calls end at once with a ``ServerOutage`` while it is down.
+/// Wraps a vector store in a circuit breaker. While the store is down, its calls end at once with a ``ServerOutage``.
 package struct WatchedVectorStore: VectorStore {
     package let health: ServerHealth
     private let store: any VectorStore
@@ -7,19 +7,22 @@ package struct WatchedVectorStore: VectorStore {
         self.store = store
         health = ServerHealth(
             name: "vector store \(store.name)",
-            probe: { _ in
-                do {
-                    try await store.check()
-                    return nil
-                } catch {
-                    // Calls report a denial themselves.
-                    guard let error = error as? VectorError, error.isRetriable else { return nil }
-                    return String(error.description.trimmingPrefix("vector store \(store.name): "))
-                }
-            },
+            probe: { _ in await Self.probe(store) },
             error: { VectorError(.unreachable(store: store.name), "vector store \(store.name): \($0)") },
             report: report
         )
+    }
+
+    /// Returns why the store is unavailable, or nil if it responds.
+    private static func probe(_ store: any VectorStore) async -> String? {
+        do {
+            try await store.check()
+            return nil
+        } catch {
+            // A store that denies access is not down. Each call reports the denial itself.
+            guard let error = error as? VectorError, error.isRetriable else { return nil }
+            return String(error.description.trimmingPrefix("vector store \(store.name): "))
+        }
     }
 
     package var name: String { store.name }
@@ -80,6 +83,10 @@ package struct WatchedVectorStore: VectorStore {
     private func call<Value: Sendable>(
         _ body: @escaping @Sendable (any VectorStore) async throws -> Value
     ) async throws -> Value {
-        try await health.call(isFailure: { ($0 as? VectorError)?.isRetriable == true }, { try await body(store) })
+        try await health.call(isFailure: Self.mayBeOutage) { try await body(store) }
+    }
+
+    private static func mayBeOutage(_ error: any Error) -> Bool {
+        (error as? VectorError)?.isRetriable == true
     }
 }

@@ -1,10 +1,15 @@
 import ChardPostgres
 
-/// Finds an `agent_data` that Chard did not create, before the first migration fails on it.
+/// Finds an `agent_data` table that Chard did not create, before the first migration fails on it.
 enum ExistingTable {
-    /// Also finds what a renamed table leaves behind. The migration would use that table's sequence without an error.
+    /// Throws if a database without Chard's schema already has a relation with one of the names that Chard needs.
+    ///
+    /// This includes the sequence and indexes that a renamed table leaves behind. The migration would use that sequence
+    /// without an error.
     static func check(on connection: PostgresConnection, at url: PostgresURL) async throws {
-        guard try await connection.query("SELECT to_regclass('chard.task_writes') IS NULL")[0].bool(0) else { return }
+        let isUnmigrated = try await connection.query("SELECT to_regclass('chard.task_writes') IS NULL")[0].bool(0)
+        guard isUnmigrated else { return }
+
         let rows = try await connection.query(
             """
             SELECT c.relname, (pg_identify_object('pg_class'::regclass, c.oid, 0)).type AS kind, (
@@ -20,12 +25,19 @@ enum ExistingTable {
             """
         )
         guard let row = rows.first else { return }
-        let (name, parent) = (try row.text("relname"), try row.nullableText("parent"))
-        let detail =
-            name == "agent_data"
-            ? " (\(try row.nullableText("columns") ?? "no columns"))" : parent.map { " (of table \($0))" } ?? ""
+
+        let name = try row.text("relname")
+        let parent = try row.nullableText("parent")
+        var detail = ""
+        if name == "agent_data" {
+            detail = " (\(try row.nullableText("columns") ?? "no columns"))"
+        } else if let parent {
+            detail = " (of table \(parent))"
+        }
+
+        let database = url.database.map { "\($0) " } ?? ""
         throw TenantError.conflict(
-            "the database \(url.database.map { "\($0) " } ?? "")at \(url.endpoint) already has the "
+            "the database \(database)at \(url.endpoint) already has the "
                 + "\(try row.text("kind")) public.\(name)\(detail), which Chard did not create; this database was not "
                 + "changed. Chard needs that name for its own partitioned table. Use an empty database in "
                 + "shards.servers, or run `CREATE SCHEMA old; ALTER TABLE \(parent ?? "public.\(name)") SET SCHEMA old` "

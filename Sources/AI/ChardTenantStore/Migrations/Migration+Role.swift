@@ -1,5 +1,6 @@
 extension Migration {
-    /// Since PostgreSQL 16, the creator of a role may grant it but cannot switch to it by default.
+    /// Lets the migrating user switch to the role `chard_tenant`. Since PostgreSQL 16, the creator of a role may grant
+    /// it but cannot switch to it by default.
     static let role = Migration(
         version: 5,
         name: "role",

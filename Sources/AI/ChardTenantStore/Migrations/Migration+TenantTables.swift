@@ -1,7 +1,8 @@
 extension Migration {
-    /// Keyed rows, the records of named transactions, and the bookkeeping for an app's own tables.
+    /// Adds keyed rows, the records of named transactions, and the bookkeeping for an app's own tables.
     ///
-    /// Inserting, querying and deleting rows of `agent_data` must not need it, so that workers can be upgraded first.
+    /// Inserting, querying and deleting rows of `agent_data` must not need this migration, so that workers can be
+    /// upgraded first.
     static let tenantTables = Migration(
         version: 6,
         name: "tenant tables",

@@ -6,23 +6,32 @@ struct MoveComparison: Sendable {
     /// A row that differs between the servers, or that only one of them has.
     struct Difference: Sendable {
         let key: RowKey
-        /// Its size on the source; nil if only the target has it.
+        /// The row's size on the source, or nil if only the target has it.
         let bytes: Int?
     }
 
+    /// A row's key with the hash and the size of its values.
     private struct Fingerprint {
         let key: RowKey
         let hash: String
         let bytes: Int
     }
 
+    private static let firstPageSize = 200
+    private static let minPageSize = 10
+    private static let maxPageSize = 5_000
+    /// Roughly how much data a server should hash for one page.
+    private static let bytesPerPage = 64_000_000
+
     let source: MoveServer
     let target: MoveServer
     let columns: MoveColumns
 
+    /// Compares the rows of a span of tenants.
+    ///
     /// - Parameters:
-    ///   - span: Of the source.
-    ///   - first: Where to resume.
+    ///   - span: One of the source's spans.
+    ///   - first: The key at which to resume, or nil to start at the beginning.
     ///   - handle: Gets each page's differences in the order of their keys, and where the next page starts.
     func run(
         _ span: TenantSpan,
@@ -30,42 +39,72 @@ struct MoveComparison: Sendable {
         handle: ([Difference], _ next: RowKey) async throws -> Void
     ) async throws {
         var start = first ?? RowKey(tenant: span.range.first, id: .min)
-        var limit = 200
+        var pageSize = Self.firstPageSize
         // Where the current tenant ended when the comparison reached it. Later rows are in the log of changes, and
         // following them here might never end.
         var tenantEnd = RowKey(tenant: -1, id: .max)
-        while start.tenant <= span.range.last {
-            let rest = TenantRange(clamping: start.tenant, span.range.last)
-            let other = try await target.spans(of: rest).span(of: start.tenant)
-            let key = start
-            let count = limit
-            async let sourcePage = page(of: span.table, on: source, from: key, through: other.range.last, count)
-            let here = try await page(of: other.table, on: target, from: key, through: other.range.last, count)
-            let there = try await sourcePage
-            let ends = [there, here].filter { $0.count == limit }.compactMap { $0.last?.key }
-            let end = ends.min() ?? RowKey(tenant: other.range.last, id: .max)
 
-            let differences = Self.differences(there.prefix { $0.key <= end }, here.prefix { $0.key <= end })
+        while start.tenant <= span.range.last {
+            let remainingTenants = TenantRange(clamping: start.tenant, span.range.last)
+            let targetSpan = try await target.spans(of: remainingTenants).span(of: start.tenant)
+            let (sourceRows, targetRows) = try await pages(of: span, and: targetSpan, from: start, limit: pageSize)
+
+            // A full page may have more rows after it, so both pages are only comparable up to the first such end.
+            let fullPageEnds = [sourceRows, targetRows].filter { $0.count == pageSize }.compactMap { $0.last?.key }
+            let end = fullPageEnds.min() ?? RowKey(tenant: targetSpan.range.last, id: .max)
+            let differences = Self.differences(
+                source: sourceRows.prefix { $0.key <= end },
+                target: targetRows.prefix { $0.key <= end }
+            )
+
             if end.id < .max, tenantEnd.tenant != end.tenant {
                 let sourceID = try await lastID(of: end.tenant, in: span.table, on: source)
-                let targetID = try await lastID(of: end.tenant, in: other.table, on: target)
+                let targetID = try await lastID(of: end.tenant, in: targetSpan.table, on: target)
                 tenantEnd = RowKey(tenant: end.tenant, id: max(sourceID, targetID))
             }
             let isTenantDone = end.tenant == tenantEnd.tenant && end >= tenantEnd
             start = isTenantDone ? RowKey(tenant: end.tenant + 1, id: .min) : end.next
+
             try await handle(differences, start)
-            // A server hashes about 64 MB for a page.
-            let average = there.reduce(0) { $0 + $1.bytes } / max(1, there.count)
-            limit = min(5_000, max(10, 64_000_000 / max(1, average)))
+            pageSize = Self.pageSize(after: sourceRows)
         }
     }
 
-    private static func differences(_ there: ArraySlice<Fingerprint>, _ here: ArraySlice<Fingerprint>) -> [Difference] {
-        var hashes = Dictionary(here.map { ($0.key, $0.hash) }) { first, _ in first }
-        let changed = there.filter { hashes.removeValue(forKey: $0.key) != $0.hash }
-            .map { Difference(key: $0.key, bytes: $0.bytes) }
-        guard !hashes.isEmpty else { return changed }
-        return (changed + hashes.keys.map { Difference(key: $0, bytes: nil) }).sorted { $0.key < $1.key }
+    /// Chooses the next page's number of rows from the average size of the previous page's rows.
+    private static func pageSize(after rows: [Fingerprint]) -> Int {
+        let averageBytes = rows.reduce(0) { $0 + $1.bytes } / max(1, rows.count)
+        return min(maxPageSize, max(minPageSize, bytesPerPage / max(1, averageBytes)))
+    }
+
+    private static func differences(source: ArraySlice<Fingerprint>, target: ArraySlice<Fingerprint>) -> [Difference] {
+        var unmatchedHashes = Dictionary(target.map { ($0.key, $0.hash) }) { first, _ in first }
+        var differences: [Difference] = []
+        for row in source where unmatchedHashes.removeValue(forKey: row.key) != row.hash {
+            differences.append(Difference(key: row.key, bytes: row.bytes))
+        }
+        guard !unmatchedHashes.isEmpty else { return differences }
+
+        differences += unmatchedHashes.keys.map { Difference(key: $0, bytes: nil) }
+        return differences.sorted { $0.key < $1.key }
+    }
+
+    /// Reads one page from both servers concurrently. Neither goes beyond the target's span.
+    private func pages(
+        of sourceSpan: TenantSpan,
+        and targetSpan: TenantSpan,
+        from start: RowKey,
+        limit: Int
+    ) async throws -> (source: [Fingerprint], target: [Fingerprint]) {
+        let lastTenant = targetSpan.range.last
+        async let sourceRows = page(of: sourceSpan.table, on: source, from: start, through: lastTenant, limit: limit)
+        let targetRows = try await page(
+            of: targetSpan.table,
+            on: target,
+            from: start,
+            through: lastTenant,
+            limit: limit
+        )
+        return (try await sourceRows, targetRows)
     }
 
     private func lastID(of tenant: Int, in table: String?, on server: MoveServer) async throws -> Int {
@@ -79,7 +118,7 @@ struct MoveComparison: Sendable {
         on server: MoveServer,
         from start: RowKey,
         through tenant: Int,
-        _ limit: Int
+        limit: Int
     ) async throws -> [Fingerprint] {
         guard let table else { return [] }
         return try await server.scan(

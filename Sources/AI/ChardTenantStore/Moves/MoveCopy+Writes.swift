@@ -3,6 +3,7 @@ import ChardSharding
 
 /// Copies `chard.task_writes`, which keeps a redelivered task from writing twice.
 extension MoveCopy {
+    /// Copies the records of all tenants in the range, one page at a time.
     func copyAllWrites() async throws {
         var last: [PostgresValue] = [.int(range.first - 1), ""]
         while true {
@@ -23,6 +24,7 @@ extension MoveCopy {
         }
     }
 
+    /// Copies the records with these IDs. The log of changes lists them together with the IDs of rows.
     func copyWrites(withIDs ids: [Int]) async throws {
         let rows = try await source.lookUp(
             """
@@ -34,6 +36,7 @@ extension MoveCopy {
         if let writes = try rows[0].nullableText("writes") { try await store(writes) }
     }
 
+    /// Inserts records, given as a JSON array, on the target.
     private func store(_ json: String) async throws {
         try await write { connection in
             _ = try await connection.query(

@@ -11,13 +11,14 @@ extension MovePart {
         try await checkTargetIsEmpty()
     }
 
-    /// Once the move has begun on the target, its triggers admit only the mover's rows.
+    /// Checks that the target has no rows of these tenants, unless the move has already begun there. From then on, the
+    /// target's triggers admit only the mover's rows.
     func checkTargetIsEmpty() async throws {
-        let begun = try await target.pool.query(
+        let activeRanges = try await target.pool.query(
             "SELECT FROM chard.tenant_ranges WHERE first <= $2 AND last >= $1 AND state <> 'moved'",
             [.int(range.first), .int(range.last)]
         )
-        if begun.isEmpty { try await target.checkIsEmpty(range, outcome: "cannot move tenants \(range):") }
+        if activeRanges.isEmpty { try await target.checkIsEmpty(range, outcome: "cannot move tenants \(range):") }
     }
 
     /// Checks, after the switch, that deleting the source's rows loses nothing.
@@ -26,14 +27,17 @@ extension MovePart {
     /// its copy. Others are compared again, for example if an older Chard made the switch.
     func checkSourceIsCopied() async throws {
         try await source.checkDependents(range)
+
         let spans = try await source.spans(of: range).filter { $0.table != nil }
-        let verified = try await keepVerified(spans.compactMap(\.stamp))
-        let doubtful = spans.filter { !(verified ?? []).contains($0.stamp ?? "") }
-        guard verified == nil || !doubtful.isEmpty else { return }
+        let verifiedStamps = try await keepVerified(spans.compactMap(\.stamp))
+        let unverifiedSpans = spans.filter { span in verifiedStamps?.contains(span.stamp ?? "") != true }
+        if verifiedStamps != nil, unverifiedSpans.isEmpty { return }
+
         try await MoveWatch(server: source).update(for: range, within: patience)
         let columns = try await MoveColumns(from: source, to: target, range)
-        for span in doubtful {
-            try await MoveComparison(source: source, target: target, columns: columns).run(span) { differences, _ in
+        let comparison = MoveComparison(source: source, target: target, columns: columns)
+        for span in unverifiedSpans {
+            try await comparison.run(span) { differences, _ in
                 guard let row = differences.first(where: { $0.bytes != nil }), let table = span.table else { return }
                 throw TenantError.conflict(
                     "tenants \(range) are on \(target.name), but their rows on \(source.name) were kept, because "
@@ -44,7 +48,9 @@ extension MovePart {
         }
     }
 
-    /// Forgets the verified partitions that have changed since, and returns the others. Nil: there is no such table.
+    /// Forgets the verified partitions that have changed since the switch, and returns the stamps of the others.
+    ///
+    /// - Returns: Nil if the source has no table of verified partitions.
     private func keepVerified(_ stamps: [String]) async throws -> Set<String>? {
         do {
             let rows = try await source.pool.pipeline([

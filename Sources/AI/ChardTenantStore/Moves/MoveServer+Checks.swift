@@ -1,8 +1,10 @@
 import ChardPostgres
 import ChardSharding
 
-/// What a move checks before it changes or deletes anything.
+/// The checks that a move makes on a server before it changes or deletes anything.
 extension MoveServer {
+    private static let minPostgresVersion = 14
+
     /// Checks that this is the database that the settings mean, with the current schema.
     func checkSetup() async throws {
         let row: PostgresRow
@@ -18,27 +20,34 @@ extension MoveServer {
             guard error.isMissingTable else { throw error }
             throw TenantError.notMigrated(server: name, reason: error.message)
         }
+
         let version = try row.int("version")
         guard version <= Migration.all.count else {
             throw TenantError.newerSchema(server: name, found: version, known: Migration.all.count)
         }
-        guard let stored = try row.nullableText("name") else {
+
+        guard let storedName = try row.nullableText("name") else {
             throw TenantError.notMigrated(server: name, reason: "its setup is incomplete")
         }
-        guard stored == name else {
+        guard storedName == name else {
             throw TenantError.conflict(
-                "the URL of server \(name) leads to the database of server \(stored); correct it in shards.servers"
+                "the URL of server \(name) leads to the database of server \(storedName); correct it in shards.servers"
             )
         }
-        let major = try row.int("major")
-        guard major >= 14 else {
-            throw TenantError.conflict("server \(name) runs PostgreSQL \(major); upgrade it to 14 or later for moves")
+
+        let majorVersion = try row.int("major")
+        guard majorVersion >= Self.minPostgresVersion else {
+            throw TenantError.conflict(
+                "server \(name) runs PostgreSQL \(majorVersion); upgrade it to 14 or later for moves"
+            )
         }
     }
 
     /// Checks that deleting the moved rows affects no other table.
     func checkDependents(_ range: TenantRange) async throws {
         try await checkTables(range)
+
+        // Finds a foreign key to agent_data, or a user's trigger that fires on DELETE (bit 8 of tgtype).
         let rows = try await pool.query(
             """
             WITH tree AS (SELECT relid FROM pg_partition_tree('public.agent_data'))
@@ -52,17 +61,18 @@ extension MoveServer {
             """
         )
         guard let row = rows.first else { return }
-        let object = try row.text("name")
+
+        let objectName = try row.text("name")
         let table = try row.text("relation")
         guard try row.bool("is_key") else {
             throw TenantError.conflict(
-                "cannot move tenants \(range): deleting the moved rows would run the trigger \(object) of \(table) "
-                    + "on server \(name); disable it during the move: ALTER TABLE agent_data DISABLE TRIGGER \(object)"
+                "cannot move tenants \(range): deleting the moved rows would run the trigger \(objectName) of \(table) "
+                    + "on server \(name); disable it during the move: ALTER TABLE agent_data DISABLE TRIGGER \(objectName)"
             )
         }
         throw TenantError.conflict(
             "cannot move tenants \(range): table \(table) on server \(name) has a foreign key to agent_data, and a "
-                + "move does not copy it; drop the key (ALTER TABLE \(table) DROP CONSTRAINT \(object)), move "
+                + "move does not copy it; drop the key (ALTER TABLE \(table) DROP CONSTRAINT \(objectName)), move "
                 + "the tenants, copy their rows of \(table) yourself, and add the key again"
         )
     }
@@ -83,6 +93,7 @@ extension MoveServer {
                     + "\(try RowKey(row)); \(strayAdvice(table, span.range))"
             )
         }
+
         guard let table = try await tableWithRows(of: range) else { return }
         throw TenantError.conflict(
             "\(outcome) server \(name) has rows of these tenants in \(table) although it does not own them; "
@@ -90,6 +101,7 @@ extension MoveServer {
         )
     }
 
+    /// Explains how to remove rows that are on a server that does not own their tenants.
     func strayAdvice(_ table: String, _ range: TenantRange) -> String {
         "copy the rows that you need to the tenants' server, delete them on \(name) (SET chard.mover = on; DELETE FROM "
             + "\(table) WHERE tenant_id BETWEEN \(range.first) AND \(range.last)), and run the command again"

@@ -1,8 +1,13 @@
 import ChardPostgres
 
 extension MoveServer {
-    /// Values get one exact text form on both servers. A policy that would hide rows causes an error. Commits are
-    /// durable. The triggers of `MoveWatch` ignore the mover. The operators of extensions' types are found.
+    /// The settings of each of the mover's transactions. They ensure that:
+    ///
+    /// - values have the same exact text form on both servers,
+    /// - a policy that would hide rows causes an error,
+    /// - the triggers of `MoveWatch` ignore the mover,
+    /// - the operators of extensions' types are found, and
+    /// - commits are durable.
     private static let settings: PostgresStatement = """
         SELECT set_config(name, value, true) FROM (VALUES
             ('datestyle', 'ISO, YMD'), ('timezone', 'UTC'), ('intervalstyle', 'postgres'), ('extra_float_digits', '3'),
@@ -26,8 +31,8 @@ extension MoveServer {
         try await pool.pipeline([Self.settings, Self.byKey, PostgresStatement(sql, parameters)])[2]
     }
 
-    /// Leaves the primary key as the only index for an ORDER BY of its columns. Not for a plain join, where PostgreSQL
-    /// would then scan the whole table to avoid a sort.
+    /// Leaves the primary key as the only index for an ORDER BY of its columns. Do not use it for a plain join, where
+    /// PostgreSQL would then scan the whole table to avoid a sort.
     static let inKeyOrder: PostgresStatement = """
         SELECT set_config('enable_sort', 'off', true), set_config('enable_incremental_sort', 'off', true)
         """
@@ -42,6 +47,7 @@ extension MoveServer {
         try await pool.pipeline([Self.settings, PostgresStatement(sql, parameters)])[1]
     }
 
+    /// Runs a writing transaction with the mover's settings.
     func transaction<Result: Sendable>(_ body: (PostgresConnection) async throws -> Result) async throws -> Result {
         try await pool.transaction(begin: PostgresTransaction.beginWrite) { connection in
             _ = try await connection.pipeline([Self.settings])
@@ -51,6 +57,6 @@ extension MoveServer {
 }
 
 extension PostgresError {
-    /// A lock timeout or a deadlock.
+    /// Whether the error is a lock timeout or a deadlock.
     var isLockFailure: Bool { sqlState == "55P03" || sqlState == "40P01" }
 }

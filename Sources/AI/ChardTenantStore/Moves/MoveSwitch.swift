@@ -3,9 +3,19 @@ import ChardSharding
 
 /// Brings the target's copy up to date, verifies it, and gives the range to the target.
 struct MoveSwitch {
+    /// How one attempt to switch has ended.
+    private enum Outcome {
+        case switched
+        /// The source still owns the range, and another attempt may succeed.
+        case postponed(TenantError)
+    }
+
     /// A round with fewer changes than this is short enough to be repeated while writes are paused.
-    private static var shortRound: Int { 500 }
+    private static var shortRoundChanges: Int { 500 }
+    /// How many rounds of changes are copied before writes are paused, even if no round was short.
     private static var maxRounds: Int { 8 }
+    /// How often writes are paused before the move fails.
+    private static var maxAttempts: Int { 5 }
 
     private let copy: MoveCopy
     private let tables: TablesMove
@@ -15,7 +25,9 @@ struct MoveSwitch {
     private var source: MoveServer { copy.source }
     private var target: MoveServer { copy.target }
     private var range: TenantRange { copy.range }
-    private var move: [PostgresValue] { [.text(part.record.id), .int(copy.token)] }
+
+    /// The parameters that identify this mover to the SQL functions: the move's ID and its fencing token.
+    private var moveIdentity: [PostgresValue] { [.text(part.record.id), .int(copy.token)] }
 
     init(_ copy: MoveCopy, _ tables: TablesMove, _ progress: MoveProgress) {
         self.copy = copy
@@ -23,6 +35,9 @@ struct MoveSwitch {
         self.progress = progress
     }
 
+    /// Copies what is missing, and switches the range to the target. After a failed attempt, writes resume until the
+    /// next.
+    ///
     /// - Returns: How long writes were paused for the switch.
     mutating func run() async throws -> Duration {
         if !progress.hasCopiedWrites {
@@ -31,29 +46,41 @@ struct MoveSwitch {
             progress.hasCopiedWrites = true
             try await progress.save(part, token: copy.token)
         }
+
         var failure = TenantError.moveFailed(range, reason: "the write pause did not complete")
-        for attempt in 0..<5 {
+        for attempt in 0..<Self.maxAttempts {
             if attempt > 0 { try await Task.sleep(for: .seconds(1)) }
             try await catchUp()
-            let start = ContinuousClock.now
-            guard let obstacle = try await pauseAndSwitch() else { return start.duration(to: .now) }
-            _ = try await source.pool.query("SELECT chard.move_unfence($1, $2)", move)
-            failure = obstacle
+
+            let pauseStart = ContinuousClock.now
+            switch try await pauseAndSwitch() {
+            case .switched:
+                return pauseStart.duration(to: .now)
+            case .postponed(let reason):
+                _ = try await source.pool.query("SELECT chard.move_unfence($1, $2)", moveIdentity)
+                failure = reason
+            }
         }
         throw failure
     }
 
-    /// Everything that can be done while writes continue.
+    /// Does all the copying and verifying that is possible while writes continue.
     private mutating func catchUp() async throws {
         try await copyAndVerify()
         try await tables.copyAndVerify(&progress)
+
         for _ in 0..<Self.maxRounds {
-            if try await (copy.copyChanges() ?? 0) + tables.copyChanges() < Self.shortRound { break }
+            let rowChanges = try await copy.copyChanges() ?? 0
+            let tableChanges = try await tables.copyChanges()
+            if rowChanges + tableChanges < Self.shortRoundChanges { break }
         }
+
         // Workers may have created partitions meanwhile.
         try await copyAndVerify()
     }
 
+    /// Makes two passes over each unverified span of `agent_data`. The first copies its rows, and the second checks
+    /// them.
     private mutating func copyAndVerify() async throws {
         let comparison = MoveComparison(source: source, target: target, columns: copy.columns)
         for span in try await watchedSpans(on: source) where !progress.isVerified(span) {
@@ -64,6 +91,7 @@ struct MoveSwitch {
                 }
                 try await advance(span, to: .init(pass: .comparing))
             }
+
             try await comparison.run(span, from: progress.spans[span.key]?.next) { differences, next in
                 try await checkAreChanges(differences)
                 try await advance(span, to: .init(pass: .comparing, next: next))
@@ -73,13 +101,14 @@ struct MoveSwitch {
         progress.filled.formUnion(try await watchedSpans(on: target).compactMap(\.stamp))
     }
 
+    /// Saves how far a span has got, so that an interrupted move can resume there.
     private mutating func advance(_ span: TenantSpan, to position: MoveProgress.Position) async throws {
         progress.filled.formUnion(try await watchedSpans(on: target, of: span.range).compactMap(\.stamp))
         progress.spans[span.key] = position
         try await progress.save(part, token: copy.token)
     }
 
-    /// After the copy, only rows in the log of changes may differ.
+    /// Checks that all differing rows are in the log of changes. After the copy, no others may differ.
     private func checkAreChanges(_ differences: [MoveComparison.Difference]) async throws {
         guard !differences.isEmpty, let key = try await copy.firstUnchanged(of: differences.map(\.key)) else { return }
         try await MoveProgress.forget(part)
@@ -90,6 +119,7 @@ struct MoveSwitch {
         )
     }
 
+    /// Returns a server's spans, and throws if a partition is no longer watched by the triggers of `MoveWatch`.
     private func watchedSpans(on server: MoveServer, of tenants: TenantRange? = nil) async throws -> [TenantSpan] {
         let spans = try await server.spans(of: tenants ?? range)
         guard let table = spans.first(where: { $0.table != nil && $0.stamp == nil })?.table else { return spans }
@@ -99,19 +129,22 @@ struct MoveSwitch {
         )
     }
 
-    /// The fence stops workers. The advisory lock stops all other programs, at the triggers of `MoveWatch`.
+    /// Pauses writes, and tries to switch the range.
     ///
-    /// - Returns: Nil after the switch, or what prevented it this time.
-    private func pauseAndSwitch() async throws -> TenantError? {
+    /// The fence stops workers. The advisory lock stops all other programs, at the triggers of `MoveWatch`.
+    private func pauseAndSwitch() async throws -> Outcome {
         let fenced = try await source.pool.query(
             "SELECT chard.move_fence($1, $2, $3, false)",
-            move + [.int(TenantMove.fenceSeconds)]
+            moveIdentity + [.int(TenantMove.fenceSeconds)]
         )
         guard try fenced[0].bool(0) else { throw part.takenOver }
+
+        // The switch must happen before the fence expires, so the copying ends a little earlier.
         let deadline = ContinuousClock.now + .seconds(TenantMove.fenceSeconds - 3)
         guard try await source.waitForWriters(of: range, within: .seconds(10)) else {
-            return try await source.blocked(range)
+            return .postponed(try await source.blocked(range))
         }
+
         do {
             return try await source.transaction { connection in
                 try await connection.script(
@@ -126,23 +159,25 @@ struct MoveSwitch {
                 return try await finish(on: connection, until: deadline)
             }
         } catch let error as PostgresError where error.isLockFailure {
-            return try await source.blocked(range)
+            return .postponed(try await source.blocked(range))
         }
     }
 
+    /// Copies the last changes, checks that the copy is still valid, and switches. Writes must be paused.
     private func finish(
         on connection: PostgresConnection,
         until deadline: ContinuousClock.Instant
-    ) async throws -> TenantError? {
+    ) async throws -> Outcome {
         let tooSlow = TenantError.moveFailed(
             range,
             reason: "the last changes could not be copied within the write pause; reduce these tenants' writes"
         )
-        guard try await copy.copyChanges(until: deadline) != nil else { return tooSlow }
-        guard try await tables.copyLastChanges(until: deadline) else { return tooSlow }
+        guard try await copy.copyChanges(until: deadline) != nil else { return .postponed(tooSlow) }
+        guard try await tables.copyLastChanges(until: deadline) else { return .postponed(tooSlow) }
+
         let spans = try await watchedSpans(on: source)
         guard spans.allSatisfy(progress.isVerified) else {
-            return .moveFailed(range, reason: "the partitions on server \(source.name) kept changing")
+            return .postponed(.moveFailed(range, reason: "the partitions on server \(source.name) kept changing"))
         }
         guard progress.filled.isSubset(of: try await watchedSpans(on: target).compactMap(\.stamp)),
             try await MoveColumns(from: source, to: target, range) == copy.columns
@@ -151,18 +186,23 @@ struct MoveSwitch {
         }
         try await tables.checkIsUnchanged(since: progress)
         try await source.checkDependents(range)
+
         guard try await advanceIDs(), try await tables.advanceSequences() else {
-            return try await target.blocked(range)
+            return .postponed(try await target.blocked(range))
         }
-        guard try await connection.query("SELECT chard.move_switch($1, $2)", move)[0].bool(0) else { return tooSlow }
+
+        let hasSwitched = try await connection.query("SELECT chard.move_switch($1, $2)", moveIdentity)[0].bool(0)
+        guard hasSwitched else { return .postponed(tooSlow) }
         _ = try await connection.query(
             "INSERT INTO chard.verified_partitions SELECT $1, unnest(string_to_array($2, ','))",
             [.text(part.record.id), .text(spans.compactMap(\.stamp).joined(separator: ","))]
         )
-        return nil
+        return .switched
     }
 
-    /// Makes the target's new IDs follow those that came with the range. False: the sequence was locked.
+    /// Makes the target's new IDs follow those that came with the range.
+    ///
+    /// - Returns: False if the sequence was locked.
     private func advanceIDs() async throws -> Bool {
         let highest = max(try await source.lastID(), try await copy.highestID())
         guard try await target.lastID() < highest else { return true }

@@ -1,23 +1,29 @@
 import ChardPostgres
 import ChardSharding
 
-/// One of the tables of `TenantTable`, and the SQL that finds its rows `r` by their primary keys.
+/// One of the tables of `TenantTable` in a move. It builds the SQL that finds the table's rows by their primary keys,
+/// in which the row is named `r`.
 ///
 /// A key is a JSON object, so that it can have any columns and types.
 struct MoveTable: Sendable, Equatable {
     private struct KeyColumn: Sendable, Equatable {
-        /// As an identifier and as a string literal.
+        /// The column's name as an SQL identifier.
         let name: String
+        /// The column's name as an SQL string literal.
         let literal: String
         let type: String
     }
 
     let name: String
     let columns: MoveColumns
-    /// Foreign keys to tables without tenants: the other table, and a condition that holds if `r` lacks its row.
+    /// The foreign keys to tables without tenants. Each other table's name maps to an SQL condition that holds if the
+    /// row that `r` refers to is missing.
     let references: [String: String]
+    /// The columns of the primary key, in order.
     private let key: [KeyColumn]
 
+    /// Reads the table's definition on both servers.
+    ///
     /// - Throws: `TenantError.conflict` if the target cannot store the source's rows exactly.
     init(_ name: String, from source: MoveServer, to target: MoveServer, _ range: TenantRange) async throws {
         self.name = name
@@ -33,47 +39,57 @@ struct MoveTable: Sendable, Equatable {
 
     /// SQL for the key of a row.
     var keyText: String {
-        "jsonb_build_object(\(key.map { "\($0.literal), r.\($0.name)" }.joined(separator: ", ")))::text"
+        let members = key.map { "\($0.literal), r.\($0.name)" }.joined(separator: ", ")
+        return "jsonb_build_object(\(members))::text"
     }
 
     /// SQL for the rows whose keys are in the JSON array `$1`.
     ///
-    /// Only the primary key can serve this form. For a plain join, a table without statistics may get another index that
-    /// starts with `tenant_id`, and scan the whole tenant for each key.
+    /// Only the primary key can serve this form. For a plain join, a table without statistics may get another index
+    /// that starts with `tenant_id`, and scan the whole tenant for each key.
     var rows: String {
-        """
-        (SELECT r.* FROM \(keys), LATERAL (
-            SELECT r.tableoid, r.ctid, r.* FROM \(name) r WHERE (\(list("r."))) >= (\(list("k."))) \(order) LIMIT 1
-        ) r WHERE (\(list("r."))) = (\(list("k.")))) r
-        """
+        let rowKey = keyColumns(of: "r")
+        let wantedKey = keyColumns(of: "k")
+        return """
+            (SELECT r.* FROM \(requestedKeys), LATERAL (
+                SELECT r.tableoid, r.ctid, r.* FROM \(name) r WHERE (\(rowKey)) >= (\(wantedKey)) \(order) LIMIT 1
+            ) r WHERE (\(rowKey)) = (\(wantedKey))) r
+            """
     }
 
+    /// SQL that deletes the rows whose keys are in the JSON array `$1`.
     var deletion: String { "DELETE FROM \(name) d USING \(rows) WHERE d.ctid = r.ctid AND d.tableoid = r.tableoid" }
 
-    /// The next keys of a range of tenants, in the order of the primary key.
+    /// The query for the next page of keys in a range of tenants, in the order of the primary key.
     func page(of range: TenantRange, after last: String?, limit: Int) -> PostgresStatement {
         let bounds: [PostgresValue] = [.int(range.first), .int(range.last)]
         let select = "SELECT \(keyText) FROM \(name) r WHERE r.tenant_id <= $2 AND"
         let order = "\(order) LIMIT \(limit)"
         guard let last else { return PostgresStatement("\(select) r.tenant_id >= $1 \(order)", bounds) }
-        let start = key.map { "(SELECT k.\($0.name) FROM jsonb_to_record($3) AS k (\(definitions)))" }.joined(
-            separator: ", "
-        )
-        // The addition makes the scan start at the last key, not at the first tenant.
-        let sql = "\(select) r.tenant_id + 0 >= $1 AND (\(list("r."))) > (\(start)) \(order)"
+
+        let lastKeyValues = key.map { "(SELECT k.\($0.name) FROM jsonb_to_record($3) AS k (\(definitions)))" }
+        let start = lastKeyValues.joined(separator: ", ")
+        // Adding 0 makes the scan start at the last key, not at the first tenant.
+        let sql = "\(select) r.tenant_id + 0 >= $1 AND (\(keyColumns(of: "r"))) > (\(start)) \(order)"
         return PostgresStatement(sql, bounds + [.text(last)])
     }
 
+    /// Joins keys into the JSON array that `rows` expects as its parameter.
     static func parameter(_ keys: [String]) -> PostgresValue { .text("[\(keys.joined(separator: ","))]") }
 
-    /// Names the operator, so that the order is always that of the comparisons.
+    /// SQL that orders by the primary key. It names the operator, so that the order always agrees with the comparisons.
     private var order: String { "ORDER BY " + key.map { "r.\($0.name) USING <" }.joined(separator: ", ") }
 
+    /// SQL for the names and types of the key's columns.
     private var definitions: String { key.map { "\($0.name) \($0.type)" }.joined(separator: ", ") }
 
-    private var keys: String { "(SELECT DISTINCT * FROM jsonb_to_recordset($1) AS k (\(definitions))) k" }
+    /// SQL for the keys in the JSON array `$1`, as a table named `k`.
+    private var requestedKeys: String { "(SELECT DISTINCT * FROM jsonb_to_recordset($1) AS k (\(definitions))) k" }
 
-    private func list(_ prefix: String) -> String { key.map { prefix + $0.name }.joined(separator: ", ") }
+    /// SQL for the key's columns of the table with this alias.
+    private func keyColumns(of alias: String) -> String {
+        key.map { "\(alias).\($0.name)" }.joined(separator: ", ")
+    }
 
     private static func key(of table: String, on server: MoveServer) async throws -> [KeyColumn] {
         try await server.describe(
@@ -103,6 +119,7 @@ struct MoveTable: Sendable, Equatable {
             """,
             [.text(table)]
         )
-        return Dictionary(try rows.map { (try $0.text(0), try $0.text(1)) }) { "\($0) OR \($1)" }
+        let conditions = try rows.map { (try $0.text(0), try $0.text(1)) }
+        return Dictionary(conditions) { first, second in "\(first) OR \(second)" }
     }
 }

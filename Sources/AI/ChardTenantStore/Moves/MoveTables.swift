@@ -1,7 +1,7 @@
 import ChardPostgres
 import ChardSharding
 
-/// The tables that a move copies beside `agent_data`. Both servers must have the same.
+/// The tables that a move copies beside `agent_data`. Both servers must have the same tables and migrations.
 struct MoveTables: Sendable, Equatable {
     let tables: [MoveTable]
     private let migrations: [AppMigration.Record]
@@ -17,12 +17,16 @@ struct MoveTables: Sendable, Equatable {
                     + "tables; run `chard shards migrate`, with your SQL files in shards.migrations"
             )
         }
+
         var tables: [MoveTable] = []
-        for name in names { tables.append(try await MoveTable(name, from: source, to: target, range)) }
+        for name in names {
+            tables.append(try await MoveTable(name, from: source, to: target, range))
+        }
         self.tables = tables
     }
 
-    /// Changes with whatever replaces rows without firing the triggers of `MoveWatch`, such as TRUNCATE or a migration.
+    /// Returns a string that changes with whatever replaces rows without firing the triggers of `MoveWatch`, such as
+    /// TRUNCATE or a migration.
     ///
     /// - Returns: Nil if those triggers are missing or were disabled.
     func stamp(on servers: MoveServer...) async throws -> String? {
@@ -42,7 +46,9 @@ struct MoveTables: Sendable, Equatable {
         return parts.joined(separator: "\n")
     }
 
-    /// Makes the target's new values follow those of the source. False: a sequence was locked.
+    /// Makes the values of the target's sequences follow those of the source's.
+    ///
+    /// - Returns: False if a sequence was locked.
     func advanceSequences(from source: MoveServer, to target: MoveServer) async throws -> Bool {
         guard !migrations.isEmpty else { return true }
         let sequences = try await source.describe(
@@ -59,7 +65,7 @@ struct MoveTables: Sendable, Equatable {
 }
 
 extension MoveServer {
-    /// Waits for a running migration. Its rows are not all visible yet.
+    /// Returns the app's applied migrations. It waits for a running one, whose rows are not all visible yet.
     fileprivate func appMigrations() async throws -> [AppMigration.Record] {
         try await transaction { connection in
             guard try await !connection.query(TenantTable.catalog).isEmpty else { return [] }
@@ -68,14 +74,18 @@ extension MoveServer {
         }
     }
 
-    /// SQL for the value before the next one, also if the sequence was restarted and not used since.
+    /// SQL for the value before a sequence's next one. It is also right if the sequence was restarted and not used
+    /// since.
     fileprivate static func lastValue(of sequence: String, step: Int) -> String {
         "(SELECT last_value - CASE WHEN is_called THEN 0 ELSE \(step) END FROM \(sequence))"
     }
 
+    /// Moves a sequence past a value, unless it is already there. Returns false if the sequence was locked.
     fileprivate func advance(sequence: String, past last: Int, by step: Int) async throws -> Bool {
-        let isBehind = "\(Self.lastValue(of: sequence, step: step)) \(step > 0 ? "<" : ">") \(last)"
+        let comparison = step > 0 ? "<" : ">"
+        let isBehind = "\(Self.lastValue(of: sequence, step: step)) \(comparison) \(last)"
         guard try await describe("SELECT \(isBehind)")[0].bool(0) else { return true }
+
         do {
             _ = try await transaction { connection in
                 try await connection.pipeline([

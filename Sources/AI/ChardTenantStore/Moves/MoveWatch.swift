@@ -8,9 +8,13 @@ import ChardSharding
 ///
 /// The first move creates these objects. They are not a migration, because older versions reject a newer schema.
 struct MoveWatch: Sendable {
+    private static let firstLockMilliseconds = 100
+    private static let maxLockMilliseconds = 1_000
+
     let server: MoveServer
 
-    /// SQL: whether a table has all three triggers. ENABLE TRIGGER does not restore "always", so it shows a gap too.
+    /// SQL for whether a table has all three triggers. ENABLE TRIGGER does not restore the mode ALWAYS, so this also
+    /// reveals triggers that were disabled for a while.
     static func isEnabled(on relation: String) -> String {
         """
         (SELECT count(*) = 3 FROM pg_trigger WHERE tgrelid = \(relation) AND tgenabled = 'A'
@@ -21,45 +25,48 @@ struct MoveWatch: Sendable {
     /// Adapts the triggers to `chard.tenant_ranges`. Every write that they did not see has ended when this returns.
     ///
     /// - Parameters:
-    ///   - range: For the error message.
+    ///   - range: The tenants that an error message names.
+    ///   - timeout: How long to keep trying for the locks.
     ///   - change: Runs first, in the same transaction, while nobody writes.
     func update(
         for range: TenantRange,
-        within patience: Duration,
+        within timeout: Duration,
         after change: (PostgresConnection) async throws -> Void = { _ in }
     ) async throws {
-        let deadline = ContinuousClock.now + patience
+        let deadline = ContinuousClock.now + timeout
         // Other tenants' writes queue behind the lock request, so each attempt is short.
-        var milliseconds = 100
+        var lockMilliseconds = Self.firstLockMilliseconds
         while true {
             do {
                 return try await server.transaction { connection in
                     let tables = try await connection.query(TenantTable.catalog).map { try $0.text("name") }
-                    try await connection.script(Self.lock(tables, milliseconds))
+                    try await connection.script(Self.lockTables(tables, timeoutMilliseconds: lockMilliseconds))
                     try await change(connection)
-                    try await connection.script(Self.objects + Self.triggers)
+                    try await connection.script(Self.createObjects + Self.createTriggers)
                 }
             } catch let error as PostgresError where error.isLockFailure {
                 guard ContinuousClock.now < deadline else { throw try await server.blocked(range) }
-                try await Task.sleep(for: .milliseconds(2 * milliseconds))
-                milliseconds = min(1_000, 2 * milliseconds)
+                try await Task.sleep(for: .milliseconds(2 * lockMilliseconds))
+                lockMilliseconds = min(Self.maxLockMilliseconds, 2 * lockMilliseconds)
             }
         }
     }
 
-    /// The first lock blocks no writes, and waits long enough for PostgreSQL to cancel an autovacuum.
-    private static func lock(_ tenantTables: [String], _ milliseconds: Int) -> String {
+    /// SQL that locks all watched tables against writes. Its first lock blocks no writes, and waits long enough for
+    /// PostgreSQL to cancel an autovacuum.
+    private static func lockTables(_ tenantTables: [String], timeoutMilliseconds: Int) -> String {
         let tables = (tenantTables + ["chard.task_writes", "public.agent_data"]).joined(separator: ", ")
         return """
             SET LOCAL idle_in_transaction_session_timeout = '\(TenantMove.fenceSeconds)s';
             SET LOCAL lock_timeout = '3s';
             LOCK TABLE \(tables) IN SHARE UPDATE EXCLUSIVE MODE;
-            SET LOCAL lock_timeout = '\(milliseconds)ms';
+            SET LOCAL lock_timeout = '\(timeoutMilliseconds)ms';
             LOCK TABLE \(tables) IN SHARE ROW EXCLUSIVE MODE
             """
     }
 
-    private static let objects = """
+    /// SQL that creates the log of changes, the trigger function and the move's own tables, unless they exist.
+    private static let createObjects = """
         DO $do$
         DECLARE
             owner regrole := (SELECT relowner FROM pg_class WHERE oid = 'public.agent_data'::regclass);
@@ -118,7 +125,8 @@ struct MoveWatch: Sendable {
         END $do$;
         """
 
-    private static let triggers = """
+    /// SQL that creates or replaces the triggers, so that they fire for the tenants that are moving or have moved.
+    private static let createTriggers = """
         DO $do$
         DECLARE
             tenants int8multirange := (

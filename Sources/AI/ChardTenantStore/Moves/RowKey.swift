@@ -10,6 +10,7 @@ struct RowKey: Sendable, Hashable, Comparable, Codable {
         "unnest($1::int[], $2::bigint[]) AS k (tenant_id, id) JOIN \(table) r USING (tenant_id, id)"
     }
 
+    /// The two parameters of `join`: an array of the tenants and one of the IDs.
     static func parameters(_ keys: some Collection<RowKey>) -> [PostgresValue] {
         [ArrayText.of(keys.map(\.tenant)), ArrayText.of(keys.map(\.id))]
     }
@@ -18,7 +19,11 @@ struct RowKey: Sendable, Hashable, Comparable, Codable {
         left.tenant == right.tenant ? left.id < right.id : left.tenant < right.tenant
     }
 
-    var next: RowKey { id == .max ? RowKey(tenant: tenant + 1, id: .min) : RowKey(tenant: tenant, id: id + 1) }
+    /// The smallest key that follows this one.
+    var next: RowKey {
+        guard id < .max else { return RowKey(tenant: tenant + 1, id: .min) }
+        return RowKey(tenant: tenant, id: id + 1)
+    }
 }
 
 extension RowKey {

@@ -8,35 +8,47 @@ struct TableCopy: Sendable {
         let bytes: Int
     }
 
-    /// By the bytes of their keys, because Swift takes different spellings of a letter as equal.
+    /// Fingerprints by the bytes of their rows' keys, because `String` treats different encodings of a letter as equal.
     private typealias Fingerprints = [[UInt8]: Fingerprint]
+
+    /// PostgreSQL's error codes `unique_violation` and `exclusion_violation`.
+    private static let conflictStates: [String?] = ["23505", "23P01"]
 
     static let pageSize = 2_000
 
     let copy: MoveCopy
     let table: MoveTable
-    /// The target's `triggerBypass`.
+    /// The statements that turn off the target's triggers and foreign keys. See `MoveServer.triggerBypass`.
     let bypass: [PostgresStatement]
 
     /// Compares the rows with these keys by their SHA-256, and copies or deletes those that differ.
     ///
-    /// - Returns: An error for rows that were put back into the log of changes.
+    /// - Returns: The violated constraint for which rows were put back into the log of changes, if any.
     func reconcile(_ keys: [String]) async throws -> PostgresError? {
-        let (there, here) = try await fingerprints(of: keys)
+        let (source, target) = try await fingerprints(of: keys)
+        var lastConflict: PostgresError?
+        for batch in Self.batchesOfDifferingKeys(source: source, target: target) {
+            if let conflict = try await replaceOrDefer(MoveTable.parameter(batch)) {
+                lastConflict = conflict
+            }
+        }
+        return lastConflict
+    }
+
+    /// Groups the keys of the rows that differ into batches of about `MoveCopy.batchBytes`.
+    private static func batchesOfDifferingKeys(source: Fingerprints, target: Fingerprints) -> [[String]] {
         var batches: [[String]] = []
-        var bytes = 0
-        for key in Set(there.keys).union(here.keys) where there[key]?.hash != here[key]?.hash {
-            let size = there[key]?.bytes ?? 0
-            if batches.isEmpty || bytes + size > MoveCopy.batchBytes {
+        var batchBytes = 0
+        for key in Set(source.keys).union(target.keys) where source[key]?.hash != target[key]?.hash {
+            let rowBytes = source[key]?.bytes ?? 0
+            if batches.isEmpty || batchBytes + rowBytes > MoveCopy.batchBytes {
                 batches.append([])
-                bytes = 0
+                batchBytes = 0
             }
             batches[batches.count - 1].append(String(decoding: key, as: UTF8.self))
-            bytes += size
+            batchBytes += rowBytes
         }
-        var conflict: PostgresError?
-        for batch in batches { conflict = try await replaceOrDefer(MoveTable.parameter(batch)) ?? conflict }
-        return conflict
+        return batches
     }
 
     private func fingerprints(of keys: [String]) async throws -> (source: Fingerprints, target: Fingerprints) {
@@ -58,15 +70,20 @@ struct TableCopy: Sendable {
         return Dictionary(pairs) { first, _ in first }
     }
 
-    /// A unique value may still belong to an outdated row on the target, which is then in the log of changes. The rows
-    /// follow it there, and give up their own values meanwhile, so two rows that swapped values get through as well.
+    /// Replaces a batch of rows on the target, or defers it if it violates a unique constraint there.
+    ///
+    /// A unique value may still belong to an outdated row on the target, which is then in the log of changes. The batch
+    /// is appended to the log, and its rows are deleted from the target meanwhile. That way, two rows that have swapped
+    /// their values are copied too.
+    ///
+    /// - Returns: The violation if the batch was deferred.
     private func replaceOrDefer(_ keys: PostgresValue) async throws -> PostgresError? {
         let sql = "SELECT string_agg(\(table.columns.line), ''), \(table.columns.unorderedHash) FROM \(table.rows)"
         let batch = try await copy.source.scan(sql, [keys])[0]
         do {
             try await replace(keys, with: batch.nullableBytes(0), hash: batch.nullableText(1))
             return nil
-        } catch let error as PostgresError where ["23505", "23P01"].contains(error.sqlState) {
+        } catch let error as PostgresError where Self.conflictStates.contains(error.sqlState) {
             _ = try await copy.source.lookUp(
                 """
                 INSERT INTO chard.row_changes (table_name, tenant_id, key)
@@ -81,6 +98,7 @@ struct TableCopy: Sendable {
         }
     }
 
+    /// The error for a row that the target does not accept.
     func rejection(_ error: PostgresError) -> TenantError {
         .moveFailed(
             copy.range,
@@ -89,15 +107,17 @@ struct TableCopy: Sendable {
         )
     }
 
-    /// Commits only if the target returns the same values as the source did.
+    /// Deletes the rows with these keys on the target, and inserts `lines` of CSV. It commits only if the stored values
+    /// have the source's hash.
     private func replace(_ keys: PostgresValue, with lines: [UInt8]?, hash: String?) async throws {
         try await copy.write { connection in
             let statements = bypass + [MoveServer.inKeyOrder, PostgresStatement(table.deletion, [keys])]
             let deleted = try await connection.pipeline(statements)
-            var change = -(deleted.last?.affected ?? 0)
+            var rowCountChange = -(deleted.last?.affected ?? 0)
             if let lines {
-                change += try await connection.copyIn(table.columns.copyStatement(into: table.name), [lines])
+                rowCountChange += try await connection.copyIn(table.columns.copyStatement(into: table.name), [lines])
             }
+
             let stored = try await connection.query("SELECT \(table.columns.unorderedHash) FROM \(table.rows)", [keys])
             guard try stored[0].nullableText(0) == hash else {
                 throw TenantError.moveFailed(
@@ -107,19 +127,22 @@ struct TableCopy: Sendable {
                 )
             }
             try await checkReferences(of: keys, on: connection)
-            return table.name == TenantTable.records ? 0 : change
+
+            // The records of transactions do not count as a tenant's rows.
+            return table.name == TenantTable.records ? 0 : rowCountChange
         }
     }
 
-    /// Tables without tenants are not copied, and foreign keys are bypassed.
+    /// Checks that the target has the rows that these rows refer to in tables without tenants. A move does not copy
+    /// those tables, and bypasses foreign keys.
     private func checkReferences(of keys: PostgresValue, on connection: PostgresConnection) async throws {
-        for (other, isMissing) in table.references {
+        for (referencedTable, isMissing) in table.references {
             let sql = "SELECT \(table.keyText) FROM \(table.rows) WHERE \(isMissing) LIMIT 1"
             guard let row = try await connection.query(sql, [keys]).first else { continue }
             throw TenantError.moveFailed(
                 copy.range,
-                reason: "the row \(try row.text(0)) of \(table.name) refers to a row of \(other) that server "
-                    + "\(copy.target.name) does not have; give \(other) the same rows on all servers"
+                reason: "the row \(try row.text(0)) of \(table.name) refers to a row of \(referencedTable) that server "
+                    + "\(copy.target.name) does not have; give \(referencedTable) the same rows on all servers"
             )
         }
     }

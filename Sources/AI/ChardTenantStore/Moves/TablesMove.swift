@@ -3,14 +3,20 @@ import ChardSharding
 
 /// The steps of a move for the tables of `TenantTable`. `MoveSwitch` runs them beside those for `agent_data`.
 struct TablesMove: Sendable {
-    /// Stored with `MoveProgress`.
+    /// How far the copy has got. It is stored as part of `MoveProgress`.
     struct Progress: Sendable, Codable {
-        /// See `MoveTables.stamp`.
+        /// The tables' stamp when the copy began. See `MoveTables.stamp`.
         let stamp: String
-        /// Each table has two passes. The first visits the source's rows, and the second the target's.
+        /// The current pass, counted over all tables. Each table has two: the first visits the source's rows, and the
+        /// second the target's.
         var pass = 0
+        /// The last key that the current pass has handled, or nil at its start.
         var lastKey: String?
     }
+
+    /// How many rows a pass may visit beyond twice the table's initial size, before the table counts as growing too
+    /// fast.
+    private static let growthAllowance = 100_000
 
     private let copy: MoveCopy
     private let definitions: MoveTables
@@ -23,7 +29,7 @@ struct TablesMove: Sendable {
         copies = definitions.tables.map { TableCopy(copy: copy, table: $0, bypass: bypass) }
     }
 
-    /// Keeps them from being altered or truncated, and blocks no writes.
+    /// SQL that keeps the tables from being altered or truncated. It blocks no writes.
     var lock: String {
         definitions.tables.map { "LOCK TABLE \($0.name) IN ROW EXCLUSIVE MODE;" }.joined()
     }
@@ -32,33 +38,40 @@ struct TablesMove: Sendable {
     func copyAndVerify(_ progress: inout MoveProgress) async throws {
         var position = if let stored = progress.tables { stored } else { try await start() }
         while position.pass < 2 * copies.count {
-            let table = copies[position.pass / 2]
+            let tableCopy = copies[position.pass / 2]
+            let table = tableCopy.table
             let server = position.pass.isMultiple(of: 2) ? copy.source : copy.target
-            // New rows may keep arriving ahead of the pass.
-            var allowance = try await 2 * count(table.table, on: server) + 100_000
+            // New rows may keep arriving ahead of the pass, so its length is limited.
+            var remainingRows = try await 2 * count(table, on: server) + Self.growthAllowance
+
             repeat {
-                let page = table.table.page(of: copy.range, after: position.lastKey, limit: TableCopy.pageSize)
+                let page = table.page(of: copy.range, after: position.lastKey, limit: TableCopy.pageSize)
                 let keys = try await server.scan(page.sql, page.parameters).map { try $0.text(0) }
-                if !keys.isEmpty { _ = try await table.reconcile(keys) }
+                if !keys.isEmpty { _ = try await tableCopy.reconcile(keys) }
+
                 position.lastKey = keys.count == TableCopy.pageSize ? keys.last : nil
                 if position.lastKey == nil { position.pass += 1 }
                 progress.tables = position
                 try await progress.save(copy.part, token: copy.token)
-                allowance -= keys.count
-                guard allowance > 0 else { throw outrun(table.table) }
+
+                remainingRows -= keys.count
+                guard remainingRows > 0 else { throw growthError(table) }
             } while position.lastKey != nil
         }
         progress.tables = position
     }
 
-    /// - Returns: The number of changes.
+    /// Copies the logged changes of all tables, and returns their number.
     func copyChanges() async throws -> Int {
         var count = 0
-        for table in copies { count += try await table.copyChanges(until: nil)?.count ?? 0 }
+        for table in copies {
+            count += try await table.copyChanges(until: nil)?.count ?? 0
+        }
         return count
     }
 
-    /// While writes are paused. One round removes every outdated row, so nothing may conflict in the next.
+    /// Copies the remaining changes while writes are paused. One round removes every outdated row, so nothing may
+    /// conflict in the next.
     ///
     /// - Returns: False if `deadline` passed first.
     func copyLastChanges(until deadline: ContinuousClock.Instant) async throws -> Bool {
@@ -71,11 +84,13 @@ struct TablesMove: Sendable {
         return true
     }
 
+    /// Throws if a table has been migrated or truncated since the copy began.
     func checkIsUnchanged(since progress: MoveProgress) async throws {
         let current = try await MoveTables(from: copy.source, to: copy.target, copy.range)
-        guard current == definitions, try await stamp() == progress.tables?.stamp else { throw altered }
+        guard current == definitions, try await stamp() == progress.tables?.stamp else { throw alteredError }
     }
 
+    /// Advances the target's sequences. Returns false if one was locked.
     func advanceSequences() async throws -> Bool {
         try await definitions.advanceSequences(from: copy.source, to: copy.target)
     }
@@ -87,7 +102,7 @@ struct TablesMove: Sendable {
     }
 
     private func stamp() async throws -> String {
-        guard let stamp = try await definitions.stamp(on: copy.source, copy.target) else { throw altered }
+        guard let stamp = try await definitions.stamp(on: copy.source, copy.target) else { throw alteredError }
         return stamp
     }
 
@@ -96,14 +111,14 @@ struct TablesMove: Sendable {
         return try await server.lookUp(sql, [.int(copy.range.first), .int(copy.range.last)])[0].int(0)
     }
 
-    private var altered: TenantError {
+    private var alteredError: TenantError {
         .moveFailed(
             copy.range,
             reason: "a table was migrated or truncated during the copy, or its triggers were disabled"
         )
     }
 
-    private func outrun(_ table: MoveTable) -> TenantError {
+    private func growthError(_ table: MoveTable) -> TenantError {
         .moveFailed(copy.range, reason: "\(table.name) grows faster than it is copied; reduce these tenants' writes")
     }
 }

@@ -4,17 +4,18 @@ import ChardSharding
 /// Consecutive tenants whose rows one server stores in the same table.
 struct TenantSpan: Sendable, Hashable {
     let range: TenantRange
-    /// A partition of `agent_data`; nil if none accepts these tenants.
+    /// The partition of `agent_data` that holds these tenants, or nil if none accepts them.
     var table: String?
     /// Identifies the table's files. It changes with whatever replaces rows without firing triggers, such as TRUNCATE.
-    /// Nil if the triggers of `MoveWatch` are missing or were disabled.
+    /// It is nil if the triggers of `MoveWatch` are missing or were disabled.
     var stamp: String?
 
+    /// Identifies the span in a move's saved progress.
     var key: String { "\(range) \(table ?? "") \(stamp ?? "")" }
 }
 
 extension MoveServer {
-    /// Covers `range` without gaps, in order.
+    /// Returns the spans that cover `range`, in order and without gaps.
     func spans(of range: TenantRange) async throws -> [TenantSpan] {
         let rows = try await pool.query(
             """
@@ -36,19 +37,21 @@ extension MoveServer {
 }
 
 extension TenantSpan {
+    /// Divides a range of tenants among partitions.
+    ///
     /// - Parameter rows: Partitions in order. The default partition has no bounds, and fills the gaps.
     fileprivate static func cover(_ range: TenantRange, with rows: PostgresRows) throws -> [TenantSpan] {
-        let fallback = try rows.first { try $0.isNull("first") }
+        let defaultPartition = try rows.first { try $0.isNull("first") }
         var spans: [TenantSpan] = []
-        var next = range.first
+        var nextTenant = range.first
         for row in rows {
             guard let first = try row.nullableInt("first") else { continue }
-            if next < first { spans.append(try TenantSpan(next, first - 1, in: fallback)) }
+            if nextTenant < first { spans.append(try TenantSpan(nextTenant, first - 1, in: defaultPartition)) }
             let last = min(try row.int("last"), range.last)
             spans.append(try TenantSpan(max(first, range.first), last, in: row))
-            next = last + 1
+            nextTenant = last + 1
         }
-        if next <= range.last { spans.append(try TenantSpan(next, range.last, in: fallback)) }
+        if nextTenant <= range.last { spans.append(try TenantSpan(nextTenant, range.last, in: defaultPartition)) }
         return spans
     }
 
@@ -62,7 +65,7 @@ extension TenantSpan {
 }
 
 extension [TenantSpan] {
-    /// The spans must cover `tenant`.
+    /// Returns the span that contains a tenant. The spans must cover that tenant.
     func span(of tenant: Int) -> TenantSpan {
         first { $0.range.last >= tenant } ?? TenantSpan(range: TenantRange(clamping: tenant, tenant))
     }

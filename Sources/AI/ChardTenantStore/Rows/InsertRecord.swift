@@ -4,10 +4,14 @@ import Foundation
 
 /// The row of `chard.task_writes` that makes an insert happen once.
 package struct InsertRecord: Sendable {
+    /// Appended to a record's name each time that its insert is made again.
+    private static let repeatMark: Character = "+"
+
+    /// The record's unique name among the tenant's records.
     package let name: String
     /// The name that an earlier version recorded for the same insert.
     let formerName: String?
-    /// For the column `task_id` of the rows.
+    /// The value for the rows' column `task_id`.
     package let task: String
 
     package init(_ name: String) {
@@ -16,12 +20,20 @@ package struct InsertRecord: Sendable {
         task = name
     }
 
-    /// For a task that inserts once. Messages that share an ID but have other rows are other inserts.
+    /// Creates the record for a task that inserts once. Messages that share an ID but have different rows are different
+    /// inserts.
     ///
     /// - Parameters:
     ///   - original: The ID of the task that this one retries, or its own.
-    ///   - mayHaveRun: Whether a record of only the ID is this task's own.
+    ///   - mayHaveRun: Whether the task may have run before, so that a record named only by its ID is its own.
     package init(of rows: [NewTenantRow], task: String, original: String, mayHaveRun: Bool) {
+        name = "\(original)#\(Self.digest(of: rows))"
+        formerName = mayHaveRun ? original : nil
+        self.task = task
+    }
+
+    /// A short hash of the rows' agents, dates and data.
+    private static func digest(of rows: [NewTenantRow]) -> String {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(rows.reduce(0) { $0 + $1.data.utf8.count + 40 })
         for row in rows {
@@ -34,19 +46,19 @@ package struct InsertRecord: Sendable {
             bytes += row.data.utf8
             bytes.append(0)
         }
-        name = "\(original)#\(Digest.hex(Digest.sha256(bytes).prefix(8)))"
-        formerName = mayHaveRun ? original : nil
-        self.task = task
+        return Digest.hex(Digest.sha256(bytes).prefix(8))
     }
 
-    /// Ends the name of a second record, which says that the task has deleted rows of this insert itself.
+    /// The suffix of a second record, which says that the task itself has deleted rows of this insert.
     package static let deletedMark = "-"
 
-    /// The record for making the insert again after that. Records are never changed, because moves only copy new ones.
-    package var next: InsertRecord { InsertRecord(name + "+") }
+    /// The record for making the insert again after its rows were deleted. Records are never changed, because moves
+    /// only copy new ones.
+    package var next: InsertRecord { InsertRecord(name + String(Self.repeatMark)) }
 
-    /// The first name of an insert that was made again.
+    /// Returns the original name of an insert that may have been made again.
     package static func firstName(_ name: String) -> String {
-        String(name.dropLast(name.reversed().prefix { $0 == "+" }.count))
+        let repeatCount = name.reversed().prefix { $0 == repeatMark }.count
+        return String(name.dropLast(repeatCount))
     }
 }

@@ -2,10 +2,12 @@ import ChardPostgres
 import ChardSharding
 
 extension TenantRows {
-    /// Nil if a task for the tenant may start: its server is available, or it has moved to one that is.
+    /// Returns the outage of a tenant's server. Returns nil if a task for the tenant may start, because its server is
+    /// available or it has moved to one that is.
     package func outage(of tenant: Int) async -> ServerOutage? {
         guard let name = routes.server(of: tenant), let outage = await shards[name]?.currentOutage() else { return nil }
-        return await findNewOwner(of: tenant, except: name) ? nil : outage
+        let hasMoved = await findNewOwner(of: tenant, except: name)
+        return hasMoved ? nil : outage
     }
 
     /// Asks the other servers for a tenant, because a server that was switched off cannot report its moves.
@@ -27,6 +29,7 @@ extension TenantRows {
 }
 
 extension TenantShard {
+    /// Returns the range that contains the tenant, if this server owns it.
     fileprivate func ownedRange(of tenant: Int) async throws -> TenantRange? {
         let sql = "SELECT first, last FROM chard.range_of($1) WHERE state IN ('owned', 'fenced')"
         let rows = try await call(on: primary) { [primary] in try await primary.query(sql, [.int(tenant)]) }

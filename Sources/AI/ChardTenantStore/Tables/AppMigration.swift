@@ -2,7 +2,7 @@ import ChardIO
 import ChardPostgres
 import Foundation
 
-/// One of the app's SQL files.
+/// One of the SQL files in `shards.migrations`, with which an app creates its own tables.
 package struct AppMigration: Sendable {
     /// What a server records of a file.
     package struct Record: Sendable, Equatable {
@@ -10,12 +10,17 @@ package struct AppMigration: Sendable {
         let checksum: String
     }
 
+    private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+    /// The number of digits to which the numbers in file names are padded for sorting.
+    private static let sortedNumberWidth = 30
+
     let record: Record
     let sql: String
 
-    /// The SQL files of a folder, ordered by name. Numbers are compared by value, so `2_b.sql` precedes `10_a.sql`.
+    /// Reads the SQL files of a folder, ordered by name. Numbers are compared by value, so `2_b.sql` precedes
+    /// `10_a.sql`.
     ///
-    /// - Throws: `TenantError.conflict`.
+    /// - Throws: `TenantError.conflict` if the folder or a file cannot be used.
     package static func all(in folder: String) throws -> [AppMigration] {
         guard let names = try? FileManager.default.contentsOfDirectory(atPath: folder) else {
             throw TenantError.conflict(
@@ -27,7 +32,8 @@ package struct AppMigration: Sendable {
             .map { try AppMigration(name: $0, in: folder) }
     }
 
-    /// In the order in which they were applied. Empty on a server whose schema does not have them yet.
+    /// Returns a server's records, in the order in which the files were applied. There are none if its schema predates
+    /// app migrations.
     static func applied(on connection: PostgresConnection) async throws -> [Record] {
         guard try await connection.query("SELECT to_regclass('chard.app_migrations') IS NOT NULL")[0].bool(0) else {
             return []
@@ -45,7 +51,8 @@ package struct AppMigration: Sendable {
         } catch {
             throw TenantError.conflict("cannot read the migration \(path); check that it is a readable file")
         }
-        let bytes = data.starts(with: [0xEF, 0xBB, 0xBF]) ? data.dropFirst(3) : data
+
+        let bytes = data.starts(with: Self.byteOrderMark) ? data.dropFirst(Self.byteOrderMark.count) : data
         guard let text = String(validating: bytes, as: UTF8.self), !bytes.contains(0) else {
             throw TenantError.conflict("the migration \(path) is not UTF-8 text; save it as UTF-8")
         }
@@ -55,6 +62,7 @@ package struct AppMigration: Sendable {
                     + "\"\(marker.output)\" on"
             )
         }
+
         // Git may change line endings in a checkout, which is not an edit.
         sql = text.replacingOccurrences(of: "\r\n", with: "\n")
         record = Record(name: name, checksum: Digest.hex(Digest.sha256(Array(sql.utf8))))
@@ -66,9 +74,10 @@ package struct AppMigration: Sendable {
         return name.hasSuffix(".sql") && !name.hasSuffix(".down.sql") && !name.hasPrefix(".")
     }
 
+    /// Pads the numbers in a name with zeros. The name itself follows, to order names that differ only in such zeros.
     private static func sortKey(_ name: String) -> [UInt8] {
-        let padded = name.replacing(/[0-9]+/) {
-            String(repeating: "0", count: max(0, 30 - $0.output.count)) + $0.output
+        let padded = name.replacing(/[0-9]+/) { number in
+            String(repeating: "0", count: max(0, sortedNumberWidth - number.output.count)) + number.output
         }
         return Array("\(padded)\0\(name)".utf8)
     }

@@ -2,11 +2,13 @@ import ChardPostgres
 
 /// Applies the app's SQL files to one server, in order and once. Each file is one transaction.
 struct AppMigrator: Sendable {
+    /// How long a file may run.
     private static let timeout = Duration.seconds(86_400)
-    /// Tasks queue behind a lock request. It must still wait long enough for PostgreSQL to cancel an autovacuum.
+    /// How long a file waits for a lock. It is short because tasks queue behind the request, but long enough for
+    /// PostgreSQL to cancel an autovacuum.
     private static let lockSeconds = 2
     private static let limitLocks = "SET LOCAL lock_timeout = '\(lockSeconds)s'"
-    private static let attempts = 15
+    private static let maxAttempts = 15
 
     let server: MoveServer
     let files: [AppMigration]
@@ -16,20 +18,22 @@ struct AppMigrator: Sendable {
         _ = try await server.pool.withConnection { try await next(on: $0)?.number }
     }
 
-    /// - Returns: The name of the file; nil if none was left.
+    /// Applies the next file, and tries again if its tables are locked.
+    ///
+    /// - Returns: The name of the file, or nil if none was left.
     func applyNext() async throws -> String? {
-        for attempt in 1..<Self.attempts {
+        for attempt in 1..<Self.maxAttempts {
             do {
                 return try await applyNext(attempt: attempt)
             } catch let error as PostgresError where error.isLockFailure {
                 try await Task.sleep(for: .seconds(Self.lockSeconds))
             }
         }
-        return try await applyNext(attempt: Self.attempts)
+        return try await applyNext(attempt: Self.maxAttempts)
     }
 
-    /// After the first attempt, it holds off named transactions, which lock the tables in any order and so can deadlock
-    /// with the file.
+    /// Makes one attempt to apply the next file. Later attempts block named transactions, which lock the tables in any
+    /// order and so can deadlock with the file.
     private func applyNext(attempt: Int) async throws -> String? {
         try await server.pool.transaction(begin: PostgresTransaction.beginWrite) { connection in
             _ = try await connection.query(
@@ -37,12 +41,13 @@ struct AppMigrator: Sendable {
                 timeout: Self.timeout
             )
             guard let (number, file) = try await next(on: connection) else { return nil }
+
             do {
                 try await connection.script(Self.limitLocks)
                 if attempt > 1 { try await connection.script("LOCK TABLE \(TenantTable.records) IN SHARE MODE") }
                 try await apply(file, number: number, on: connection)
             } catch let error as PostgresError where error.isLockFailure {
-                guard attempt == Self.attempts else { throw error }
+                guard attempt == Self.maxAttempts else { throw error }
                 throw failure(
                     of: file,
                     "other transactions kept its tables locked; end them, and run the command again"
@@ -54,19 +59,13 @@ struct AppMigrator: Sendable {
         }
     }
 
-    /// A server may have more files than the folder, as after a rollback of the app.
+    /// Returns the first file that the server has not applied, or nil. A server may have more files than the folder, as
+    /// after a rollback of the app.
     private func next(on connection: PostgresConnection) async throws -> (number: Int, file: AppMigration)? {
         let applied = try await AppMigration.applied(on: connection)
-        for (done, file) in zip(applied, files.map(\.record)) where done != file {
-            throw TenantError.conflict(
-                done.name == file.name
-                    ? "the migration \(file.name) was edited after server \(server.name) applied it; restore the "
-                        + "file, and put the change into a new one"
-                    : "server \(server.name) applied the migration \(done.name) where the folder has \(file.name); "
-                        + "keep the applied files, and name new ones so that they sort last"
-            )
-        }
+        try checkFiles(match: applied)
         guard applied.count < files.count else { return nil }
+
         // The file could fail on the target's partial copy, and the move could then not be finished either.
         let moves = try await connection.query("SELECT first, last, target FROM chard.moves WHERE phase <> 'done'")
         if let move = moves.first {
@@ -78,11 +77,28 @@ struct AppMigrator: Sendable {
         return (applied.count + 1, files[applied.count])
     }
 
+    /// Throws if an applied file has been edited, renamed, or preceded by a new one.
+    private func checkFiles(match applied: [AppMigration.Record]) throws {
+        for (record, file) in zip(applied, files.map(\.record)) where record != file {
+            if record.name == file.name {
+                throw TenantError.conflict(
+                    "the migration \(file.name) was edited after server \(server.name) applied it; restore the "
+                        + "file, and put the change into a new one"
+                )
+            }
+            throw TenantError.conflict(
+                "server \(server.name) applied the migration \(record.name) where the folder has \(file.name); "
+                    + "keep the applied files, and name new ones so that they sort last"
+            )
+        }
+    }
+
+    /// Runs a file, checks the tables that it has created, and isolates their tenants.
     private func apply(_ file: AppMigration, number: Int, on connection: PostgresConnection) async throws {
-        let before = try await AppRelations.existing(on: connection)
+        let existingRelations = try await AppRelations.existing(on: connection)
         _ = try await connection.pipeline(
             [
-                // First, because a move locks this table to wait for a running migration.
+                // The record comes first, because a move locks this table to wait for a running migration.
                 PostgresStatement(
                     "INSERT INTO chard.app_migrations (number, name, checksum) VALUES ($1, $2, $3)",
                     [.int(number), .text(file.record.name), .text(file.record.checksum)]
@@ -101,7 +117,8 @@ struct AppMigrator: Sendable {
             ],
             timeout: Self.timeout
         )
-        try await AppRelations.register(except: before, on: connection)
+
+        try await AppRelations.register(except: existingRelations, on: connection)
         if let problem = try await AppTableRules.firstProblem(on: connection) { throw failure(of: file, problem) }
         try await connection.script(AppRelations.isolate, timeout: Self.timeout)
     }
@@ -110,16 +127,18 @@ struct AppMigrator: Sendable {
         .conflict("the migration \(file.record.name) was not applied to server \(server.name): \(reason)")
     }
 
+    /// Describes a file's error, with its line and with advice for common mistakes.
     private static func explain(_ error: PostgresError, in file: AppMigration) -> String {
         if error.message.contains("EXECUTE of transaction commands") {
             return "each file runs in one transaction; remove its BEGIN and COMMIT"
         }
+
         var parts = [error.message, error.detail, error.hint].compactMap(\.self)
         if error.innerQuery == file.sql, let offset = error.innerOffset {
             let line = 1 + file.sql.unicodeScalars.prefix(offset).count { $0 == "\n" }
             parts[0] = "line \(line): \(error.message)"
         }
-        // 42830: invalid foreign key.
+        // The state 42830 means an invalid foreign key.
         if error.sqlState == "42830" { parts.append("include tenant_id on both sides of the foreign key") }
         return parts.joined(separator: "; ")
     }

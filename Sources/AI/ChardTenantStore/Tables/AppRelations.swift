@@ -2,7 +2,8 @@ import ChardPostgres
 
 /// The tables, views and sequences that the app's migrations created. Chard leaves all others alone.
 enum AppRelations {
-    /// A query for them: `oid`, `relkind`, the quoted `name`, and the attribute number of `tenant_id` as `tenant`.
+    /// A query for these relations. Its columns are `oid`, `relkind`, the quoted `name`, and `tenant`, which is the
+    /// attribute number of `tenant_id`.
     static let catalog = """
         SELECT c.oid, c.relkind, c.oid::regclass::text AS name, a.attnum AS tenant
         FROM chard.app_relations r JOIN pg_class c ON c.oid = r.relation
@@ -10,10 +11,12 @@ enum AppRelations {
         WHERE NOT c.relispartition
         """
 
+    /// Returns the object IDs of all relations, as the parameter for `register(except:on:)`.
     static func existing(on connection: PostgresConnection) async throws -> PostgresValue {
         .text(try await connection.query("SELECT array_agg(oid) FROM pg_class")[0].text(0))
     }
 
+    /// Records the relations that a migration has created, and forgets those that it has dropped.
     static func register(except existing: PostgresValue, on connection: PostgresConnection) async throws {
         _ = try await connection.pipeline([
             "DELETE FROM chard.app_relations WHERE NOT EXISTS (SELECT FROM pg_class WHERE oid = relation)",
@@ -40,7 +43,8 @@ enum AppRelations {
         ])
     }
 
-    /// Makes a rollback also reset the sequences of tables without tenants, whose IDs must be the same on all servers.
+    /// SQL that makes a rollback also reset the sequences of tables without tenants, whose IDs must be the same on all
+    /// servers.
     static let protectSequences = """
         DO $$
         DECLARE
@@ -56,7 +60,8 @@ enum AppRelations {
         END $$
         """
 
-    /// Gives tasks their access. It alters only what needs it, because that locks a table.
+    /// SQL that grants tasks their access and isolates tenants from each other. It alters only the relations that need
+    /// it, because that locks a table.
     ///
     /// Row-level security is not forced, so that migrations and moves, which run as the owner, see all rows.
     static let isolate = """

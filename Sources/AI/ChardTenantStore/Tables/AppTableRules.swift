@@ -1,14 +1,16 @@
 import ChardPostgres
 
-/// What a table needs so that its tenants are isolated and can move. Key checks bypass row-level security, and values
-/// that are unique only on one server collide in a move, so every key includes `tenant_id`.
+/// The rules that an app's table must follow so that its tenants are isolated and can move.
+///
+/// Every key must include `tenant_id`, because key checks bypass row-level security, and values that are unique only on
+/// one server collide in a move.
 enum AppTableRules {
-    /// With its fix.
+    /// Describes the first violation and how to fix it. Returns nil if all tables follow the rules.
     static func firstProblem(on connection: PostgresConnection) async throws -> String? {
-        try await connection.query(problems).first?.text("problem")
+        try await connection.query(firstProblemQuery).first?.text("problem")
     }
 
-    private static let problems = #"""
+    private static let firstProblemQuery = #"""
         WITH app AS (\#(AppRelations.catalog)), tenant_tables AS (SELECT * FROM app WHERE tenant IS NOT NULL)
         SELECT 1 AS rank, format('%s.tenant_id has the type %s; make it int', name, atttypid::regtype) AS problem
         FROM tenant_tables t JOIN pg_attribute ON attrelid = t.oid AND attnum = tenant

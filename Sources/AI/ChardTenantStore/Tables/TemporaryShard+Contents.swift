@@ -1,15 +1,17 @@
 import ChardPostgres
 import Logging
 
-/// One tenant's rows in one table.
+/// A summary of one tenant's rows in one table, by which a test compares two runs.
 package struct TableContents: Sendable {
+    /// The name of the table of appended rows.
     package static let appended = "public.agent_data"
+    /// The name of the table of keyed rows.
     package static let keyed = "chard.keyed_rows"
 
     package let tenant: Int
     package let table: String
     package let count: Int
-    /// Empty unless the rows are keyed.
+    /// The rows' keys, which only keyed rows have.
     package let keys: [String]
 
     package init(tenant: Int, table: String, count: Int, keys: [String] = []) {
@@ -21,7 +23,8 @@ package struct TableContents: Sendable {
 }
 
 extension TemporaryShard {
-    /// The rows of all tenants. Call it last, because it lifts the tenants' isolation from the database's owner.
+    /// Summarizes the rows of all tenants. Call it at the end of a test, because it turns off the tenants' isolation
+    /// for the database's owner.
     package static func contents(of rows: TenantRows, logger: Logger) async throws -> [TableContents] {
         let pool = PostgresPool(rows.layout.servers[0].url, options: PostgresPoolOptions(size: 1), logger: logger)
         do {
@@ -36,17 +39,19 @@ extension TemporaryShard {
 
     private static func contents(on pool: PostgresPool) async throws -> [TableContents] {
         _ = try await pool.query("ALTER TABLE \(TableContents.appended) NO FORCE ROW LEVEL SECURITY")
-        var keys: [Int: [String]] = [:]
+
+        var keysByTenant: [Int: [String]] = [:]
         for row in try await pool.query("SELECT tenant_id, key FROM \(TableContents.keyed)") {
-            keys[try row.int("tenant_id"), default: []].append(try row.text("key"))
+            keysByTenant[try row.int("tenant_id"), default: []].append(try row.text("key"))
         }
+
+        let tables = try await TenantTable.names(on: pool) + [TableContents.appended]
         var contents: [TableContents] = []
-        for table in try await TenantTable.names(on: pool) + [TableContents.appended] where table != TenantTable.records
-        {
+        for table in tables where table != TenantTable.records {
             for row in try await pool.query("SELECT tenant_id, count(*) FROM \(table) GROUP BY tenant_id") {
                 let tenant = try row.int("tenant_id")
-                let own = table == TableContents.keyed ? keys[tenant] ?? [] : []
-                contents.append(TableContents(tenant: tenant, table: table, count: try row.int("count"), keys: own))
+                let rowKeys = table == TableContents.keyed ? keysByTenant[tenant] ?? [] : []
+                contents.append(TableContents(tenant: tenant, table: table, count: try row.int("count"), keys: rowKeys))
             }
         }
         return contents

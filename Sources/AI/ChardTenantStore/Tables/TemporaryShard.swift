@@ -5,7 +5,7 @@ import Logging
 
 /// A new database for one test, as the only server of all tenants.
 package enum TemporaryShard {
-    /// The database is dropped afterwards.
+    /// Creates and migrates the database, runs `body` with its rows, and then drops the database.
     ///
     /// - Parameter migrations: The folder of the app's SQL files.
     package nonisolated(nonsending) static func with<Result>(
@@ -20,6 +20,7 @@ package enum TemporaryShard {
         url.database = name
         var layout = try TenantLayout(servers: [.init(name: "test", url: url, tenants: [.all])])
         layout.migrations = migrations
+
         _ = try await admin.query("CREATE DATABASE \(name)")
         let rows = TenantRows(layout, pool: "test", logger: logger)
         let outcome: Swift.Result<Result, any Error>
@@ -29,7 +30,8 @@ package enum TemporaryShard {
         } catch {
             outcome = .failure(error)
         }
-        // In a task of its own, so that a cancelled test cleans up too.
+
+        // The cleanup has its own task, so that it also runs for a cancelled test.
         try await Task {
             await rows.close()
             _ = try await admin.query("DROP DATABASE \(name) WITH (FORCE)")

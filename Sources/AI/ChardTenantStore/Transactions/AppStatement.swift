@@ -4,16 +4,19 @@ import ChardPostgres
 
 /// A statement from a task, with its parameters `$1`, `$2`, ….
 package struct AppStatement: Sendable {
-    /// Isolation rests on settings of the transaction, so a task must not end it or change the session.
-    private static let commands = ["SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "WITH", "VALUES", "TABLE", "CALL"]
+    /// The commands that a task may use. Isolation rests on settings of the transaction, so a task must not end it or
+    /// change the session.
+    private static let allowedCommands = [
+        "SELECT", "INSERT", "UPDATE", "DELETE", "MERGE", "WITH", "VALUES", "TABLE", "CALL",
+    ]
 
     let statement: PostgresStatement
 
     package init(_ sql: String, _ values: [CeleryValue]) throws(TenantError) {
         let command = Self.command(of: sql)
-        guard Self.commands.contains(command) else {
+        guard Self.allowedCommands.contains(command) else {
             throw .invalid(
-                "a task's SQL must start with one of \(Self.commands.joined(separator: ", ")), not "
+                "a task's SQL must start with one of \(Self.allowedCommands.joined(separator: ", ")), not "
                     + "\"\(command.prefix(20))\"; Chard begins and ends the transaction, and migrations change tables"
             )
         }
@@ -22,18 +25,18 @@ package struct AppStatement: Sendable {
         self.statement = statement
     }
 
-    /// The first word, after any comments and parentheses.
+    /// Returns the statement's first word in upper case. It skips parentheses and comments, which may be nested.
     private static func command(of sql: String) -> String {
         var rest = sql.utf8[...]
-        var depth = 0
+        var commentDepth = 0
         while let byte = rest.first {
             if rest.starts(with: "/*".utf8) {
-                depth += 1
+                commentDepth += 1
                 rest = rest.dropFirst(2)
-            } else if depth > 0, rest.starts(with: "*/".utf8) {
-                depth -= 1
+            } else if commentDepth > 0, rest.starts(with: "*/".utf8) {
+                commentDepth -= 1
                 rest = rest.dropFirst(2)
-            } else if depth > 0 || byte <= UInt8(ascii: " ") || byte == UInt8(ascii: "(") {
+            } else if commentDepth > 0 || byte <= UInt8(ascii: " ") || byte == UInt8(ascii: "(") {
                 rest = rest.dropFirst()
             } else if rest.starts(with: "--".utf8) {
                 rest = rest.drop { $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r") }
@@ -44,7 +47,7 @@ package struct AppStatement: Sendable {
         return Substring(rest).prefix(while: \.isLetter).uppercased()
     }
 
-    /// PostgreSQL infers each type from the SQL.
+    /// Converts a value into a parameter without a type. PostgreSQL infers the type from the SQL.
     private static func parameter(_ value: CeleryValue) throws(TenantError) -> PostgresValue {
         switch value {
         case .bytes(let bytes):
@@ -58,6 +61,7 @@ package struct AppStatement: Sendable {
         }
     }
 
+    /// Returns a value in PostgreSQL's text format, or nil for NULL.
     private static func text(_ value: CeleryValue) throws(TenantError) -> String? {
         switch value {
         case .null: return nil

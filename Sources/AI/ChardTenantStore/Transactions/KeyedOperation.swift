@@ -3,7 +3,7 @@ import ChardPostgres
 /// A row with a key that is unique for its tenant.
 package struct KeyedRow: Sendable, Equatable {
     package let key: String
-    /// JSON.
+    /// The row's value as JSON.
     package let data: String
 
     package init(key: String, data: String) {
@@ -12,7 +12,7 @@ package struct KeyedRow: Sendable, Equatable {
     }
 }
 
-/// What a task does with keyed rows. Each is safe to repeat. Keys are compared and ordered by their bytes.
+/// A read or a write of keyed rows. Every operation is safe to repeat. Keys are compared and ordered by their bytes.
 package enum KeyedOperation: Sendable {
     case get(String)
     case list(prefix: String, after: String?, limit: Int)
@@ -54,7 +54,10 @@ package enum KeyedOperation: Sendable {
 }
 
 extension KeyedOperation {
-    /// `may_read` makes a tenant that has moved an error, never an empty result.
+    /// Builds the operation's SQL. Its call to `may_read` makes a tenant that has moved an error, never an empty
+    /// result.
+    ///
+    /// - Parameter locks: Whether a read locks the rows that it returns.
     func statement(tenant: Int, locks: Bool = false) -> PostgresStatement {
         let select = "SELECT key, data FROM chard.keyed_rows WHERE chard.may_read($1) AND tenant_id = $1"
         let lock = locks ? " FOR UPDATE" : ""
@@ -63,9 +66,14 @@ extension KeyedOperation {
             return PostgresStatement("\(select) AND key = $2\(lock)", [.int(tenant), .text(key)])
         case .list(let prefix, let after, let limit):
             var values: [PostgresValue] = [.int(tenant), .int(limit)]
-            let cursor = after.flatMap { $0.utf8.lexicographicallyPrecedes(prefix.utf8) ? nil : $0 }
-            var range = cursor == nil ? "key >= $3" : "key > $3"
-            values.append(.text(cursor ?? prefix))
+            var range: String
+            if let after, !after.utf8.lexicographicallyPrecedes(prefix.utf8) {
+                range = "key > $3"
+                values.append(.text(after))
+            } else {
+                range = "key >= $3"
+                values.append(.text(prefix))
+            }
             if let end = Self.end(of: prefix) {
                 range += " AND key < $4"
                 values.append(.text(end))
@@ -87,16 +95,18 @@ extension KeyedOperation {
         }
     }
 
+    /// Reads the result of an operation's statement.
     static func rows(_ rows: PostgresRows) throws -> [KeyedRow] {
         try rows.map { KeyedRow(key: try $0.text(0), data: try $0.text(1)) }
     }
 
-    /// The first string after all that start with `prefix`; nil if there is none.
+    /// Returns the first string that sorts after all strings with this prefix, or nil if there is none.
     private static func end(of prefix: String) -> String? {
         var scalars = prefix.unicodeScalars
         while let last = scalars.popLast() {
             // U+D800 to U+DFFF are not characters.
-            guard let next = Unicode.Scalar(last.value == 0xD7FF ? 0xE000 : last.value + 1) else { continue }
+            let nextValue = last.value == 0xD7FF ? 0xE000 : last.value + 1
+            guard let next = Unicode.Scalar(nextValue) else { continue }
             scalars.append(next)
             return String(scalars)
         }

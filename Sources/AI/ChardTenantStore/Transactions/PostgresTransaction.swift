@@ -1,16 +1,20 @@
 import ChardPostgres
 import Synchronization
 
-/// One attempt at a task's transaction. If it throws, the pool rolls back when it gets the connection again.
+/// One attempt at a task's transaction. If the attempt throws, the pool rolls back when the connection is returned.
 final class PostgresTransaction: RowTransaction {
-    /// An older snapshot might not show that the tenant has moved.
+    /// Begins a writing transaction. It reads committed data, because an older snapshot might not show that the tenant
+    /// has moved.
     static let beginWrite = "BEGIN ISOLATION LEVEL READ COMMITTED"
+
+    /// The error codes with which Chard's triggers reject a tenant, for example because it is moving.
+    private static let tenantRejectionStates = ["TN001", "TN002", "TN003"]
 
     private let connection: PostgresConnection
     private let tenant: Int
     private let server: String
     private let writes: Bool
-    /// The first failed statement. The body may have caught its error.
+    /// The error of the first statement that failed. It is kept here because the body may have caught it.
     private let failure = Mutex<(any Error)?>(nil)
 
     init(_ connection: PostgresConnection, tenant: Int, server: String, writes: Bool) {
@@ -20,34 +24,42 @@ final class PostgresTransaction: RowTransaction {
         self.writes = writes
     }
 
+    /// Runs `body` in a read-only transaction with one snapshot.
     func read<Value>(_ body: (any RowTransaction) async throws -> Value) async throws -> Value {
         let check = TenantSelect.check(tenant)
         _ = try await connection.pipeline([
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", TenantWrite.setTenant(tenant), check,
         ])
         let value = try await run(body)
-        // A snapshot does not keep the partitions of agent_data, which a move drops.
+        // A snapshot does not keep the partitions of agent_data, which a move drops. So the tenant is checked again.
         _ = try await connection.pipeline(["COMMIT AND CHAIN", TenantWrite.setTenant(tenant), check, "COMMIT"])
         return value
     }
 
+    /// Runs `body` and stores its result. If the record shows that the transaction has already committed, it returns
+    /// the stored result instead.
     func write(record: String, _ body: (any RowTransaction) async throws -> String?) async throws -> String? {
         let id = PostgresValue.text(record)
         let claim = PostgresStatement("INSERT INTO chard.transactions (id) VALUES ($1) ON CONFLICT DO NOTHING", [id])
-        let begun = try await connection.pipeline([
+        let beginReplies = try await connection.pipeline([
             PostgresStatement(Self.beginWrite), TenantWrite.setTenant(tenant), claim,
         ])
-        guard begun[2].affected == 1 else {
+        guard beginReplies[2].affected == 1 else {
             let stored = PostgresStatement("SELECT result FROM chard.transactions WHERE id = $1", [id])
             return try await connection.pipeline([stored, .waitForReplicas, "COMMIT"])[0].first?.nullableText(0)
         }
+
         let result = try await run(body)
-        let store = result.map {
-            [PostgresStatement("UPDATE chard.transactions SET result = $2 WHERE id = $1", [id, .text($0)])]
+        var statements: [PostgresStatement] = []
+        if let result {
+            statements.append(
+                PostgresStatement("UPDATE chard.transactions SET result = $2 WHERE id = $1", [id, .text(result)])
+            )
         }
-        let answers = try await send((store ?? []) + ["COMMIT"])
-        // The body has left a statement running, which failed since.
-        guard answers.last?.command == "COMMIT" else { throw failure.withLock { $0 } ?? CancellationError() }
+        let commitReplies = try await send(statements + ["COMMIT"])
+
+        // PostgreSQL rolls back instead if the body has left a statement running that has failed since.
+        guard commitReplies.last?.command == "COMMIT" else { throw failure.withLock { $0 } ?? CancellationError() }
         return result
     }
 
@@ -65,7 +77,8 @@ final class PostgresTransaction: RowTransaction {
         SQLRows(try await send([statement.statement])[0])
     }
 
-    /// Others cannot insert a key that an open transaction has inserted, even if it has deleted the row again.
+    /// Locks a key that has no row, by inserting a row and deleting it again. Others cannot insert that key until this
+    /// transaction ends.
     ///
     /// - Returns: False if another transaction has stored the row meanwhile.
     private func lockAbsent(_ key: String) async throws -> Bool {
@@ -78,7 +91,10 @@ final class PostgresTransaction: RowTransaction {
         return true
     }
 
-    /// The body may replace an error in its SQL with its own. Any other failure decides how the attempt ends.
+    /// Runs the body, and throws if it or one of its statements has failed.
+    ///
+    /// The body may replace an error in its own SQL with another error. Any other failure of a statement takes
+    /// precedence, because it decides whether the transaction is repeated.
     private func run<Value>(_ body: (any RowTransaction) async throws -> Value) async throws -> Value {
         let value: Value
         do {
@@ -92,32 +108,39 @@ final class PostgresTransaction: RowTransaction {
         return value
     }
 
+    /// Sends statements, unless an earlier one has failed. It records the first failure.
     private func send(_ statements: [PostgresStatement]) async throws -> [PostgresRows] {
         if let failure = failure.withLock({ $0 }) { throw failure }
         do {
             return try await connection.pipeline(statements)
         } catch {
             let error = classify(error, isCommit: statements.last?.sql == "COMMIT")
-            throw failure.withLock { first in
-                first = first ?? error
-                return first ?? error
+            throw failure.withLock { failure in
+                let firstFailure = failure ?? error
+                failure = firstFailure
+                return firstFailure
             }
         }
     }
 
-    /// A `PostgresError` remains only for `TenantRefusal`, which follows a move or repeats the transaction.
+    /// Converts a statement's error for the task. An error stays a `PostgresError` only if `TenantRefusal` should
+    /// handle it, by following a move or repeating the transaction.
     private func classify(_ error: PostgresError, isCommit: Bool) -> any Error {
-        // A silent server is noticed long before a statement's time is over.
+        // A silent server is noticed long before a statement times out, so the statement itself was too slow.
         if error.kind == .timeout, !isCommit { return TenantError.slowStatement(server: server, reason: error.message) }
+
         switch error.sqlState {
-        case "25006" where !writes: return TenantError.readOnly
-        // An undefined table, column or function.
+        case "25006" where !writes:
+            // The statement writes in a read-only transaction.
+            return TenantError.readOnly
         case "42P01", "42703", "42883":
+            // A table, column or function is undefined.
             let reason = [error.message, error.hint].compactMap(\.self).joined(separator: "; ")
             return TenantError.missingObject(server: server, reason: reason)
         case "42P10" where error.message.contains("ON CONFLICT"):
+            // No unique key matches the columns of ON CONFLICT.
             return TenantError.sql(state: "42P10", message: error.message + "; include tenant_id", constraint: nil)
-        case let state? where !error.isRetriable && !["TN001", "TN002", "TN003"].contains(state):
+        case let state? where !error.isRetriable && !Self.tenantRejectionStates.contains(state):
             return TenantError.sql(state: state, message: error.message, constraint: error.constraint)
         default:
             return error.kind == .invalid ? TenantError.invalid(error.message) : error

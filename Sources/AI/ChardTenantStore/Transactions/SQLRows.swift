@@ -10,10 +10,11 @@ package struct SQLRows: Sendable {
     /// The number of rows that were changed or selected.
     package var count: Int { rows.affected }
 
-    /// Each property takes the column of its name. A single column that no property takes is the value itself.
+    /// Decodes the rows. Each property takes the column of its name. A single column that no property takes is decoded
+    /// as the value itself.
     package func decoded<Row: Decodable>(as type: Row.Type) throws(TenantError) -> [Row] {
         guard let first = rows.first else { return [] }
-        let columns = Columns(rows)
+        let columns = ResultColumns(rows)
         do {
             if columns.names.count == 1, !Self.hasProperty(type, for: first, columns) {
                 return try rows.map { try columns.decode(type, column: 0, of: $0) }
@@ -24,33 +25,40 @@ package struct SQLRows: Sendable {
         }
     }
 
-    private static func hasProperty(_ type: any Decodable.Type, for row: PostgresRow, _ columns: Columns) -> Bool {
-        let usage = Usage()
+    /// Whether the type has a property for one of the columns, which a trial decoding of one row shows.
+    private static func hasProperty(_ type: any Decodable.Type, for row: PostgresRow, _ columns: ResultColumns) -> Bool
+    {
+        let usage = RowUsage()
         _ = try? type.init(from: RowDecoder(row: row, columns: columns, usage: usage))
         return usage.hasTakenColumn && !usage.hasListedKeys
     }
 }
 
-/// What a type did with a row. Dictionaries and enums list the keys, and so have no property for a column.
-private final class Usage {
+/// Records how a type has used a row while decoding it. Dictionaries and enums list the keys, and so have no property
+/// for a column.
+private final class RowUsage {
     var hasTakenColumn = false
     var hasListedKeys = false
 }
 
-private struct Columns {
+/// The names and types of a result's columns.
+private struct ResultColumns {
     let names: [String]
     private let types: [UInt32]
-    private let numbers: [String: Int]
+    private let numbersByName: [String: Int]
 
     init(_ rows: PostgresRows) {
         names = rows.columns
         types = rows.types
-        let exact = zip(names, names.indices).map { ($0, $1) }
-        numbers = Dictionary(exact + exact.map { (Self.folded($0), $1) }) { first, _ in first }
+        // An exact name takes precedence over a folded one, and an earlier column over a later one.
+        let exactNames = names.enumerated().map { number, name in (name, number) }
+        let foldedNames = names.enumerated().map { number, name in (Self.folded(name), number) }
+        numbersByName = Dictionary(exactNames + foldedNames) { first, _ in first }
     }
 
-    /// `tenantID` finds `tenant_id`.
-    func number(of name: String) -> Int? { numbers[name] ?? numbers[Self.folded(name)] }
+    /// Returns the number of a property's column, ignoring case and underscores. For example, `tenantID` finds
+    /// `tenant_id`.
+    func number(of name: String) -> Int? { numbersByName[name] ?? numbersByName[Self.folded(name)] }
 
     func decode<Value: Decodable>(_ type: Value.Type, column: Int, of row: PostgresRow) throws -> Value {
         let text = try row.nullableText(.number(column))
@@ -65,14 +73,16 @@ private struct Columns {
     private static func folded(_ name: String) -> String { name.lowercased().filter { $0 != "_" } }
 }
 
+/// A row does not fit the type that it is decoded as.
 private struct Mismatch: Error, CustomStringConvertible {
     let description: String
 }
 
+/// Decodes one row as a keyed container whose keys are the columns.
 private struct RowDecoder: Decoder {
     let row: PostgresRow
-    let columns: Columns
-    var usage: Usage?
+    let columns: ResultColumns
+    var usage: RowUsage?
 
     var codingPath: [any CodingKey] { [] }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
@@ -90,6 +100,7 @@ private struct RowDecoder: Decoder {
     }
 }
 
+/// The keyed container of ``RowDecoder``.
 private struct RowContainer<Key: CodingKey>: KeyedDecodingContainerProtocol {
     let decoder: RowDecoder
 
@@ -112,16 +123,18 @@ private struct RowContainer<Key: CodingKey>: KeyedDecodingContainerProtocol {
         keyedBy type: Nested.Type,
         forKey key: Key
     ) throws -> KeyedDecodingContainer<Nested> {
-        throw nested(key)
+        throw nestedContainerError(key)
     }
 
-    func nestedUnkeyedContainer(forKey key: Key) throws -> any UnkeyedDecodingContainer { throw nested(key) }
+    func nestedUnkeyedContainer(forKey key: Key) throws -> any UnkeyedDecodingContainer {
+        throw nestedContainerError(key)
+    }
 
     func superDecoder() -> any Decoder { decoder }
 
-    func superDecoder(forKey key: Key) throws -> any Decoder { throw nested(key) }
+    func superDecoder(forKey key: Key) throws -> any Decoder { throw nestedContainerError(key) }
 
-    private func nested(_ key: Key) -> Mismatch {
+    private func nestedContainerError(_ key: Key) -> Mismatch {
         Mismatch(description: "\(key.stringValue) uses a nested container; decode it as a type of its own")
     }
 

@@ -1,7 +1,7 @@
 import ChardPostgres
 
 extension TenantRows {
-    /// Reads use the primary, so that a task sees its own writes.
+    /// Reads or writes keyed rows outside a transaction. Reads use the primary, so that a task sees its own writes.
     package func run(_ operation: KeyedOperation, tenant: Int) async throws -> [KeyedRow] {
         try operation.check()
         var statements = [TenantWrite.setTenant(tenant), operation.statement(tenant: tenant)]

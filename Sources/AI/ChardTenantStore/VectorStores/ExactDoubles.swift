@@ -2,15 +2,17 @@ import ChardAIClients
 
 /// Keeps doubles exact in stores that round some of them (see ``DoubleSpelling``).
 ///
-/// Such a double is stored as a neighbour that the store keeps, its *substitute*. The exact value is stored beside it as
+/// Such a double is stored as a neighbour that the store keeps, its *substitute*. The exact value is stored beside it
+/// as
 /// a string, under `chard.exact.KEY`. A double that is the substitute of another one gets that string too, so a filter
 /// can tell the two apart. Numbers of up to 15 digits are never affected.
 enum ExactDoubles {
+    /// The start of the metadata keys that hold exact values.
     static let prefix = "chard.exact."
     /// The largest distance to a substitute, in neighbouring doubles.
-    private static let reach = 8
+    private static let maxSubstituteDistance = 8
 
-    /// The points as they are sent to a store.
+    /// Returns the points as they are sent to a store.
     static func encode(_ points: [VectorPoint]) throws(VectorError) -> [VectorPoint] {
         var points = points
         for index in points.indices {
@@ -22,7 +24,7 @@ enum ExactDoubles {
         return points
     }
 
-    /// The metadata as it was given. An exact value is ignored if another program has changed the key since.
+    /// Restores the metadata as it was given. An exact value is ignored if another program has changed the key since.
     static func decode(_ stored: [String: VectorValue]) -> [String: VectorValue] {
         var metadata = stored
         for (name, value) in stored where name.utf8.starts(with: prefix.utf8) {
@@ -36,7 +38,7 @@ enum ExactDoubles {
         return metadata
     }
 
-    /// The filter that selects the same points by their stored metadata.
+    /// Returns the filter that selects the same points by their stored metadata.
     static func encode(_ filter: VectorFilter) throws -> VectorFilter {
         switch filter {
         case .equal(let key, let value): try condition(key, .equal, value)
@@ -58,35 +60,45 @@ enum ExactDoubles {
         _ comparison: VectorComparison,
         _ bound: VectorValue
     ) throws(VectorError) -> VectorFilter {
-        let middle: Double
-        let sent: VectorValue
+        let boundAsDouble: Double
+        let sentBound: VectorValue
         switch bound {
-        case .int(let number): (middle, sent) = (Double(number), bound)
+        case .int(let number):
+            boundAsDouble = Double(number)
+            sentBound = bound
         case .double(let number):
-            middle = number
+            boundAsDouble = number
             // The stores read integers exactly.
             if let whole = Int(exactly: number) {
-                sent = .int(whole)
+                sentBound = .int(whole)
             } else {
-                sent = .double(try substitute(for: number, of: key))
+                sentBound = .double(try substitute(for: number, of: key))
             }
-        case .string, .bool: return comparison.filter(key, bound)
+        case .string, .bool:
+            return comparison.filter(key, bound)
         }
-        var filter = comparison.filter(key, sent)
-        guard !DoubleSpelling.isShort(middle) else { return filter }
-        for number in neighbours(of: middle, within: 2 * reach) {
+
+        var filter = comparison.filter(key, sentBound)
+        guard !DoubleSpelling.isShort(boundAsDouble) else { return filter }
+
+        for number in neighbours(of: boundAsDouble, within: 2 * maxSubstituteDistance) {
             guard let stored = substitute(for: number).map(VectorValue.double) else { continue }
-            let holds = comparison.holds(.double(number), bound)
-            guard holds != comparison.holds(stored, sent) else { continue }
-            let text = VectorValue.string(number.description)
-            filter =
-                holds
-                ? .any([filter, .all([.equal(key, stored), .equal(prefix + key, text)])])
-                : .all([filter, .any([.notEqual(key, stored), .notEqual(prefix + key, text)])])
+            let shouldPass = comparison.holds(.double(number), bound)
+            guard shouldPass != comparison.holds(stored, sentBound) else { continue }
+
+            let exactText = VectorValue.string(number.description)
+            if shouldPass {
+                let isThisNumber = VectorFilter.all([.equal(key, stored), .equal(prefix + key, exactText)])
+                filter = .any([filter, isThisNumber])
+            } else {
+                let isOtherNumber = VectorFilter.any([.notEqual(key, stored), .notEqual(prefix + key, exactText)])
+                filter = .all([filter, isOtherNumber])
+            }
         }
         return filter
     }
 
+    /// Whether a number needs its exact value beside it, because it has a substitute or may be one.
     private static func isAmbiguous(_ number: Double) -> Bool {
         guard !DoubleSpelling.isShort(number) else { return false }
         guard DoubleSpelling.isStable(number) else { return true }
@@ -103,18 +115,19 @@ enum ExactDoubles {
         )
     }
 
-    /// The nearest double that a store keeps, preferably on the side to which the store rounds: that is what it holds
-    /// if another program wrote the number. Short numbers and integers are never reached, so they compare correctly.
+    /// Returns the nearest double that a store keeps, or nil if none is near enough.
+    ///
+    /// It prefers the side to which the store rounds, because the store holds that double if another program wrote the
+    /// number. Short numbers and integers are never reached, so they compare correctly.
     private static func substitute(for number: Double) -> Double? {
         if DoubleSpelling.isStable(number) { return number }
         let roundsUp = DoubleSpelling.reparsed(number) > number
         for goesUp in [roundsUp, !roundsUp] {
             var candidate = number
-            for _ in 0..<reach {
+            for _ in 0..<maxSubstituteDistance {
                 candidate = goesUp ? candidate.nextUp : candidate.nextDown
-                guard candidate.isFinite, !DoubleSpelling.isShort(candidate),
-                    candidate != candidate.rounded() || number == number.rounded()
-                else { break }
+                let reachesInteger = candidate == candidate.rounded() && number != number.rounded()
+                guard candidate.isFinite, !DoubleSpelling.isShort(candidate), !reachesInteger else { break }
                 if DoubleSpelling.isStable(candidate) { return candidate }
             }
         }

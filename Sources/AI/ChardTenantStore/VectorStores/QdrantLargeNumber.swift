@@ -5,34 +5,41 @@ import ChardAIClients
 /// Qdrant's ranges compare doubles, and up to 1,025 large integers round to the same double. So the range leaves those
 /// integers out, and a list names the ones that pass.
 struct QdrantLargeNumber {
+    /// From this magnitude on, several integers round to the same double.
+    private static let threshold = 0x1p53
+    /// The greatest distance between a 64-bit integer and the double that it rounds to.
+    private static let maxRoundingError = 512
+
     private let comparison: VectorComparison
     private let bound: VectorValue
+    /// The double that is nearest to the bound.
     private let rounded: Double
 
-    /// Nil if a range is exact for the bound. `comparison` is not `notEqual`.
+    /// Returns nil if a plain range is exact for the bound. `comparison` must not be `notEqual`.
     init?(_ comparison: VectorComparison, _ bound: VectorValue) {
         switch bound {
         case .int(let number): rounded = Double(number)
         case .double(let number): rounded = number
         case .string, .bool: return nil
         }
-        guard rounded.magnitude >= 0x1p53 else { return nil }
+        guard rounded.magnitude >= Self.threshold else { return nil }
         self.comparison = comparison
         self.bound = bound
     }
 
+    /// The exact condition for a payload field. In strict mode, it needs an integer index.
     func condition(on path: String) -> RawJSON {
         func among(_ numbers: [Int]) -> RawJSON {
             ["key": RawJSON(path), "match": ["any": .array(numbers.map { RawJSON($0) })]]
         }
-        let alike = integersAlike
-        let passing = alike.filter { comparison.holds(.int($0), bound) }
-        var choices = passing.isEmpty ? [] : [among(passing)]
+        let ambiguous = integersRoundingToBound
+        let passing = ambiguous.filter { comparison.holds(.int($0), bound) }
+        var alternatives = passing.isEmpty ? [] : [among(passing)]
         if let range {
             let within: RawJSON = ["key": RawJSON(path), "range": range]
-            choices.append(["must": .array([within]), "must_not": .array([among(alike)])])
+            alternatives.append(["must": .array([within]), "must_not": .array([among(ambiguous)])])
         }
-        return ["should": .array(choices)]
+        return ["should": .array(alternatives)]
     }
 
     /// A condition that needs no integer index. It also passes every number that rounds to the bound.
@@ -46,9 +53,10 @@ struct QdrantLargeNumber {
         return ["key": RawJSON(path), "range": range]
     }
 
+    /// The rounded bound as JSON.
     private var edge: RawJSON { Int(exactly: rounded).map { RawJSON($0) } ?? .number(rounded.description) }
 
-    /// The doubles that pass, or nil if none does.
+    /// The range of the doubles that pass, or nil if none does.
     private var range: RawJSON? {
         let includesEdge = comparison.holds(.double(rounded), bound)
         switch comparison {
@@ -59,9 +67,9 @@ struct QdrantLargeNumber {
     }
 
     /// The integers that round to the bound. An integer index limits larger bounds to 64 bits, so this does too.
-    private var integersAlike: [Int] {
+    private var integersRoundingToBound: [Int] {
         let middle = Int(exactly: rounded) ?? (rounded < 0 ? .min : .max)
-        return (-512...512).compactMap { step in
+        return (-Self.maxRoundingError...Self.maxRoundingError).compactMap { step in
             let (number, overflow) = middle.addingReportingOverflow(step)
             return !overflow && Double(number) == Double(middle) ? number : nil
         }

@@ -12,34 +12,45 @@ extension QdrantVectorStore {
         where filter: VectorFilter?
     ) async throws -> [VectorMatch] {
         guard let filter else { return try await nearest(to: vector, in: collection, limit: limit, filter: nil) }
-        let stored = try ExactDoubles.encode(filter)
+        let storedFilter = try ExactDoubles.encode(filter)
         do {
-            return try await nearest(to: vector, in: collection, limit: limit, filter: stored.qdrant)
+            return try await nearest(to: vector, in: collection, limit: limit, filter: storedFilter.qdrant)
         } catch is QdrantNeedsIntegerIndex {
-            let wider = stored.qdrant(isExact: false)
-            var asked = limit
+            let widerFilter = storedFilter.qdrant(isExact: false)
+            var candidateLimit = limit
             while true {
-                let found = try await nearest(to: vector, in: collection, limit: asked, filter: wider)
-                let passing = found.filter { filter.matches($0.metadata) }
-                if passing.count >= limit || found.count < asked { return Array(passing.prefix(limit)) }
-                asked *= 2
+                // Fetch more candidates until enough pass the exact filter, or there are no more.
+                let candidates = try await nearest(
+                    to: vector,
+                    in: collection,
+                    limit: candidateLimit,
+                    filter: widerFilter
+                )
+                let passing = candidates.filter { filter.matches($0.metadata) }
+                if passing.count >= limit || candidates.count < candidateLimit { return Array(passing.prefix(limit)) }
+                candidateLimit *= 2
             }
         }
     }
 
     package func delete(where filter: VectorFilter, from collection: String) async throws {
-        let stored = try ExactDoubles.encode(filter)
+        let storedFilter = try ExactDoubles.encode(filter)
         try await told(collection) {
             do {
-                try await client.delete(matching: stored.qdrant(isExact: true), from: collection)
+                try await client.delete(matching: storedFilter.qdrant(isExact: true), from: collection)
             } catch is QdrantNeedsIntegerIndex {
-                let wider = stored.qdrant(isExact: false)
+                let widerFilter = storedFilter.qdrant(isExact: false)
                 var offset: RawJSON?
                 repeat {
-                    let found = try await client.page(of: collection, filter: wider, offset: offset, limit: page)
-                    let ids = found.points.filter { filter.matches(ExactDoubles.decode($0.metadata)) }.map(\.id)
+                    let candidates = try await client.page(
+                        of: collection,
+                        filter: widerFilter,
+                        offset: offset,
+                        limit: page
+                    )
+                    let ids = candidates.points.filter { filter.matches(ExactDoubles.decode($0.metadata)) }.map(\.id)
                     if !ids.isEmpty { try await client.delete(ids, from: collection) }
-                    offset = found.next
+                    offset = candidates.next
                 } while offset != nil
             }
         }

@@ -2,31 +2,44 @@ import ChardAIClients
 
 /// Splits points into requests that a server accepts: up to 32 MiB for Qdrant, and 40 MB for Chroma.
 struct VectorRequests: Sequence, IteratorProtocol {
-    private static let mostBytes = 24 << 20
+    /// The size limit of one request, which leaves a margin below both servers' limits.
+    private static let maxBytes = 24 << 20
 
     private var rest: ArraySlice<VectorPoint>
     private let maxPoints: Int
 
-    init(_ points: [VectorPoint], atMost maxPoints: Int = .max) { (rest, self.maxPoints) = (points[...], maxPoints) }
+    init(_ points: [VectorPoint], atMost maxPoints: Int = .max) {
+        self.rest = points[...]
+        self.maxPoints = maxPoints
+    }
 
     mutating func next() -> [VectorPoint]? {
         guard !rest.isEmpty else { return nil }
+
         var bytes = 0
-        let count = rest.prefix(maxPoints).prefix { point in
+        let fittingPoints = rest.prefix(maxPoints).prefix { point in
             bytes += Self.size(of: point)
-            return bytes <= Self.mostBytes
-        }.count
-        defer { rest = rest.dropFirst(Swift.max(1, count)) }
-        return Array(rest.prefix(Swift.max(1, count)))
+            return bytes <= Self.maxBytes
+        }
+
+        // A point that is too large by itself is sent alone.
+        let count = Swift.max(1, fittingPoints.count)
+        defer { rest = rest.dropFirst(count) }
+        return Array(rest.prefix(count))
     }
 
-    /// An upper estimate of the JSON: a number takes up to 13 characters, and an escaped character two.
+    /// An upper estimate of the size of a point's JSON.
     private static func size(of point: VectorPoint) -> Int {
-        var texts = point.id.utf8.count + (point.document?.utf8.count ?? 0)
+        let bytesPerPoint = 256
+        let bytesPerElement = 13
+        let bytesPerMetadataValue = 24
+
+        var textBytes = point.id.utf8.count + (point.document?.utf8.count ?? 0)
         for (key, value) in point.metadata {
-            texts += key.utf8.count + 24
-            if case .string(let text) = value { texts += text.utf8.count }
+            textBytes += key.utf8.count + bytesPerMetadataValue
+            if case .string(let text) = value { textBytes += text.utf8.count }
         }
-        return 256 + 13 * point.vector.count + 2 * texts
+        // Escaping can double the size of a text.
+        return bytesPerPoint + bytesPerElement * point.vector.count + 2 * textBytes
     }
 }

@@ -1,15 +1,17 @@
+/// The steps that precede moving a collection's records.
 extension CollectionMover {
-    /// Whether anything has to be moved or created. This lists a spread collection's keys.
+    /// Whether anything has to be moved or created. For a spread collection, this lists all its keys.
     func isNeeded() async throws -> Bool {
         if !belongsHere { return true }
         if targets.isEmpty { return false }
         if previous != nil { return true }
-        var foundAny = false
+
+        var hasMisplacedRecords = false
         let isComplete = try await source.scan(name, page: vectors.options.movePage) { page in
-            foundAny = foundAny || !batches(of: page, by: rebalance.target).isEmpty
+            hasMisplacedRecords = hasMisplacedRecords || !batches(of: page, by: rebalance.target).isEmpty
             return []
         }
-        return foundAny || !isComplete
+        return hasMisplacedRecords || !isComplete
     }
 
     /// Creates the collection on its new stores, and throws if its settings or any record cannot be moved exactly.
@@ -18,23 +20,31 @@ extension CollectionMover {
         guard let definition = try await source.records.definition(of: name) else { return }
         try await checkEngineChanges(definition)
         guard var transfers = try await prepare() else { return }
+
         // A stranded record must also agree with the one that workers use now.
         for store in previous?.stores(of: name) ?? [] where store != source.name && transfers[store] == nil {
             transfers[store] = try await transfer(to: try MoveStore(vectors.store(store)), definition)
         }
+
+        // An empty collection cannot have a conflicting record.
         for (store, transfer) in transfers where try await transfer.target.base.count(name) == 0 {
             transfers[store] = nil
         }
         guard !transfers.isEmpty else { return }
+
         try await source.scan(name, page: vectors.options.movePage) { page in
             for placement in [rebalance.target, previous].compactMap({ $0 }) {
-                for batch in batches(of: page, by: placement) { try await transfers[batch.store]?.check(batch.keys) }
+                for batch in batches(of: page, by: placement) {
+                    try await transfers[batch.store]?.check(batch.keys)
+                }
             }
             return []
         }
     }
 
-    /// Creates the collection on its new stores, and compares the settings. Returns nil if the source is gone.
+    /// Creates the collection on its new stores, and compares the settings.
+    ///
+    /// - Returns: A transfer for each new store, by the store's name, or nil if the source collection is gone.
     func prepare() async throws -> [String: RecordTransfer]? {
         guard let definition = try await source.records.definition(of: name) else { return nil }
         var transfers: [String: RecordTransfer] = [:]
@@ -44,11 +54,7 @@ extension CollectionMover {
             guard let transfer = try await transfer(to: target, definition) else {
                 throw VectorError(.layout, "its copy on \(store) was deleted; stop the program that deletes it")
             }
-            let copy = transfer.copyDefinition
-            let difference =
-                transfer.changesEngine
-                ? definition.shapeDifference(in: copy) ?? copy.specialty : definition.difference(in: copy)
-            if let difference {
+            if let difference = transfer.settingsDifference {
                 throw VectorError(
                     .layout,
                     "the collection of that name on \(store) differs in \(difference); give both the same settings, "
@@ -78,6 +84,7 @@ extension CollectionMover {
             _ = try changes[store]?.collection(named: name)
         }
         guard !changes.isEmpty else { return }
+
         try await source.scan(name, page: vectors.options.movePage) { page in
             for batch in batches(of: page, by: rebalance.target) {
                 guard let change = changes[batch.store] else { continue }
@@ -89,9 +96,15 @@ extension CollectionMover {
         }
     }
 
+    /// Returns the transfer to a store, or nil if the collection does not exist there.
     private func transfer(to target: MoveStore, _ definition: CollectionDefinition) async throws -> RecordTransfer? {
-        try await target.records.definition(of: name).map {
-            RecordTransfer(collection: name, source: source, target: target, definition: definition, copyDefinition: $0)
-        }
+        guard let copyDefinition = try await target.records.definition(of: name) else { return nil }
+        return RecordTransfer(
+            collection: name,
+            source: source,
+            target: target,
+            definition: definition,
+            copyDefinition: copyDefinition
+        )
     }
 }

@@ -1,7 +1,7 @@
-/// Looks at every store, and checks that each misplaced collection can be moved exactly.
+/// Finds the collections that a rebalance must move, and checks that each can be moved exactly.
 struct MovePlan {
     /// One collection on one store.
-    struct Place: Hashable {
+    struct Location: Hashable {
         let store: String
         let collection: String
     }
@@ -9,15 +9,17 @@ struct MovePlan {
     let rebalance: VectorRebalance
     /// The layout that workers are leaving, or nil if the layout stays.
     let previous: VectorPlacement?
-    /// Why each of these collections stays where it is.
-    private(set) var problems: [Place: String] = [:]
-    /// Parts of spread collections that hold only their own records.
-    private var settled: Set<Place> = []
-    /// Empty collections that `check` created.
+    /// The collections that cannot be moved, each with the reason.
+    private(set) var problems: [Location: String] = [:]
+    /// The parts of spread collections that hold only their own records, and need not be scanned again.
+    private var settled: Set<Location> = []
+    /// The empty collections that `check` has created.
     private var created: [(mover: CollectionMover, store: any VectorStore)] = []
+    /// Whether `checkStoresAreDistinct` has passed.
     private var areStoresDistinct = false
 
-    private static let probe = "chard-rebalance-probe"
+    /// The name of the temporary collection that reveals two stores with the same database.
+    private static let probeCollection = "chard-rebalance-probe"
     private var vectors: Vectors { rebalance.vectors }
 
     init(_ rebalance: VectorRebalance, from previous: VectorPlacement?) {
@@ -25,24 +27,30 @@ struct MovePlan {
         self.previous = previous
     }
 
-    /// One mover for each collection that the stores hold in a wrong place now, except those with a problem.
+    /// Returns a mover for each collection that is on a wrong store now, except for those with a problem.
     mutating func movers() async throws -> [CollectionMover] {
         var movers: [CollectionMover] = []
         for store in try stores() {
             for name in try await store.records.names() {
-                let place = Place(store: store.name, collection: name)
-                if name == Self.probe {
+                // An interrupted rebalance may have left its probe behind.
+                if name == Self.probeCollection {
                     _ = try await store.base.deleteCollection(name)
-                } else if problems[place] == nil, !settled.contains(place) {
-                    let mover = CollectionMover(rebalance: rebalance, source: store, name: name, previous: previous)
-                    if try await vectors.known({ try await mover.isNeeded() }) == true {
-                        movers.append(mover)
-                    } else if !mover.targets.isEmpty {
-                        settled.insert(place)
-                    }
+                    continue
+                }
+
+                let location = Location(store: store.name, collection: name)
+                guard problems[location] == nil, !settled.contains(location) else { continue }
+
+                let mover = CollectionMover(rebalance: rebalance, source: store, name: name, previous: previous)
+                let isNeeded = try await vectors.known { try await mover.isNeeded() }
+                if isNeeded == true {
+                    movers.append(mover)
+                } else if !mover.targets.isEmpty {
+                    settled.insert(location)
                 }
             }
         }
+
         if !movers.isEmpty, !areStoresDistinct { try await checkStoresAreDistinct() }
         return movers
     }
@@ -52,7 +60,8 @@ struct MovePlan {
         for mover in try await movers() {
             for name in mover.targets where previous?.stores(of: mover.name).contains(name) == false {
                 let target = try MoveStore(vectors.store(name))
-                if try await !target.records.names().contains(mover.name) { created.append((mover, target.base)) }
+                let existingNames = try await target.records.names()
+                if !existingNames.contains(mover.name) { created.append((mover, target.base)) }
             }
             try await attempt(mover) { try await mover.check() }
         }
@@ -63,12 +72,13 @@ struct MovePlan {
         do {
             _ = try await mover.vectors.known(step)
         } catch let error as VectorError where !error.isRetriable {
-            problems[Place(store: mover.source.name, collection: mover.name)] = error.description
+            problems[Location(store: mover.source.name, collection: mover.name)] = error.description
         }
     }
 
+    /// Records that a mover has moved all its records.
     mutating func finished(_ mover: CollectionMover) {
-        if mover.belongsHere { settled.insert(Place(store: mover.source.name, collection: mover.name)) }
+        if mover.belongsHere { settled.insert(Location(store: mover.source.name, collection: mover.name)) }
     }
 
     /// Deletes the collections that `check` created and that are still empty.
@@ -84,16 +94,20 @@ struct MovePlan {
         }
     }
 
-    /// Lists the problems, followed by what they mean for the layout.
+    /// Returns an error that lists the problems, followed by what they mean for the layout.
     func failure(_ consequence: String) -> VectorError {
-        let lines = problems.map { "cannot move \"\($0.key.collection)\" off \($0.key.store): \($0.value)" }.sorted()
-        return VectorError(.layout, (lines + [consequence]).joined(separator: "\n"))
+        let lines = problems.map { location, reason in
+            "cannot move \"\(location.collection)\" off \(location.store): \(reason)"
+        }
+        return VectorError(.layout, (lines.sorted() + [consequence]).joined(separator: "\n"))
     }
 
     private func stores() throws -> [MoveStore] {
         try vectors.stores.sorted { $0.key < $1.key }.map { try MoveStore($0.value) }
     }
 
+    /// Checks that no two stores are the same database.
+    ///
     /// If two names led to one database, each record would pass as its own copy and be deleted. Addresses cannot show
     /// that, so an empty collection is created on one store and looked for on the others.
     private mutating func checkStoresAreDistinct() async throws {
@@ -101,14 +115,18 @@ struct MovePlan {
         for (index, store) in stores.enumerated() {
             let others = stores[(index + 1)...].filter { $0.records.engine == store.records.engine }
             guard !others.isEmpty else { continue }
-            _ = try await store.base.create(VectorCollection(name: Self.probe, dimension: 1, metric: .dot))
-            var twin: String?
-            for other in others where try await other.base.describe(Self.probe) != nil { twin = other.name }
-            _ = try await store.base.deleteCollection(Self.probe)
-            guard let twin else { continue }
+
+            _ = try await store.base.create(VectorCollection(name: Self.probeCollection, dimension: 1, metric: .dot))
+            var duplicateStore: String?
+            for other in others where try await other.base.describe(Self.probeCollection) != nil {
+                duplicateStore = other.name
+            }
+            _ = try await store.base.deleteCollection(Self.probeCollection)
+
+            guard let duplicateStore else { continue }
             throw VectorError(
                 .layout,
-                "vector stores \(store.name) and \(twin) are the same database, so nothing was moved; give each store "
+                "vector stores \(store.name) and \(duplicateStore) are the same database, so nothing was moved; give each store "
                     + "its own server or database in vectors.stores"
             )
         }

@@ -1,6 +1,6 @@
 import ChardAIClients
 
-/// A store as a rebalance uses it.
+/// A vector store with access to its records, which a rebalance needs.
 struct MoveStore: Sendable {
     let base: any VectorStore
     let records: any VectorRecordStore
@@ -28,13 +28,14 @@ struct MoveStore: Sendable {
         _ visit: ([RecordKey]) async throws -> Set<RecordKey>
     ) async throws -> Bool {
         var cursor = RecordCursor()
-        // Counted in keys, because a store may return smaller pages.
-        var allowance = 10 * size + 3 * (try await base.count(collection))
-        while allowance > 0 {
+        // The limit is counted in keys, because a store may return smaller pages.
+        var remainingKeys = 10 * size + 3 * (try await base.count(collection))
+        while remainingKeys > 0 {
             let page = try await records.keys(in: collection, from: cursor, limit: size)
-            guard let next = page.next(after: cursor, deleted: try await visit(page.keys)) else { return true }
+            let deleted = try await visit(page.keys)
+            guard let next = page.next(after: cursor, deleted: deleted) else { return true }
             cursor = next
-            allowance -= max(1, page.keys.count)
+            remainingKeys -= max(1, page.keys.count)
         }
         return false
     }

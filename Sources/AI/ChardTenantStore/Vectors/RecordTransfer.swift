@@ -7,28 +7,37 @@ struct RecordTransfer: Sendable {
         let key: RecordKey
         /// The record in the target's format.
         let expected: StoredRecord
+        /// The record that the target holds, if any.
         let copy: StoredRecord?
     }
 
     let collection: String
     let source: MoveStore
     let target: MoveStore
-    /// The collection at the source.
+    /// The collection's definition at the source.
     let definition: CollectionDefinition
-    /// The collection at the target.
+    /// The collection's definition at the target.
     let copyDefinition: CollectionDefinition
 
     var changesEngine: Bool { source.records.engine != target.records.engine }
     private var change: EngineChange? { EngineChange(from: source, to: target, definition) }
     private var tolerance: Float { max(definition.tolerance, copyDefinition.tolerance) }
 
+    /// The first setting in which the target's collection differs from the source's, or nil.
+    var settingsDifference: String? {
+        guard changesEngine else { return definition.difference(in: copyDefinition) }
+        return definition.shapeDifference(in: copyDefinition) ?? copyDefinition.specialty
+    }
+
     /// Throws if the target has a different record with the same ID.
     func check(_ keys: [RecordKey]) async throws {
         for pair in try await read(keys) where isConflict(pair) { throw conflict(pair) }
     }
 
-    /// Returns the keys whose records the target holds exactly, as read back from it. Keys without a record are left out.
+    /// Copies records, and reads them back. A record whose doubles come back changed is written again with the next
+    /// ``DoubleSpelling``.
     ///
+    /// - Returns: The keys whose records the target holds exactly. Keys without a record are left out.
     /// - Parameter mayReplace: Whether the source's record is the valid one if the target has a different one.
     func copy(
         _ keys: [RecordKey],
@@ -37,20 +46,27 @@ struct RecordTransfer: Sendable {
     ) async throws -> [RecordKey] {
         var verified: [RecordKey] = []
         var spellings = DoubleSpelling.allCases[...]
-        var open = keys
+        var pendingKeys = keys
         while true {
-            let pairs = try await read(open)
-            var wrong: [Pair] = []
+            let pairs = try await read(pendingKeys)
+            var mismatches: [Pair] = []
             for pair in pairs {
-                if difference(pair) == nil { verified.append(pair.key) } else { wrong.append(pair) }
+                if difference(pair) == nil {
+                    verified.append(pair.key)
+                } else {
+                    mismatches.append(pair)
+                }
             }
-            guard let first = wrong.first else { return verified }
-            for pair in wrong where isConflict(pair) {
+            guard let first = mismatches.first else { return verified }
+
+            for pair in mismatches where isConflict(pair) {
                 guard try await mayReplace(pair.key) else { throw conflict(pair) }
             }
+
             try await lease.check()
             // Readers prefer the target, so a wrong copy must not stay there.
-            try await target.records.delete(wrong.compactMap(\.copy?.key), from: collection)
+            try await target.records.delete(mismatches.compactMap(\.copy?.key), from: collection)
+
             guard let spelling = spellings.popFirst() else {
                 throw VectorError(
                     .layout,
@@ -59,16 +75,17 @@ struct RecordTransfer: Sendable {
                         + "version"
                 )
             }
-            try await target.records.add(wrong.map(\.expected), to: collection, spelling: spelling)
-            open = wrong.map(\.key)
+            try await target.records.add(mismatches.map(\.expected), to: collection, spelling: spelling)
+            pendingKeys = mismatches.map(\.key)
         }
     }
 
-    /// The source is read last, so that as little time as possible passes before it is deleted.
+    /// Reads the records from both stores. The source is read last, so that as little time as possible passes before
+    /// its records are deleted.
     private func read(_ keys: [RecordKey]) async throws -> [Pair] {
-        let wanted = changesEngine ? keys.map { target.records.key(for: $0.id) } : keys
-        let found = try await target.records.records(wanted, in: collection)
-        let copies = Dictionary(found.map { ($0.key, $0) }) { first, _ in first }
+        let targetKeys = changesEngine ? keys.map { target.records.key(for: $0.id) } : keys
+        let targetRecords = try await target.records.records(targetKeys, in: collection)
+        let copies = Dictionary(targetRecords.map { ($0.key, $0) }) { first, _ in first }
         return try await source.records.records(keys, in: collection).map { record in
             let expected = try change?.converted(record) ?? record
             return Pair(key: record.key, expected: expected, copy: copies[expected.key])
@@ -80,7 +97,8 @@ struct RecordTransfer: Sendable {
         return pair.expected.difference(in: copy, tolerance: tolerance, precision)
     }
 
-    /// A copy whose doubles were rounded is only an earlier attempt.
+    /// Whether the target has a different record of its own. A copy whose doubles were rounded is only an earlier
+    /// attempt.
     private func isConflict(_ pair: Pair) -> Bool { pair.copy != nil && difference(pair, .nearly) != nil }
 
     private func conflict(_ pair: Pair) -> VectorError {

@@ -6,6 +6,7 @@ struct ChromaRecordStore: VectorRecordStore {
     let engine = "Chroma"
     let normalizesCosine = false
 
+    /// The fields that a record has beside its ID and its vector.
     private static let columns = ["documents", "metadatas", "uris"]
     private var client: ChromaClient { store.client }
 
@@ -15,32 +16,45 @@ struct ChromaRecordStore: VectorRecordStore {
         try await store.told { try await client.rawCollection(collection) }.map(CollectionDefinition.init(chroma:))
     }
 
-    /// Chroma rejects a schema together with `hnsw:` keys in the metadata, so those take a second request.
+    /// Chroma rejects a schema together with `hnsw:` keys in the metadata, so such metadata is set in a second request.
     func create(_ collection: String, like definition: CollectionDefinition) async throws {
         let original = definition.original.spelled(.roundedInRequest)
         let hasSchema = original["schema"] != .null
-        let takesTwo = hasSchema && original["metadata"].members.contains { $0.name.text.hasPrefix("hnsw:") }
-        // Chroma ignores a schema that has only defaults, including the default embedding function.
-        let function = original["configuration_json"]["embedding_function"]
-        let besideSchema: RawJSON = function["name"] == "default" ? ["embedding_function": function] : .null
+        let defersMetadata = hasSchema && original["metadata"].members.contains { $0.name.text.hasPrefix("hnsw:") }
         let request: RawJSON = [
-            "name": RawJSON(collection), "get_or_create": .bool(true), "schema": original["schema"],
-            "configuration": hasSchema ? besideSchema : original["configuration_json"],
-            "metadata": takesTwo ? .null : original["metadata"],
+            "name": RawJSON(collection),
+            "get_or_create": .bool(true),
+            "schema": original["schema"],
+            "configuration": hasSchema ? Self.configurationBesideSchema(of: original) : original["configuration_json"],
+            "metadata": defersMetadata ? .null : original["metadata"],
         ]
+
         try await store.told {
             let existing = try await client.rawCollection(collection)
-            let made = if let existing { existing } else { try await client.createRaw(request) }
-            guard takesTwo, made["metadata"].members.isEmpty, made["dimension"] == .null, let id = made["id"].string,
-                definition.required.difference(in: CollectionDefinition(chroma: made).required, allowingMore: true)
-                    == nil
-            else { return }
+            let created = if let existing { existing } else { try await client.createRaw(request) }
+            guard defersMetadata, Self.isUnfinishedCopy(created, of: definition), let id = created["id"].string else {
+                return
+            }
             try await client.setMetadata(original["metadata"], of: id)
         }
     }
 
-    /// Small pages are slow, because Chroma reads all records before the offset. So only a server that rejects the page
-    /// gets one that fits into the quota, with its overlap.
+    /// Chroma ignores a schema that has only defaults, including the default embedding function. So that function is
+    /// also sent as configuration.
+    private static func configurationBesideSchema(of original: RawJSON) -> RawJSON {
+        let function = original["configuration_json"]["embedding_function"]
+        return function["name"] == "default" ? ["embedding_function": function] : .null
+    }
+
+    /// Whether a collection matches the definition, but has neither metadata nor vectors yet.
+    private static func isUnfinishedCopy(_ collection: RawJSON, of definition: CollectionDefinition) -> Bool {
+        guard collection["metadata"].members.isEmpty, collection["dimension"] == .null else { return false }
+        let settings = CollectionDefinition(chroma: collection).required
+        return definition.required.difference(in: settings, allowingMore: true) == nil
+    }
+
+    /// Small pages are slow, because Chroma reads all records before the offset. So the page is only reduced, to fit
+    /// into the quota with its overlap, if the server rejects it.
     func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
         do {
             return try await page(of: collection, from: cursor, limit: limit)
@@ -64,6 +78,7 @@ struct ChromaRecordStore: VectorRecordStore {
                 start = max(0, start - limit)
                 continue
             }
+
             return RecordPage(
                 keys: Array(keys[(anchor ?? 0)...].drop(while: cursor.anchors.contains)),
                 next: ids.count < limit + overlap ? nil : RecordCursor(offset: start + ids.count)
@@ -79,27 +94,34 @@ struct ChromaRecordStore: VectorRecordStore {
 
     private func read(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
         let include = (Self.columns + ["embeddings"]).map { RawJSON($0) }
-        let found = try await call("get", ["ids": .array(keys.map(\.native)), "include": .array(include)], collection)
-        func cell(_ column: String, _ row: Int) -> RawJSON { found[column].elements.dropFirst(row).first ?? .null }
-        return found["ids"].elements.enumerated().map { row, id in
+        let request: RawJSON = ["ids": .array(keys.map(\.native)), "include": .array(include)]
+        let response = try await call("get", request, in: collection)
+
+        // The response has one array for each field.
+        func cell(_ column: String, _ row: Int) -> RawJSON { response[column].elements.dropFirst(row).first ?? .null }
+        return response["ids"].elements.enumerated().map { row, id in
             var fields: RawJSON = [:]
-            for column in Self.columns where cell(column, row) != [:] { fields[column] = cell(column, row) }
+            for column in Self.columns where cell(column, row) != [:] {
+                fields[column] = cell(column, row)
+            }
             let key = RecordKey(native: id, id: id.string ?? "")
             return StoredRecord(key: key, vector: cell("embeddings", row), fields: fields)
         }
     }
 
     func add(_ records: [StoredRecord], to collection: String, spelling: DoubleSpelling) async throws {
-        for part in ChromaVectorStore.batches(of: records).flatMap(StoredRecord.requests) {
-            var body: RawJSON = ["ids": .array(part.map(\.key.native)), "embeddings": .array(part.map(\.vector))]
-            for column in Self.columns { body[column] = .array(part.map { $0.fields[column].spelled(spelling) }) }
-            _ = try await call("add", body, collection)
+        for batch in ChromaVectorStore.batches(of: records).flatMap(StoredRecord.requests) {
+            var body: RawJSON = ["ids": .array(batch.map(\.key.native)), "embeddings": .array(batch.map(\.vector))]
+            for column in Self.columns {
+                body[column] = .array(batch.map { $0.fields[column].spelled(spelling) })
+            }
+            _ = try await call("add", body, in: collection)
         }
     }
 
     func delete(_ keys: [RecordKey], from collection: String) async throws {
         for batch in ChromaVectorStore.batches(of: keys) {
-            _ = try await call("delete", ["ids": .array(batch.map(\.native))], collection)
+            _ = try await call("delete", ["ids": .array(batch.map(\.native))], in: collection)
         }
     }
 
@@ -122,7 +144,7 @@ struct ChromaRecordStore: VectorRecordStore {
         return StoredRecord(key: key(for: point.id), vector: RawJSON(vector: point.vector), fields: fields)
     }
 
-    private func call(_ action: String, _ body: RawJSON, _ collection: String) async throws -> RawJSON {
+    private func call(_ action: String, _ body: RawJSON, in collection: String) async throws -> RawJSON {
         try await store.with(collection) { try await client.rawRecords(action, body, in: $0.id) }
     }
 }

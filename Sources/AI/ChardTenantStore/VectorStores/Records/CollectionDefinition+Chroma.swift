@@ -1,44 +1,65 @@
 import ChardAIClients
 
 extension CollectionDefinition {
+    /// Chroma's defaults for the settings of its vector index.
+    private static let chromaIndexDefaults = ["ef_construction": 100, "ef_search": 100, "max_neighbors": 16]
+
     /// Reads Chroma's description of a collection.
-    init(chroma found: RawJSON) {
-        let configuration = found["configuration_json"].pruned()
+    init(chroma description: RawJSON) {
+        let configuration = description["configuration_json"].pruned()
         let index = configuration["hnsw"] == .null ? configuration["spann"] : configuration["hnsw"]
-        self.init(original: found, metric: ChromaVectorStore.metric(index["space"].string ?? "l2"))
-        var metadata = found["metadata"]
-        dimension = found["dimension"].int ?? metadata[ChromaVectorStore.dimensionKey].int
+        self.init(original: description, metric: ChromaVectorStore.metric(index["space"].string ?? "l2"))
+
+        var metadata = description["metadata"]
+        dimension = description["dimension"].int ?? metadata[ChromaVectorStore.dimensionKey].int
         isFromWorker = metadata["chard.metric"] != .null
-        // These two only repeat the metric and the dimension.
-        for key in ["chard.metric", ChromaVectorStore.dimensionKey] { metadata[key] = .null }
-        let schema = Self.chosen(in: found["schema"].pruned(of: ["num_threads"]))
+        // These two keys only repeat the metric and the dimension.
+        metadata["chard.metric"] = .null
+        metadata[ChromaVectorStore.dimensionKey] = .null
+
+        let schema = Self.removingDefaultIndexes(from: description["schema"].pruned(of: ["num_threads"]))
         exact = ["metadata": metadata]
         required = ["configuration": configuration, "schema": schema]
-        tolerance = metric == .cosine ? 1e-5 : 0
-
-        let defaults = ["ef_construction": 100, "ef_search": 100, "max_neighbors": 16]
-        let changed = defaults.filter { name, value in (configuration["hnsw"][name].int ?? value) != value }
-        let specialties: [[String]] = [
-            metadata.members.map(\.name.text).filter { $0 != "hnsw:space" }.map { "metadata.\($0)" },
-            configuration["embedding_function"]["name"] == .null ? [] : ["embedding_function"],
-            changed.keys.map { "hnsw.\($0)" },
-            schema["keys"].members.map(\.name.text).filter { !$0.hasPrefix("#") }.map { "schema.keys.\($0)" },
-        ]
-        specialty = specialties.joined().min()
+        tolerance = metric == .cosine ? Self.float32Tolerance : 0
+        specialty = Self.chromaOnlySettings(metadata: metadata, configuration: configuration, schema: schema).min()
     }
 
-    /// Chroma adds the default indexes to the schema for every metadata key that it sees. This removes them.
-    private static func chosen(in schema: RawJSON) -> RawJSON {
-        guard schema != .null else { return .null }
-        var chosen = schema
-        chosen["keys"] = .object(
-            schema["keys"].members.compactMap { key in
-                let types = key.value.members.filter {
-                    $0.value.difference(in: schema["defaults"][$0.name.text]) != nil
-                }
-                return types.isEmpty ? nil : RawJSON.Member(key.name.text, .object(types))
+    /// Returns the paths of the settings that no other engine can store.
+    private static func chromaOnlySettings(metadata: RawJSON, configuration: RawJSON, schema: RawJSON) -> [String] {
+        var settings: [String] = []
+        for key in metadata.members.map(\.name.text) where key != "hnsw:space" {
+            settings.append("metadata.\(key)")
+        }
+        if configuration["embedding_function"]["name"] != .null {
+            settings.append("embedding_function")
+        }
+        for (name, defaultValue) in chromaIndexDefaults {
+            if let value = configuration["hnsw"][name].int, value != defaultValue {
+                settings.append("hnsw.\(name)")
             }
-        )
-        return chosen
+        }
+        for key in schema["keys"].members.map(\.name.text) where !key.hasPrefix("#") {
+            settings.append("schema.keys.\(key)")
+        }
+        return settings
+    }
+
+    /// Removes the default indexes, which Chroma adds to the schema for every metadata key that it sees.
+    private static func removingDefaultIndexes(from schema: RawJSON) -> RawJSON {
+        guard schema != .null else { return .null }
+
+        var customKeys: [RawJSON.Member] = []
+        for key in schema["keys"].members {
+            let customTypes = key.value.members.filter { type in
+                type.value.difference(in: schema["defaults"][type.name.text]) != nil
+            }
+            if !customTypes.isEmpty {
+                customKeys.append(RawJSON.Member(key.name.text, .object(customTypes)))
+            }
+        }
+
+        var result = schema
+        result["keys"] = .object(customKeys)
+        return result
     }
 }

@@ -10,7 +10,7 @@ struct EnvironmentRecordStore: VectorRecordStore {
 
     func names() async throws -> [String] {
         try await base.names()
-            .filter { prefix.isEmpty ? !$0.hasPrefix(EnvironmentVectorStore.marker) : $0.hasPrefix(prefix) }
+            .filter { EnvironmentVectorStore.isCollection($0, inEnvironmentWithPrefix: prefix) }
             .map { String($0.dropFirst(prefix.count)) }
     }
 

@@ -18,10 +18,11 @@ struct QdrantRecordStore: VectorRecordStore {
                 "\"\(collection)\" is an alias of another collection on \(store.name); delete that alias"
             )
         }
+
         do {
-            let found = try await call("GET", collection, "", nil, "looking for collection \(collection)")
-            let own = aliases.filter { $0.value == ExactString(collection) }.map(\.key.text)
-            return CollectionDefinition(qdrant: found, aliases: own)
+            let description = try await call("GET", collection, attempt: "looking for collection \(collection)")
+            let ownAliases = aliases.filter { $0.value == ExactString(collection) }.map(\.key.text)
+            return CollectionDefinition(qdrant: description, aliases: ownAliases)
         } catch let error as VectorError where error.kind == .unknownCollection(collection) {
             return nil
         }
@@ -31,15 +32,25 @@ struct QdrantRecordStore: VectorRecordStore {
         let original = definition.original
         if try await self.definition(of: collection) == nil {
             let request = original["request"].spelled(.roundedInRequest)
-            _ = try await call("PUT", collection, "", request, "creating collection \(collection)")
+            _ = try await call("PUT", collection, body: request, attempt: "creating collection \(collection)")
         }
-        guard let made = try await self.definition(of: collection) else { return }
-        var bare = definition
-        for part in ["indexes", "aliases"] { bare.required[part] = .null }
-        guard bare.difference(in: made) == nil else { return }
-        for index in original["indexes"].members where made.original["indexes"][index.name.text] == .null {
+        guard let created = try await self.definition(of: collection) else { return }
+
+        // A collection that differs in more than its indexes and aliases is not this copy, and is left alone.
+        var bareDefinition = definition
+        bareDefinition.required["indexes"] = .null
+        bareDefinition.required["aliases"] = .null
+        guard bareDefinition.difference(in: created) == nil else { return }
+
+        for index in original["indexes"].members where created.original["indexes"][index.name.text] == .null {
             let request: RawJSON = ["field_name": .string(index.name), "field_schema": index.value]
-            _ = try await call("PUT", collection, "/index?wait=true", request, "creating an index in \(collection)")
+            _ = try await call(
+                "PUT",
+                collection,
+                path: "/index?wait=true",
+                body: request,
+                attempt: "creating an index in \(collection)"
+            )
         }
         for alias in original["aliases"].members {
             try await store.told {
@@ -52,19 +63,28 @@ struct QdrantRecordStore: VectorRecordStore {
 
     func keys(in collection: String, from cursor: RecordCursor, limit: Int) async throws -> RecordPage {
         let request: RawJSON = [
-            "offset": cursor.key, "limit": RawJSON(limit), "with_payload": .array(["id"]), "with_vector": .bool(false),
+            "offset": cursor.key,
+            "limit": RawJSON(limit),
+            "with_payload": .array(["id"]),
+            "with_vector": .bool(false),
         ]
-        let found = try await call("POST", collection, "/points/scroll", request, "listing ids")
-        let next = found["next_page_offset"]
-        return RecordPage(keys: found["points"].elements.map(key(of:)), next: next == .null ? nil : .init(key: next))
+        let response = try await call("POST", collection, path: "/points/scroll", body: request, attempt: "listing ids")
+        let nextKey = response["next_page_offset"]
+        return RecordPage(
+            keys: response["points"].elements.map(key(of:)),
+            next: nextKey == .null ? nil : RecordCursor(key: nextKey)
+        )
     }
 
     func records(_ keys: [RecordKey], in collection: String) async throws -> [StoredRecord] {
         guard !keys.isEmpty else { return [] }
         let request: RawJSON = [
-            "ids": .array(keys.map(\.native)), "with_payload": .bool(true), "with_vector": .bool(true),
+            "ids": .array(keys.map(\.native)),
+            "with_payload": .bool(true),
+            "with_vector": .bool(true),
         ]
-        return try await call("POST", collection, "/points", request, "reading points").elements.map { point in
+        let response = try await call("POST", collection, path: "/points", body: request, attempt: "reading points")
+        return response.elements.map { point in
             StoredRecord(
                 key: key(of: point),
                 vector: point["vector"] == .null ? [:] : point["vector"],
@@ -75,22 +95,29 @@ struct QdrantRecordStore: VectorRecordStore {
 
     /// Older servers ignore `update_mode`. The caller has checked that the points are missing.
     func add(_ records: [StoredRecord], to collection: String, spelling: DoubleSpelling) async throws {
-        for part in StoredRecord.requests(records) {
-            let points = part.map { record -> RawJSON in
+        for batch in StoredRecord.requests(records) {
+            let points = batch.map { record -> RawJSON in
                 [
-                    "id": record.key.native, "vector": record.vector,
+                    "id": record.key.native,
+                    "vector": record.vector,
                     "payload": record.fields["payload"].spelled(spelling),
                 ]
             }
             let request: RawJSON = ["points": .array(points), "update_mode": "insert_only"]
-            _ = try await call("PUT", collection, "/points?wait=true", request, "writing points")
+            _ = try await call("PUT", collection, path: "/points?wait=true", body: request, attempt: "writing points")
         }
     }
 
     func delete(_ keys: [RecordKey], from collection: String) async throws {
         guard !keys.isEmpty else { return }
         let request: RawJSON = ["points": .array(keys.map(\.native))]
-        _ = try await call("POST", collection, "/points/delete?wait=true", request, "deleting points")
+        _ = try await call(
+            "POST",
+            collection,
+            path: "/points/delete?wait=true",
+            body: request,
+            attempt: "deleting points"
+        )
     }
 
     func key(for id: String) -> RecordKey { RecordKey(native: RawJSON(QdrantPoint.uuid(of: id)), id: id) }
@@ -107,7 +134,8 @@ struct QdrantRecordStore: VectorRecordStore {
 
     func record(of point: VectorPoint) -> StoredRecord {
         let payload: RawJSON = [
-            "id": RawJSON(point.id), "document": point.document.map { RawJSON($0) } ?? .null,
+            "id": RawJSON(point.id),
+            "document": point.document.map { RawJSON($0) } ?? .null,
             "metadata": RawJSON(metadata: point.metadata),
         ]
         return StoredRecord(
@@ -117,21 +145,29 @@ struct QdrantRecordStore: VectorRecordStore {
         )
     }
 
+    /// Workers keep their ID in the payload. A point that another program wrote may have only Qdrant's ID, which is a
+    /// number or a UUID.
     private func key(of point: RawJSON) -> RecordKey {
         let native = point["id"]
-        let own = if case .number(let text) = native { text } else { native.string ?? "" }
-        return RecordKey(native: native, id: point["payload"]["id"].string.flatMap { $0.isEmpty ? nil : $0 } ?? own)
+        if let id = point["payload"]["id"].string, !id.isEmpty {
+            return RecordKey(native: native, id: id)
+        }
+        if case .number(let text) = native {
+            return RecordKey(native: native, id: text)
+        }
+        return RecordKey(native: native, id: native.string ?? "")
     }
 
+    /// Sends a request to a path below the collection's. `attempt` describes it in an error.
     private func call(
         _ method: String,
         _ collection: String,
-        _ rest: String,
-        _ body: RawJSON?,
-        _ attempt: String
+        path: String = "",
+        body: RawJSON? = nil,
+        attempt: String
     ) async throws -> RawJSON {
         try await store.told(collection) {
-            try await client.raw(method, collection, rest, body: body, attempt: attempt)
+            try await client.raw(method, collection, path, body: body, attempt: attempt)
         }
     }
 }

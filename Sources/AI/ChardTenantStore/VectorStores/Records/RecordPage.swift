@@ -10,12 +10,13 @@ package struct RecordCursor: Sendable {
     var anchors: Set<RecordKey> = []
 }
 
+/// One page of a collection's keys.
 package struct RecordPage: Sendable {
     var keys: [RecordKey]
-    /// Nil after the last page.
+    /// Where the next page starts, or nil after the last page.
     var next: RecordCursor?
 
-    /// Where the listing continues, after the caller has deleted some of this page's keys.
+    /// Returns where the listing continues, after the caller has deleted some of this page's keys.
     func next(after cursor: RecordCursor, deleted: Set<RecordKey> = []) -> RecordCursor? {
         guard var next else { return nil }
         let kept = Set(keys).subtracting(deleted)
