@@ -6,8 +6,11 @@ extension Celery {
     /// Runs a change, and reports its user and outcome to the monitors' audit logs.
     ///
     /// - Parameters:
+    ///   - subject: What the action applies to, such as a queue's name.
+    ///   - details: Further information for the log entry.
     ///   - action: The monitor's name for the action.
-    ///   - outcome: A short summary of the result.
+    ///   - outcome: Summarizes the result for the log entry.
+    ///   - work: Makes the change.
     func audited<Value>(
         _ action: String,
         _ subject: String,
@@ -15,30 +18,32 @@ extension Celery {
         outcome: (Value) -> String = { _ in "done" },
         _ work: () async throws -> Value
     ) async throws -> Value {
+        func report(_ outcome: String, isError: Bool) async {
+            let record = AuditRecord(
+                who: Self.user,
+                action: action,
+                subject: subject,
+                details: details,
+                outcome: outcome,
+                isError: isError
+            )
+            await told(record)
+        }
+
         do {
             let value = try await work()
-            await told(
-                AuditRecord(who: Self.user, action: action, subject: subject, details: details, outcome: outcome(value))
-            )
+            await report(outcome(value), isError: false)
             return value
         } catch {
-            let text = "\(error)"
-            await told(
-                AuditRecord(
-                    who: Self.user,
-                    action: action,
-                    subject: subject,
-                    details: details,
-                    outcome: text,
-                    isError: true
-                )
-            )
+            await report("\(error)", isError: true)
             throw error
         }
     }
 
-    /// A failure to report is ignored, because a setup without a monitor often has no Redis.
-    func told(_ deed: AuditRecord) async { try? await audit(deed) }
+    /// Sends a record to the monitors' audit logs. A failure is ignored, because a setup without a monitor often has no
+    /// Redis.
+    func told(_ record: AuditRecord) async { try? await audit(record) }
 
+    /// The operator's name in audit logs.
     static var user: String { "\(NSUserName())@\(ProcessInfo.processInfo.hostName)" }
 }

@@ -3,7 +3,7 @@ import CeleryWorker
 import ChardMonitorModel
 import ProcessEngine
 
-/// Commands read what they show through these, as the monitor does.
+/// Commands read the data that they show through these wrappers, which hide sensitive values as in the monitor.
 extension Celery {
     func redactedFlow() throws -> RedactedFlow { RedactedFlow(try FlowControl(self), configuration.redaction) }
 

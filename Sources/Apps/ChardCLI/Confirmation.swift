@@ -6,22 +6,25 @@ import Foundation
 ///
 /// A command whose standard output is such a sentence needs none.
 enum Confirmation {
-    /// Celery's `--quiet`, which is accepted with `-A`.
+    /// Whether Celery's `--quiet` or `CELERY_QUIET` is set. Chard accepts them with `-A`.
     private static var isQuiet: Bool {
         guard PythonApp.current != nil else { return false }
+
         let variable = ProcessInfo.processInfo.environment["CELERY_QUIET"] ?? ""
-        return ["1", "true", "t", "yes", "y", "on"].contains(variable.lowercased())
-            || CommandLine.arguments.prefix { $0 != "--" }.contains { ["-q", "--quiet"].contains($0) }
+        if ["1", "true", "t", "yes", "y", "on"].contains(variable.lowercased()) { return true }
+
+        let arguments = CommandLine.arguments.prefix { $0 != "--" }
+        return arguments.contains("-q") || arguments.contains("--quiet")
     }
 
-    /// - Parameter sentence: Must not contain task arguments or stored data, which may be secret.
+    /// Shows a sentence. It must not contain task arguments or stored data, which may be secret.
     static func show(_ sentence: String) {
         if !isQuiet { StandardError.write(sentence.withAppInHints) }
     }
 }
 
 extension JSONOption {
-    /// Shows nothing with `--json`, where the document says what happened.
+    /// Shows a confirmation, except with `--json`, where the document says what happened.
     func confirm(_ sentence: String) {
         if !json { Confirmation.show(sentence) }
     }

@@ -5,13 +5,14 @@ import ChardServices
 
 /// The part of `chard check` for Consul.
 enum CheckConsul {
-    /// Empty if Consul is not configured.
+    /// Checks that Consul is reachable, and that the token has the required permissions. There are no findings if
+    /// Consul is not configured.
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         let settings = configuration.consul
         guard let url = settings.url else { return [] }
         do {
             guard let client = try settings.client()?.within(.seconds(5)) else { return [] }
-            let missing = try await client.missing(rights(configuration))
+            let missing = try await client.missing(requiredPermissions(configuration))
             guard missing.isEmpty else {
                 let list = missing.map { "\($0)" }.joined(separator: ", ")
                 let text = "the token lacks permissions: \(list); see docs/security/permissions.md"
@@ -23,17 +24,18 @@ enum CheckConsul {
         }
     }
 
-    private static func rights(_ configuration: WorkerConfiguration) -> [ConsulPermission] {
+    /// The permissions that the enabled features need.
+    private static func requiredPermissions(_ configuration: WorkerConfiguration) -> [ConsulPermission] {
         let settings = configuration.consul
-        var rights: [ConsulPermission] = []
+        var permissions: [ConsulPermission] = []
         if settings.registers {
-            rights.append(ConsulPermission(.write, "service", configuration.consulService(kind: "worker")))
+            permissions.append(ConsulPermission(.write, "service", configuration.consulService(kind: "worker")))
         }
-        rights += settings.discover.serviceNames.sorted().map { ConsulPermission(.read, "service", $0) }
-        if settings.watchesSettings { rights.append(ConsulPermission(.read, "key", settings.settingsPrefix)) }
+        permissions += settings.discover.serviceNames.sorted().map { ConsulPermission(.read, "service", $0) }
+        if settings.watchesSettings { permissions.append(ConsulPermission(.read, "key", settings.settingsPrefix)) }
         if configuration.beat.lock == .consul {
-            rights.append(ConsulPermission(.write, "key", settings.leadersPrefix))
+            permissions.append(ConsulPermission(.write, "key", settings.leadersPrefix))
         }
-        return rights
+        return permissions
     }
 }

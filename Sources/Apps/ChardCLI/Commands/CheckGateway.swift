@@ -4,14 +4,14 @@ import ChardGateway
 
 /// The part of `chard check` for the HTTP gateway.
 enum CheckGateway {
-    /// Empty if the gateway has no clients.
+    /// Checks the gateway's replicas and webhooks. There are no findings if the gateway has no clients.
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         let settings = configuration.section(GatewaySettings.self)
         guard !settings.clientNames.isEmpty else { return [] }
-        return await [replicas(configuration)] + settings.webhookFindings()
+        return await [replicasFinding(configuration)] + settings.webhookFindings()
     }
 
-    private static func replicas(_ configuration: WorkerConfiguration) async -> SettingsCheck.Finding {
+    private static func replicasFinding(_ configuration: WorkerConfiguration) async -> SettingsCheck.Finding {
         let celery = Celery(configuration: configuration.quiet)
         defer { celery.close() }
         guard celery.results != nil else {
@@ -20,6 +20,7 @@ enum CheckGateway {
         guard let replicas = try? await GatewayReplicas.all(celery) else {
             return .init(.note, "gateway", "cannot list its replicas: Redis is unavailable or denies this user access")
         }
+
         if let replica = replicas.first(where: { $0.problem != nil }) {
             return .init(.problem, "gateway", "\(replica.name) is failing: \(replica.problem ?? "")")
         }

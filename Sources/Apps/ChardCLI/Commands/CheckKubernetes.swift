@@ -3,12 +3,13 @@ import ChardAdmin
 import ChardAutoscaler
 import ChardKubernetes
 
-/// Checks for `chard check` that the Leases and Deployments in the settings can be read.
+/// The part of `chard check` for Kubernetes. It checks that the Leases and Deployments in the settings can be read.
 enum CheckKubernetes {
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         let autoscale = configuration.section(AutoscaleSettings.self)
         let leases = [configuration.beatLease, autoscale.leaseName(configuration)].compactMap { $0 }
         guard !leases.isEmpty || !autoscale.deployments.isEmpty else { return [] }
+
         do {
             let client = try configuration.kubernetes.client()
             for name in leases { _ = try await client.lease(named: name) }

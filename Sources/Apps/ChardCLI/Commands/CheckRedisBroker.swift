@@ -6,22 +6,13 @@ import ChardRedis
 enum CheckRedisBroker {
     typealias Finding = SettingsCheck.Finding
 
-    /// Every URL must be usable. The queues are read through the first.
+    /// Checks that every broker URL is usable. The queues are read only through the first.
     static func findings(_ configuration: WorkerConfiguration) async -> [Finding] {
         var findings: [Finding] = []
         for url in configuration.broker.urls {
             guard let server = url.redis else { continue }
-            var single = configuration
-            single.broker.urls = [url]
             do {
-                let facts = try await RedisBrokerFacts(server, single)
-                let obstacles = SettingsCheck.obstacles(facts, url: server, keyPrefix: single.broker.redis.keyPrefix)
-                findings += obstacles
-                guard obstacles.isEmpty else { continue }
-                let broker = try await single.connectToBroker(name: "chard check")
-                defer { broker.stop() }
-                findings += SettingsCheck.redisBroker(facts, url: server)
-                if url == configuration.broker.urls.first { findings += try await queues(single, broker, facts) }
+                try await check(url, server: server, configuration: configuration, findings: &findings)
             } catch {
                 let failure: any Error = (error as? RedisError)?.ofBroker(at: server) ?? error
                 findings.append(Finding(.problem, "broker", "\(failure)"))
@@ -30,10 +21,33 @@ enum CheckRedisBroker {
         return findings
     }
 
-    private static func queues(
+    /// Adds the findings for one server. Those that were added before an error are kept.
+    private static func check(
+        _ url: BrokerURL,
+        server: RedisURL,
+        configuration: WorkerConfiguration,
+        findings: inout [Finding]
+    ) async throws {
+        var serverConfiguration = configuration
+        serverConfiguration.broker.urls = [url]
+
+        let facts = try await RedisBrokerFacts(server, serverConfiguration)
+        let obstacles = SettingsCheck.obstacles(facts, url: server, keyPrefix: configuration.broker.redis.keyPrefix)
+        findings += obstacles
+        guard obstacles.isEmpty else { return }
+
+        let broker = try await serverConfiguration.connectToBroker(name: "chard check")
+        defer { broker.stop() }
+        findings += SettingsCheck.redisBroker(facts, url: server)
+        if url == configuration.broker.urls.first {
+            findings += try await queueFindings(serverConfiguration, broker: broker, facts: facts)
+        }
+    }
+
+    private static func queueFindings(
         _ configuration: WorkerConfiguration,
-        _ broker: any BrokerClient,
-        _ facts: RedisBrokerFacts
+        broker: any BrokerClient,
+        facts: RedisBrokerFacts
     ) async throws -> [Finding] {
         var findings: [Finding] = []
         var partitions: [(queue: QueueSettings, status: QueueStatus?, dead: QueueStatus?)] = []
@@ -46,14 +60,17 @@ enum CheckRedisBroker {
                 partitions.append((queue, status, dead))
             }
         }
+
         // Only Chard consumes partitions, so their consumers are known.
         findings += SettingsCheck.partitions(partitions)
-        let fallback = configuration.catalogue.defaultQueue
+
+        let defaultQueue = configuration.catalogue.defaultQueue
         // The user may have no permission for a queue that is not in the settings.
-        if configuration.catalogue[fallback.name] == nil, let status = try? await broker.status(of: fallback.name),
+        if configuration.catalogue[defaultQueue.name] == nil,
+            let status = try? await broker.status(of: defaultQueue.name),
             status.messages > 0, status.consumers == 0
         {
-            findings += SettingsCheck.redisQueue(fallback, status: status, dead: nil)
+            findings += SettingsCheck.redisQueue(defaultQueue, status: status, dead: nil)
         }
         return findings
     }

@@ -6,8 +6,9 @@ import ChardGateway
 import ChardIO
 import ChardTenantStore
 
-/// `chard check --security`.
+/// `chard check --security`: audits the settings and servers, and prints the findings.
 enum CheckSecurity {
+    /// Runs the audit, including the listeners and stores that only this module knows.
     static func findings(_ configuration: WorkerConfiguration) async -> [SecurityFinding] {
         let monitor = configuration.section(MonitorSettings.self)
         let gateway = configuration.section(GatewaySettings.self)
@@ -23,16 +24,19 @@ enum CheckSecurity {
 
     /// Prints the findings, with the problems last so that they stay on the screen.
     static func show(_ findings: [SecurityFinding], asJSON: Bool) {
-        var table = TextTable("state", "what", "finding", "fix")
         if asJSON {
-            for one in findings { table.add(one.level.rawValue, one.subject, one.text, one.fix) }
+            var table = TextTable("state", "what", "finding", "fix")
+            for finding in findings {
+                table.add(finding.level.rawValue, finding.subject, finding.text, finding.fix)
+            }
             return table.value.printAsJSON()
         }
-        table = TextTable("state", "what", "finding")
+
+        var table = TextTable("state", "what", "finding")
         for level in [SettingsCheck.Level.ok, .note, .problem] {
-            for one in findings where one.level == level {
-                table.add(level == .problem ? "PROBLEM" : level.rawValue, one.subject, one.text)
-                if !one.fix.isEmpty { table.add("", "", "Fix: \(one.fix)") }
+            for finding in findings where finding.level == level {
+                table.add(level == .problem ? "PROBLEM" : level.rawValue, finding.subject, finding.text)
+                if !finding.fix.isEmpty { table.add("", "", "Fix: \(finding.fix)") }
             }
         }
         table.show()

@@ -4,17 +4,20 @@ import ChardGateway
 import ChardHTTP
 import ChardRabbitMQManagement
 
-/// The part of `chard check` and `chard topology apply` for the `environment` setting. Empty without the setting.
+/// The part of `chard check` and `chard topology apply` for the `environment` setting. It does nothing without that
+/// setting.
 enum EnvironmentSetup {
     /// Shows the derived names, which plain Celery clients need, and reports a missing virtual host.
     static func findings(_ configuration: WorkerConfiguration) async -> [SettingsCheck.Finding] {
         guard let name = configuration.environment.name, let url = configuration.broker.urls.first else { return [] }
+
         let broker = configuration.broker
         var names = [broker.isRedis ? "broker prefix \(broker.redis.keyPrefix)" : "virtual host \(url.virtualHost)"]
         if configuration.resultBackend.url != nil {
             names.append("Redis prefix \(configuration.resultBackend.keyPrefix)")
         }
         if configuration.consul.url != nil { names.append("Consul prefix \(configuration.consul.keyPrefix)") }
+
         var findings = [SettingsCheck.Finding(.ok, "environment", "\(name): \(names.joined(separator: ", "))")]
         if let hosts = try? await configuration.management.client?.virtualHosts(), !hosts.contains(url.virtualHost) {
             let text = "the virtual host \(url.virtualHost) does not exist; run chard topology apply to create it"
@@ -31,17 +34,20 @@ enum EnvironmentSetup {
         } catch {
             return [.init(.problem, "gateway", "\(error)")]
         }
-        var all: [SettingsCheck.Finding] = []
+
+        var allFindings: [SettingsCheck.Finding] = []
         for var other in others {
             // The management API may belong to another broker.
             other.management.url = nil
-            let servers = await CheckBroker.findings(other) + CheckResultBackend.findings(other)
-            all += await findings(other)
-            all += servers.filter { $0.level == .problem }.map {
-                .init(.problem, "environment", "\(other.environment.name ?? ""): \($0.subject): \($0.text)")
+            let serverFindings = await CheckBroker.findings(other) + CheckResultBackend.findings(other)
+            allFindings += await findings(other)
+
+            let name = other.environment.name ?? ""
+            for finding in serverFindings where finding.level == .problem {
+                allFindings.append(.init(.problem, "environment", "\(name): \(finding.subject): \(finding.text)"))
             }
         }
-        return all
+        return allFindings
     }
 
     /// Creates the virtual host if it is missing. The permissions of an existing one are never changed.
@@ -49,6 +55,7 @@ enum EnvironmentSetup {
         guard configuration.environment.name != nil, let management = configuration.management.client,
             let url = configuration.broker.urls.first
         else { return [] }
+
         let subject = "virtual host \(url.virtualHost)"
         guard try await !management.virtualHosts().contains(url.virtualHost) else {
             return [.init(subject: subject, outcome: .unchanged)]

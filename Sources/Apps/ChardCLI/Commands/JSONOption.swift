@@ -3,19 +3,28 @@ import CeleryWorker
 import ChardHTTP
 import ChardServices
 
-/// `--json`, for scripts. Notes then go to standard error.
+/// The option `--json`, for scripts. With it, notes go to standard error.
 struct JSONOption: ParsableArguments {
     @Flag(name: [.customShort("j"), .long], help: "Print JSON instead of tables.")
     var json = false
 
-    /// - Parameter text: What people read in place of an empty table.
+    /// Prints a table as text or as JSON.
+    ///
+    /// - Parameter text: The message that replaces an empty table, except in JSON.
     func show(_ table: TextTable, orElse text: String? = nil) {
-        if json { table.value.printAsJSON() } else if let text, table.isEmpty { print(text) } else { table.show() }
+        if json {
+            table.value.printAsJSON()
+        } else if let text, table.isEmpty {
+            print(text)
+        } else {
+            table.show()
+        }
     }
 
     /// Rewords a subject with the manual's terms. JSON keeps the released wording, because scripts match it.
     func reworded(_ text: String) -> String {
-        json ? text : Self.terms.reduce(text) { $0.replacing($1.released, with: $1.plain) }
+        guard !json else { return text }
+        return Self.terms.reduce(text) { text, term in text.replacing(term.released, with: term.plain) }
     }
 
     private static let terms = [
@@ -25,14 +34,21 @@ struct JSONOption: ParsableArguments {
         (released: "queues for tasks that wait", plain: "delay queues"),
     ]
 
-    /// A remark beside the result.
-    func note(_ text: String) { if json { StandardError.write("note: \(text)") } else { print("note: \(text)") } }
+    /// Prints a remark beside the result.
+    func note(_ text: String) {
+        if json {
+            StandardError.write("note: \(text)")
+        } else {
+            print("note: \(text)")
+        }
+    }
 }
 
 extension CeleryValue {
-    /// On one line, as kombu writes it.
+    /// Prints the value on one line, as kombu writes it.
     func printAsJSON() { print(ReplyText.plain(self)) }
 
+    /// Creates a map of strings, in the given order.
     init(texts: KeyValuePairs<String, String>) {
         self = .map(CeleryMap(uniqueKeysWithValues: texts.map { ($0.key, .string($0.value)) }))
     }

@@ -4,7 +4,7 @@ import CeleryWorker
 import ChardMonitorModel
 import ChardStores
 
-/// `chard once`: the steps of `once` that are in doubt.
+/// `chard once`: lists and resolves the `once` steps that are in doubt.
 struct OnceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "once",
@@ -21,6 +21,7 @@ struct OnceCommand: AsyncParsableCommand {
         defaultSubcommand: List.self
     )
 
+    /// `chard once list`: shows the steps that may or may not have taken effect.
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
@@ -33,9 +34,10 @@ struct OnceCommand: AsyncParsableCommand {
         func run() async throws {
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
+
             var table = TextTable("id", "step", "tenant", "client", "task", "task id", "began", "reason")
-            for found in try await OnceCommand.store(celery).stepsInDoubt() {
-                let step = found.redacted(celery.configuration.redaction)
+            for doubtfulStep in try await OnceCommand.store(celery).stepsInDoubt() {
+                let step = doubtfulStep.redacted(celery.configuration.redaction)
                 let began = step.since.map { Timestamp(microsecondsSince1970: Int64($0) * 1_000_000).iso }
                 table.add(
                     step.id,
@@ -52,6 +54,7 @@ struct OnceCommand: AsyncParsableCommand {
         }
     }
 
+    /// `chard once resolve`: records the operator's decision about one step.
     struct Resolve: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "resolve",
@@ -60,7 +63,10 @@ struct OnceCommand: AsyncParsableCommand {
         )
 
         @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
-        @Argument(help: "The ID that `chard once list` prints, or the step's name.") var step: String
+
+        @Argument(help: "The ID that `chard once list` prints, or the step's name.")
+        var step: String
+
         @Option(
             parsing: .unconditional,
             help: ArgumentHelp(
@@ -69,28 +75,33 @@ struct OnceCommand: AsyncParsableCommand {
             )
         )
         var done: String?
-        @Flag(help: "It had no effect. The next task that reaches it runs it again.") var notDone = false
+
+        @Flag(help: "It had no effect. The next task that reaches it runs it again.")
+        var notDone = false
 
         func validate() throws {
             guard (done != nil) != notDone else { throw ValidationError("pass either --done RESULT or --not-done") }
         }
 
         func run() async throws {
-            let answer = try done.map { JSONWriter.bytes(try StateInput.json($0)) }
+            let resultJSON = try done.map { JSONWriter.bytes(try StateInput.json($0)) }
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
+
             let store = try OnceCommand.store(celery)
-            let found = try choose(from: await store.stepsInDoubt())
-            let title = found.redacted(celery.configuration.redaction).title
+            let doubtfulStep = try choose(from: await store.stepsInDoubt())
+            let title = doubtfulStep.redacted(celery.configuration.redaction).title
+
             let outcome = notDone ? "not done" : "done"
             try await celery.audited("once-resolve", title, details: outcome) {
-                guard try await store.resolve(found, answer: answer) else {
+                guard try await store.resolve(doubtfulStep, answer: resultJSON) else {
                     throw CeleryError.notRunning("the step \(title) is no longer in doubt, and was not changed")
                 }
             }
             print("Resolved the step \(title) as \(outcome). If its task has failed, send it again.")
         }
 
+        /// Returns the one step that the argument selects by its ID or its name.
         private func choose(from steps: [DoubtfulStep]) throws -> DoubtfulStep {
             let matches = steps.filter { $0.id == step || $0.name.utf8.elementsEqual(step.utf8) }
             guard let first = matches.first else {

@@ -20,10 +20,15 @@ struct ProbeCommand: AsyncParsableCommand {
             """
     )
 
+    private static let timeout = Duration.seconds(10)
+    private static let maxResponseBytes = 1 << 20
+
+    /// The endpoint to call.
     enum Check: String, ExpressibleByArgument, CaseIterable {
         case live, ready, health
     }
 
+    /// The program to call. `health` is the health server of a worker or another long-running command.
     enum Server: String, ExpressibleByArgument, CaseIterable {
         case health, monitor, gateway
     }
@@ -40,23 +45,25 @@ struct ProbeCommand: AsyncParsableCommand {
     var port: Int?
 
     func validate() throws {
-        guard 1...65_535 ~= port ?? 1 else { throw ValidationError("--port must be from 1 to 65535") }
+        if let port, !(1...65_535).contains(port) { throw ValidationError("--port must be from 1 to 65535") }
     }
 
     func run() async throws {
         let configuration = try settings.load()
-        let servers = server.map { [$0] } ?? (port == nil ? [.health] : Server.allCases)
+        let candidateCalls = try candidateServers.flatMap { try calls(to: $0, configuration) }
+
         var problems: [String] = []
         var advice = "check that the program is running with these settings"
-        for call in try servers.flatMap({ try calls(to: $0, configuration) }) {
+        for call in candidateCalls {
             do {
-                let answer = try await call.send()
-                guard [200, 503].contains(answer.status) else {
-                    problems.append("\(call.url): HTTP \(answer.status)")
+                let response = try await call.send()
+                // A health check responds with 200 or 503. Any other status comes from something else.
+                guard [200, 503].contains(response.status) else {
+                    problems.append("\(call.url): HTTP \(response.status)")
                     continue
                 }
-                print(String(decoding: answer.body, as: UTF8.self))
-                guard answer.status == 200 else { throw ExitCode.failure }
+                print(String(decoding: response.body, as: UTF8.self))
+                guard response.status == 200 else { throw ExitCode.failure }
                 return
             } catch HTTPCall.Failure.unreachable(let reason) {
                 let problem = "\(call.url): \(reason)"
@@ -69,7 +76,14 @@ struct ProbeCommand: AsyncParsableCommand {
         throw Failure(description: "cannot call \(problems.joined(separator: "; ")); \(advice)")
     }
 
-    /// A running server keeps its last good files, but the probe has only those on the disk.
+    /// The servers to try, in order. A port alone does not reveal whose settings apply.
+    private var candidateServers: [Server] {
+        if let server { return [server] }
+        return port == nil ? [.health] : Server.allCases
+    }
+
+    /// Describes what is wrong with the call's client certificate, if anything. A running server keeps its last good
+    /// files, but the probe has only those on the disk.
     private func certificateProblem(of call: HTTPCall) -> String? {
         guard let path = call.tls?.certificatePath else { return nil }
         let status = CertificateStatus(CertificateFile(setting: "the probe", path: path, keyPath: call.tls?.keyPath))
@@ -80,25 +94,58 @@ struct ProbeCommand: AsyncParsableCommand {
         var description: String
     }
 
-    /// One call for each client certificate to try: the server's own, and then the shared one.
+    /// Where one of the servers listens, according to the settings.
+    private struct Listener {
+        let address: String
+        let port: Int?
+        let urlPrefix: String
+        let tls: TLSSettings?
+    }
+
+    private static func listener(of server: Server, _ configuration: WorkerConfiguration) -> Listener {
+        switch server {
+        case .health:
+            let health = configuration.health
+            return Listener(address: health.address, port: health.port, urlPrefix: "", tls: health.tls)
+        case .monitor:
+            let monitor = configuration.section(MonitorSettings.self)
+            return Listener(
+                address: monitor.address,
+                port: monitor.port,
+                urlPrefix: monitor.urlPrefix,
+                tls: monitor.tls
+            )
+        case .gateway:
+            let gateway = configuration.section(GatewaySettings.self)
+            return Listener(address: gateway.address, port: gateway.port, urlPrefix: "", tls: gateway.tls)
+        }
+    }
+
+    /// Returns the check's URL. A server that listens on all addresses is called on the loopback address.
+    private func url(of listener: Listener, port: Int) -> String {
+        let host = ["0.0.0.0": "127.0.0.1", "::": "::1"][listener.address] ?? listener.address
+        let authority = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        let scheme = listener.tls == nil ? "http" : "https"
+        return "\(scheme)://\(authority)\(listener.urlPrefix)/\(check)"
+    }
+
+    /// Returns one call for each client certificate to try: the server's own, and then the shared one.
     private func calls(to server: Server, _ configuration: WorkerConfiguration) throws -> [HTTPCall] {
-        let health = configuration.health
-        let monitor = configuration.section(MonitorSettings.self)
-        let gateway = configuration.section(GatewaySettings.self)
-        let (address, ownPort, prefix, tls): (String, Int?, String, TLSSettings?) =
-            switch server {
-            case .health: (health.address, health.port, "", health.tls)
-            case .monitor: (monitor.address, monitor.port, monitor.urlPrefix, monitor.tls)
-            case .gateway: (gateway.address, gateway.port, "", gateway.tls)
-            }
-        guard let port = port ?? ownPort, port != 0 else {
+        let listener = Self.listener(of: server, configuration)
+        guard let port = port ?? listener.port, port != 0 else {
             throw Failure(description: "\(server).port is not a fixed port; set it, or pass --port")
         }
-        let host = ["0.0.0.0": "127.0.0.1", "::": "::1"][address] ?? address
-        let authority = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-        let url = "\(tls == nil ? "http" : "https")://\(authority)\(prefix)/\(check)"
-        let plain = HTTPCall(method: "GET", url: url, headers: [], body: [], timeout: .seconds(10), maxBytes: 1 << 20)
-        guard let tls else { return [plain] }
+
+        let plain = HTTPCall(
+            method: "GET",
+            url: url(of: listener, port: port),
+            headers: [],
+            body: [],
+            timeout: Self.timeout,
+            maxBytes: Self.maxResponseBytes
+        )
+        guard let tls = listener.tls else { return [plain] }
+
         let identities = tls.requiresClientCertificate ? [tls, configuration.tls] : [TLSSettings()]
         return identities.map { identity in
             var call = plain

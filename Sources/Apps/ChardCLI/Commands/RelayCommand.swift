@@ -24,12 +24,14 @@ struct RelayCommand: AsyncParsableCommand {
     )
 }
 
+/// The options that select the outbox's database.
 struct RelayDatabase: ParsableArguments {
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
 
     @Option(name: .long, help: "The database URL, e.g. postgres://user@host:5432/database. Default: relay.url.")
     var database: String?
 
+    /// Returns the URL of `--database`, or else that of `relay.url`.
     func url(_ configuration: WorkerConfiguration) throws -> PostgresURL {
         let relay = configuration.section(RelaySettings.self)
         if let database { return try PostgresURL(database, in: configuration.environment, tls: relay.tls) }
@@ -40,7 +42,7 @@ struct RelayDatabase: ParsableArguments {
     }
 }
 
-/// `chard relay` without a subcommand.
+/// `chard relay run`, which is also `chard relay` without a subcommand.
 struct RelayRunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "run",
@@ -54,12 +56,13 @@ struct RelayRunCommand: AsyncParsableCommand {
     func run() async throws {
         let celery = try database.settings.celery(logLevel: logging.loglevel, logFormat: logging.logFormat)
         defer { celery.close() }
+
         let interval = celery.configuration.section(RelaySettings.self).interval
         let relay = Relay(celery, try database.url(celery.configuration), interval: interval)
         let companion = try ClusterMember.companion(for: celery)
         await companion?.prepare()
-        let restarts = try await relay.runUntilSignal(companion: companion, celery: celery) { await $0.run() }
-        if restarts { await celery.restartProgram() }
+        let needsRestart = try await relay.runUntilSignal(companion: companion, celery: celery) { await $0.run() }
+        if needsRestart { await celery.restartProgram() }
     }
 }
 
@@ -77,6 +80,7 @@ struct RelayInstallCommand: AsyncParsableCommand {
 
     func run() async throws {
         guard !print else { return Swift.print(OutboxSchema.sql) }
+
         let configuration = try database.settings.load().quiet
         let pool = PostgresPool(try database.url(configuration), logger: CeleryLogHandler.logger(level: .error))
         do {

@@ -20,6 +20,7 @@ struct SchemaCommand: ParsableCommand {
     /// A kind of file that has a schema.
     private struct Kind: Sendable {
         let name: String
+        /// How the help describes the files of this kind.
         let file: String
         let schema: @Sendable () -> CeleryValue
     }

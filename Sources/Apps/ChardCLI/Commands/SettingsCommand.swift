@@ -27,36 +27,48 @@ struct SettingsCommand: ParsableCommand {
     var markdown = false
 
     func run() throws {
-        let all = SettingsOverview.all()
-        var settings = all.filter { setting in
+        let settings = try matchingSettings()
+        if markdown {
+            print(SettingsPage.text(settings), terminator: "")
+        } else if output.json {
+            CeleryValue.array(settings.map(Self.value)).printAsJSON()
+        } else {
+            for setting in settings { print("\(setting.path)\n    \(setting.key.summary)") }
+        }
+    }
+
+    /// Returns the settings that contain all words, or else the equivalent of a Celery setting. It throws if there are
+    /// none.
+    private func matchingSettings() throws -> [SettingsOverview.Setting] {
+        let allSettings = SettingsOverview.all()
+        var settings = allSettings.filter { setting in
             let text = "\(setting.path) \(setting.key.summary) \(setting.environment ?? "")".lowercased()
             return words.allSatisfy { text.contains($0.lowercased()) }
         }
+
         if settings.isEmpty, words.count == 1, let path = CelerySettingNames.equivalent(of: words[0]) {
             StandardError.write("note: Chard's equivalent of Celery's \(words[0]) is \(path)")
-            settings = all.filter { "\($0.path).".hasPrefix("\(path).") }
+            settings = allSettings.filter { "\($0.path).".hasPrefix("\(path).") }
         }
+
         guard !settings.isEmpty else {
             let advice = words.count > 1 ? "try fewer words" : "try a part of the word. \(CelerySettingNames.manual)"
             throw ValidationError("no setting matches \(words.joined(separator: " and ")); \(advice)")
         }
-        guard !markdown else { return print(SettingsPage.text(settings), terminator: "") }
-        guard !output.json else {
-            return CeleryValue.array(
-                settings.map { setting in
-                    [
-                        "setting": .string(setting.path),
-                        "environment": setting.environment.map(CeleryValue.string) ?? .null,
-                        "meaning": .string(setting.key.summary),
-                    ]
-                }
-            ).printAsJSON()
-        }
-        for setting in settings { print("\(setting.path)\n    \(setting.key.summary)") }
+        return settings
+    }
+
+    /// A setting as `--json` prints it.
+    private static func value(_ setting: SettingsOverview.Setting) -> CeleryValue {
+        [
+            "setting": .string(setting.path),
+            "environment": setting.environment.map(CeleryValue.string) ?? .null,
+            "meaning": .string(setting.key.summary),
+        ]
     }
 }
 
-/// The page of the manual that lists them: docs/reference/all-settings.md.
+/// Generates docs/reference/all-settings.md, the manual's list of all settings.
 private enum SettingsPage {
     static func text(_ settings: [SettingsOverview.Setting]) -> String {
         var text = """
@@ -73,24 +85,30 @@ private enum SettingsPage {
               If a setting uses another variable, its description names it.
 
             """
-        var section = ""
+
+        var currentSection = ""
         for setting in settings {
-            let own = String(setting.path.prefix { $0 != "." })
-            if own != section {
-                section = own
-                text += "\n## \(section)\n\n"
-                let shared = settings.filter { $0.path.hasPrefix(own + ".") && repeatsQueueSetting($0, in: settings) }
-                if !shared.isEmpty {
-                    let names = shared.map { "`\($0.path.dropFirst(own.count + 1))`" }.joined(separator: ", ")
-                    text += "This section also accepts these [queue settings](#queues): \(names).\n\n"
-                }
-                text += "| Setting | Description |\n|---|---|\n"
+            let section = String(setting.path.prefix { $0 != "." })
+            if section != currentSection {
+                currentSection = section
+                text += heading(of: section, in: settings)
             }
             if repeatsQueueSetting(setting, in: settings) { continue }
             let variable = setting.key.environment.map { " Variable: `\($0)`." } ?? ""
             text += "| `\(setting.path)` | \(escaped(setting.key.summary))\(variable) |\n"
         }
         return text
+    }
+
+    /// Returns a section's title, the queue settings that it shares, and the head of its table.
+    private static func heading(of section: String, in settings: [SettingsOverview.Setting]) -> String {
+        var text = "\n## \(section)\n\n"
+        let shared = settings.filter { $0.path.hasPrefix(section + ".") && repeatsQueueSetting($0, in: settings) }
+        if !shared.isEmpty {
+            let names = shared.map { "`\($0.path.dropFirst(section.count + 1))`" }.joined(separator: ", ")
+            text += "This section also accepts these [queue settings](#queues): \(names).\n\n"
+        }
+        return text + "| Setting | Description |\n|---|---|\n"
     }
 
     /// Whether `defaults` or `partitions` shares this setting with the queues, whose table describes it.
@@ -102,7 +120,7 @@ private enum SettingsPage {
         return settings.contains { $0.path.hasPrefix("queues.") && $0.key == setting.key }
     }
 
-    /// Escaped for a Markdown table.
+    /// Escapes a description for a cell of a Markdown table.
     private static func escaped(_ summary: String) -> String {
         var text = ""
         var isCode = false

@@ -6,11 +6,12 @@ import ChardBuiltinTasks
 import ChardInference
 
 extension Dependency {
-    /// Each model server of `inference.instances`: whether it lists its models.
+    /// One dependency for each model server of `inference.instances`. Its check asks the server to list its models.
     static func modelServers(_ configuration: WorkerConfiguration) -> [Dependency] {
         let settings = configuration.section(InferenceSettings.self).service
-        // Instances that Consul finds replace these.
+        // The instances that Consul discovers replace those in the settings.
         guard configuration.consul.discover.inference == nil else { return [] }
+
         return settings.instances.enumerated().map { number, instance in
             let client = instance.server(settings.limits)
             let subject = "The model server \(instance.address)"

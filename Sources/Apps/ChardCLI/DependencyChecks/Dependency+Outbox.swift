@@ -9,7 +9,9 @@ extension Dependency {
     /// The database of the transactional outbox, and its relay.
     static func outbox(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
         guard let url = configuration.section(RelaySettings.self).url else { return [] }
-        let (pool, id) = (pool(url), ID("postgres:outbox"))
+
+        let pool = pool(url)
+        let id = ID("postgres:outbox")
         let database = Dependency.postgres(
             id,
             "Outbox database",
@@ -18,6 +20,7 @@ extension Dependency {
             setting: "relay.url",
             writes ? Access(tables: "outbox", privileges: ["SELECT", "DELETE"]) : .connect
         )
+
         let watch = RelayWatch(pool)
         var relay = Dependency(ID("relay"), "Relay") { try await watch.check() }
         relay.needs = [id, .broker]
@@ -27,9 +30,11 @@ extension Dependency {
 
 /// Judges the relay by its lock and by the rows that it leaves in the outbox.
 private final class RelayWatch: Sendable {
-    /// Seconds that the first row may wait.
-    private static let longestWait = 15.0
+    /// How many seconds the outbox's first row may wait before the relay counts as stuck.
+    private static let maxWaitSeconds = 15.0
 
+    /// Returns one row with these columns: whether a relay holds its lock, the first row's ID, that row's age in
+    /// seconds, its destination, and the number of rejected tasks.
     private static let statement = """
         SELECT EXISTS (
             SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 0 AND objid = 1667788661 AND objsubid = 1
@@ -42,7 +47,8 @@ private final class RelayWatch: Sendable {
         """
 
     private let pool: PostgresPool
-    private let firstRow = Mutex<Int?>(nil)
+    /// The ID of the outbox's first row at the previous check.
+    private let previousFirstID = Mutex<Int?>(nil)
 
     init(_ pool: PostgresPool) { self.pool = pool }
 
@@ -55,6 +61,7 @@ private final class RelayWatch: Sendable {
             let advice = "Run chard relay install, or correct relay.url."
             return .failing("not installed", "The outbox is not installed in its database.", advice: advice)
         }
+
         guard try row.bool(0) else {
             return .failing(
                 "not running",
@@ -62,19 +69,21 @@ private final class RelayWatch: Sendable {
                 advice: "Start chard relay. If one is running, see its log."
             )
         }
+
         // While a relay works through a backlog, the first row is old, but it changes.
-        let first = try row.nullableInt(1)
-        let isUnchanged = firstRow.withLock { known in
-            defer { known = first }
-            return known == first
+        let firstID = try row.nullableInt(1)
+        let isUnchanged = previousFirstID.withLock { previousID in
+            defer { previousID = firstID }
+            return previousID == firstID
         }
-        if isUnchanged, try row.nullableDouble(2) ?? 0 > Self.longestWait {
+        if isUnchanged, try row.nullableDouble(2) ?? 0 > Self.maxWaitSeconds {
             return .failing(
                 "stuck",
                 "The relay cannot send the outbox's tasks for \(try row.text(3).prefix(200)).",
                 advice: "Their queue may be full or unavailable. See the log of chard relay."
             )
         }
+
         guard try row.int(4) > 0 else { return .ok() }
         return .degraded(
             "rejected tasks",

@@ -16,26 +16,32 @@ extension Dependency {
         return [.redis(ID("redis:state"), "State Redis", RedisClient(url: url), setting: "state.url", key: key)]
     }
 
-    /// The tenants' PostgreSQL servers and their replicas.
+    /// One dependency for each of the tenants' PostgreSQL servers and replicas.
     static func shards(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
         let access = writes ? Access(tables: "tenant_ranges", privileges: ["SELECT"], role: "chard_tenant") : .connect
-        return (configuration.section(ShardSettings.self).layout?.servers ?? []).flatMap { server in
-            ([server.url] + server.replicas).enumerated().map { number, url in
-                let name = "Shard \(server.name)" + (number == 0 ? "" : " replica \(number)")
+        var dependencies: [Dependency] = []
+        for server in configuration.section(ShardSettings.self).layout?.servers ?? [] {
+            // The primary has the number 0, and replicas are numbered from 1.
+            for (number, url) in ([server.url] + server.replicas).enumerated() {
+                let isReplica = number > 0
+                let name = "Shard \(server.name)" + (isReplica ? " replica \(number)" : "")
                 var dependency = Dependency.postgres(
-                    ID("postgres:shard:\(server.name)" + (number == 0 ? "" : ":replica\(number)")),
+                    ID("postgres:shard:\(server.name)" + (isReplica ? ":replica\(number)" : "")),
                     name,
                     subject: name,
                     pool(url),
                     setting: "shards.servers.\(server.name)",
-                    number == 0 ? access : .connect
+                    isReplica ? .connect : access
                 )
-                (dependency.link, dependency.isRedundant) = ("/shards", number > 0)
-                return dependency
+                dependency.link = "/shards"
+                dependency.isRedundant = isReplica
+                dependencies.append(dependency)
             }
         }
+        return dependencies
     }
 
+    /// One dependency for each store of `vectors.stores`.
     static func vectorStores(_ configuration: WorkerConfiguration) -> [Dependency] {
         configuration.section(VectorSettings.self).stores.map { settings in
             let store = VectorStoreFactory.store(
@@ -48,6 +54,7 @@ extension Dependency {
             let setting = "vectors.stores.\(store.name)"
             let advice = "Check that it is running and that \(setting) is correct."
             let server = Server(address: store.address, subject: name, advice: advice)
+
             var dependency = Dependency(ID("vectors:\(store.name)"), name, server: server) {
                 do {
                     // Unlike the health endpoints, this needs the API key.

@@ -6,13 +6,9 @@ import ChardAlerts
 enum MonitoredDependencies {
     /// - Parameter writes: False for a read-only monitor, whose users may not be allowed to write.
     static func all(_ configuration: WorkerConfiguration, writes: Bool) -> [Dependency] {
-        Array(
-            [
-                Dependency.state(configuration, writes: writes),
-                stores(configuration, writes: writes),
-                Dependency.outbox(configuration, writes: writes),
-            ].joined()
-        )
+        Dependency.state(configuration, writes: writes)
+            + stores(configuration, writes: writes)
+            + Dependency.outbox(configuration, writes: writes)
     }
 
     /// The shards, vector stores and model servers.

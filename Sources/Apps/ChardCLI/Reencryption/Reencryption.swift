@@ -9,23 +9,27 @@ import ProcessEngine
 /// It needs no knowledge of the values, because a ciphertext can be found and replaced as text. Each replacement is a
 /// compare-and-swap, so that it never undoes a worker's write.
 final class Reencryption {
+    /// The use of one key in one kind of store.
     struct Use: Hashable, Comparable {
         let store: String
         let keyID: String
 
-        static func < (one: Use, other: Use) -> Bool { (one.store, one.keyID) < (other.store, other.keyID) }
+        static func < (left: Use, right: Use) -> Bool { (left.store, left.keyID) < (right.store, right.keyID) }
     }
 
     let configuration: WorkerConfiguration
     private let keys: KeyRing?
+    /// The number of ciphertexts that the pass has seen so far.
     private var uses: [Use: Int] = [:]
 
-    /// - Parameter keys: Nil to change nothing.
+    /// - Parameter keys: The keys whose active one encrypts the values again, or nil to only count them.
     init(_ configuration: WorkerConfiguration, to keys: KeyRing?) {
         self.configuration = configuration
         self.keys = keys
     }
 
+    /// Scans Redis and the process database.
+    ///
     /// - Returns: How many ciphertexts each key had, or nil if no store is configured.
     func run() async throws -> [Use: Int]? {
         let servers = Set([configuration.resultBackend.url, configuration.state.url].compactMap { $0 })
@@ -36,9 +40,13 @@ final class Reencryption {
         return uses
     }
 
-    /// - Returns: The new value, or nil if nothing in it changes. A ciphertext that cannot be read is left alone.
+    /// Counts the ciphertexts in a value, and encrypts those of older keys again. A ciphertext that cannot be read is
+    /// left alone.
+    ///
+    /// - Returns: The new value, or nil if nothing in it changes.
     func replacement(for value: [UInt8], in store: String) -> [UInt8]? {
         var replaced: [UInt8]?
+        // Replacing from the end keeps the earlier ranges valid.
         for (range, id) in Ciphertext.all(in: value).reversed() {
             uses[Use(store: store, keyID: id), default: 0] += 1
             guard let keys, id != keys.activeID, let plain = try? Ciphertext.decrypt(value[range]) else { continue }

@@ -9,10 +9,15 @@ struct BeatEntryArgument: ParsableArguments {
     @Argument(help: "The name of the periodic task.")
     var name: String
 
-    /// Fails if the request cannot take effect.
+    /// Runs a command's work on the periodic task. It fails if the request cannot take effect.
     ///
-    /// - Parameter action: The name for the audit log; nil if nothing changes.
-    /// - Parameter confirmation: Left out if Celery's beat may be sending the task.
+    /// - Parameters:
+    ///   - request: What the command needs from the scheduler that owns the task.
+    ///   - action: The name for the audit log, or nil if nothing changes.
+    ///   - details: Further information for the audit log.
+    ///   - confirmation: The message after a success. It is left out if Celery's beat may be sending the task.
+    ///   - work: Does what the command is for.
+    /// - Returns: The scheduler that owns the task.
     @discardableResult
     func perform(
         _ request: ScheduleOwnership.Request,
@@ -23,8 +28,10 @@ struct BeatEntryArgument: ParsableArguments {
     ) async throws -> ScheduleOwner {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
+
         let ownership = try await celery.scheduleOwnership()
         try ownership.check(request, for: name)
+
         let control = try BeatControl(celery)
         let owner = ownership.owner(of: name)
         if let action {
@@ -32,6 +39,7 @@ struct BeatEntryArgument: ParsableArguments {
         } else {
             try await work(control)
         }
+
         if let confirmation, owner.takesChanges { Confirmation.show(confirmation) }
         if request == .change, let caveat = owner.caveat { StandardError.write("note: \(caveat)") }
         return owner
@@ -55,8 +63,8 @@ struct BeatPauseCommand: AsyncParsableCommand {
 
     func run() async throws {
         let until = time.map { Timestamp.fromNow($0.duration) }
-        let length = time.map { "for \($0.duration.settingText)" } ?? "until you run `chard beat resume`"
-        let confirmation = "Paused the periodic task \(entry.name) \(length)."
+        let durationText = time.map { "for \($0.duration.settingText)" } ?? "until you run `chard beat resume`"
+        let confirmation = "Paused the periodic task \(entry.name) \(durationText)."
         try await entry.perform(.change, "pause", details: reason, confirmation: confirmation) {
             try await $0.pause(entry.name, BeatPause(until: until, reason: reason))
         }
@@ -74,13 +82,16 @@ struct BeatResumeCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await entry.perform(.change, "resume") {
-            guard try await $0.resume(entry.name) else { return print("\(entry.name) was not paused") }
+            guard try await $0.resume(entry.name) else {
+                print("\(entry.name) was not paused")
+                return
+            }
             Confirmation.show("Resumed the periodic task \(entry.name).")
         }
     }
 }
 
-/// `chard beat trigger`: sends it now.
+/// `chard beat trigger`: sends a periodic task now.
 struct BeatTriggerCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "trigger",
@@ -98,7 +109,10 @@ struct BeatTriggerCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await entry.perform(.send, "trigger", details: force ? "forced" : "") { control in
-            print(try await control.trigger(entry.name, force: force) { StandardError.write("waiting: \($0)") })
+            let taskID = try await control.trigger(entry.name, force: force) { blocker in
+                StandardError.write("waiting: \(blocker)")
+            }
+            print(taskID)
         }
         Confirmation.show("Sent the periodic task \(entry.name).")
     }

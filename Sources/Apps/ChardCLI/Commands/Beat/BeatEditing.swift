@@ -40,9 +40,13 @@ struct BeatDeleteCommand: AsyncParsableCommand {
     @OptionGroup var entry: BeatEntryArgument
 
     func run() async throws {
-        try await entry.perform(.change, "delete") {
-            if try await $0.delete(entry.name) { return print("\(entry.name) now uses its definition in queues.yaml") }
-            Confirmation.show("Deleted the periodic task \(entry.name).")
+        try await entry.perform(.change, "delete") { control in
+            let isStillDefined = try await control.delete(entry.name)
+            if isStillDefined {
+                print("\(entry.name) now uses its definition in queues.yaml")
+            } else {
+                Confirmation.show("Deleted the periodic task \(entry.name).")
+            }
         }
     }
 }

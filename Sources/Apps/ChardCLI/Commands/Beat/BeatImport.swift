@@ -19,6 +19,7 @@ struct BeatImportCommand: AsyncParsableCommand {
     )
 }
 
+/// The options and the work that all subcommands of `chard beat import` share.
 struct ImportOptions: ParsableArguments {
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
 
@@ -29,44 +30,62 @@ struct ImportOptions: ParsableArguments {
     var overwrite = false
 
     /// Imports the tasks that can be imported, and reports the others.
-    func take(_ schedules: [ForeignSchedule]) async throws {
+    func importSchedules(_ schedules: [ForeignSchedule]) async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let control = try BeatControl(celery)
-        var imported = 0
-        var failed = 0
+
+        var importedCount = 0
+        var failedCount = 0
         for schedule in schedules {
             do {
-                let plan = try await control.plan(schedule, overwrite: overwrite)
-                for note in plan.notes { StandardError.write("\(schedule.name): \(note)") }
-                if case .keep(let isEqual) = plan.action {
-                    if isEqual { StandardError.write("\(schedule.name): already exists with the same definition") }
-                    if !dryRun { try await control.apply(plan) }
-                } else if dryRun {
-                    let text = String(decoding: YAMLEncoder.encode(.map(plan.definition)), as: UTF8.self)
-                    print("\(schedule.name): \(text)", terminator: "")
-                } else {
-                    try await celery.audited("schedule-set", schedule.name, details: "imported") {
-                        try await control.apply(plan)
-                    }
-                    print(schedule.name)
-                    imported += 1
-                }
+                if try await importSchedule(schedule, with: control, celery: celery) { importedCount += 1 }
             } catch let error as RedisError {
+                // The remaining tasks would fail in the same way.
                 throw error
             } catch {
-                failed += 1
+                failedCount += 1
                 StandardError.write("\(schedule.name): cannot be imported: \(error)")
             }
         }
-        if !dryRun { Confirmation.show("Imported \(imported.counted("periodic task")).") }
-        if imported > 0, let caveat = try await celery.scheduleOwnership().owner().caveat {
+
+        if !dryRun { Confirmation.show("Imported \(importedCount.counted("periodic task")).") }
+        if importedCount > 0, let caveat = try await celery.scheduleOwnership().owner().caveat {
             StandardError.write("note: \(caveat)")
         }
-        if failed > 0 { throw ExitCode.failure }
+        if failedCount > 0 { throw ExitCode.failure }
+    }
+
+    /// Imports one task, or prints its definition in a dry run. Returns whether it was imported.
+    private func importSchedule(
+        _ schedule: ForeignSchedule,
+        with control: BeatControl,
+        celery: Celery
+    ) async throws -> Bool {
+        let plan = try await control.plan(schedule, overwrite: overwrite)
+        for note in plan.notes { StandardError.write("\(schedule.name): \(note)") }
+
+        if case .keep(let isEqual) = plan.action {
+            if isEqual { StandardError.write("\(schedule.name): already exists with the same definition") }
+            if !dryRun { try await control.apply(plan) }
+            return false
+        }
+
+        if dryRun {
+            let text = String(decoding: YAMLEncoder.encode(.map(plan.definition)), as: UTF8.self)
+            print("\(schedule.name): \(text)", terminator: "")
+            return false
+        }
+
+        try await celery.audited("schedule-set", schedule.name, details: "imported") {
+            try await control.apply(plan)
+        }
+        print(schedule.name)
+        return true
     }
 }
 
+/// `chard beat import redbeat`: reads RedBeat's schedule from Redis.
 struct BeatImportRedBeat: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "redbeat",
@@ -91,18 +110,27 @@ struct BeatImportRedBeat: AsyncParsableCommand {
 
     func run() async throws {
         let configuration = try options.settings.load().quiet
-        guard let url = try url.map({ try RedisURL($0, tls: configuration.tls) }) ?? configuration.resultBackend.url
-        else {
-            throw BeatError.noRedis
-        }
+        let givenURL = try url.map { try RedisURL($0, tls: configuration.tls) }
+        guard let url = givenURL ?? configuration.resultBackend.url else { throw BeatError.noRedis }
+
         let client = RedisClient(url: url)
         defer { client.close() }
+        let entries = try await readEntries(with: client, at: url)
+
+        let zone = configuration.beat.zone
+        let fallbackZone = zone == .gmt ? "UTC" : zone.identifier
+        try await options.importSchedules(ForeignSchedule.all(redBeat: entries, zone: timezone, fallback: fallbackZone))
+    }
+
+    /// RedBeat lists its entries' keys in a sorted set, and stores each entry as a hash.
+    private func readEntries(with client: RedisClient, at url: RedisURL) async throws -> [RedBeatEntry] {
         let keys = try await client.send(RedisCommand("ZRANGE", key: "\(prefix):schedule", "0", "-1")).array ?? []
         guard !keys.isEmpty else {
             throw ValidationError(
                 "\(url) has no RedBeat schedule at \(prefix):schedule; check --url and --prefix"
             )
         }
+
         var entries: [RedBeatEntry] = []
         for key in keys.compactMap(\.text) {
             guard let definition = try await client.send(RedisCommand("HGET", key: key, "definition")).bytes else {
@@ -111,12 +139,11 @@ struct BeatImportRedBeat: AsyncParsableCommand {
             let meta = try await client.send(RedisCommand("HGET", key: key, "meta")).bytes
             entries.append(RedBeatEntry(name: String(key.dropFirst(prefix.count)), definition: definition, meta: meta))
         }
-        let zone = configuration.beat.zone
-        let fallback = zone == .gmt ? "UTC" : zone.identifier
-        try await options.take(ForeignSchedule.all(redBeat: entries, zone: timezone, fallback: fallback))
+        return entries
     }
 }
 
+/// `chard beat import django`: reads a dump of django-celery-beat's tables.
 struct BeatImportDjango: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "django",
@@ -136,6 +163,6 @@ struct BeatImportDjango: AsyncParsableCommand {
         guard let handle, let data = try? handle.readToEnd() ?? Data() else {
             throw CeleryError.notRunning("cannot read \(file); check its path and permissions")
         }
-        try await options.take(ForeignSchedule.all(django: Array(data)))
+        try await options.importSchedules(ForeignSchedule.all(django: Array(data)))
     }
 }

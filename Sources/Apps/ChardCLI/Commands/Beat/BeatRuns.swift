@@ -27,30 +27,36 @@ struct BeatRunsCommand: AsyncParsableCommand {
                 )
             }
         }
-        output.show(table, orElse: "\(entry.name) has \(owner.takesChanges ? "not run yet" : "no recorded runs")")
+
+        let emptyText = owner.takesChanges ? "not run yet" : "no recorded runs"
+        output.show(table, orElse: "\(entry.name) has \(emptyText)")
         if let explanation = owner.explanation {
             StandardError.write("note: \(explanation) Chard does not record that beat's runs.")
         }
     }
 }
 
-/// A time on the command line.
+/// An ISO 8601 time on the command line.
 struct TimeArgument: ExpressibleByArgument {
+    /// The time, read as UTC unless it has an offset.
     let time: Timestamp
     private let hasZone: Bool
 
     init?(argument: String) {
         guard let time = Timestamp(iso: argument) else { return nil }
         self.time = time
-        hasZone = argument.drop { !"Tt ".contains($0) }.contains { "Zz+-".contains($0) }
+        let timeOfDay = argument.drop { !"Tt ".contains($0) }
+        hasZone = timeOfDay.contains { "Zz+-".contains($0) }
     }
 
-    /// The time, in this zone unless it has an offset.
+    /// Returns the time as if it had been given in this zone. A time with its own offset is unchanged.
     func time(in zone: TimeZone) -> Timestamp {
         guard !hasZone else { return time }
         func shifted(byOffsetAt moment: Timestamp) -> Timestamp {
-            time.advanced(by: .seconds(-zone.secondsFromGMT(for: Date(timeIntervalSince1970: moment.secondsSince1970))))
+            let offset = zone.secondsFromGMT(for: Date(timeIntervalSince1970: moment.secondsSince1970))
+            return time.advanced(by: .seconds(-offset))
         }
+        // The first result may be on the wrong side of a change to or from daylight saving time.
         return shifted(byOffsetAt: shifted(byOffsetAt: time))
     }
 }
@@ -96,16 +102,18 @@ struct BeatBackfillCommand: AsyncParsableCommand {
             let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
             let end = to?.time ?? now
             let times = try await control.times(of: entry.name, from: from.time, to: end, limit: limit)
+
             if end > now { StandardError.write("--to is in the future; only past runs are included") }
             if times.isEmpty { StandardError.write("\(entry.name) was not due in that period") }
-            if let known = try await control.entries().first(where: { $0.name == entry.name }) {
-                await noteZone(of: known, times, control, now: now)
-                if known.options.ignoreResult == true {
+            if let beatEntry = try await control.entries().first(where: { $0.name == entry.name }) {
+                await warnIfZoneMatters(of: beatEntry, times: times, control: control, now: now)
+                if beatEntry.options.ignoreResult == true {
                     StandardError.write(
                         "\(entry.name) has ignore_result, so times that the scheduler has already run are sent again"
                     )
                 }
             }
+
             var sent = 0
             _ = try await control.backfill(entry.name, at: times, dryRun: dryRun) { progress in
                 if case .sent = progress { sent += 1 }
@@ -116,18 +124,23 @@ struct BeatBackfillCommand: AsyncParsableCommand {
     }
 
     /// Warns if the period would have other runs in the entry's time zone.
-    private func noteZone(of known: BeatEntry, _ times: [Timestamp], _ control: BeatControl, now: Timestamp) async {
-        let start = from.time(in: known.zone)
-        let end = to?.time(in: known.zone)
+    private func warnIfZoneMatters(
+        of beatEntry: BeatEntry,
+        times: [Timestamp],
+        control: BeatControl,
+        now: Timestamp
+    ) async {
+        let start = from.time(in: beatEntry.zone)
+        let end = to?.time(in: beatEntry.zone)
         guard start != from.time || end != to?.time,
-            let local = try? await control.times(of: known.name, from: start, to: end ?? now, limit: limit),
-            local != times
+            let localTimes = try? await control.times(of: beatEntry.name, from: start, to: end ?? now, limit: limit),
+            localTimes != times
         else { return }
-        let period =
-            "--from \(BeatListing.text(start, in: known.zone))"
-            + (end.map { " --to \(BeatListing.text($0, in: known.zone))" } ?? "")
+
+        var period = "--from \(BeatListing.text(start, in: beatEntry.zone))"
+        if let end { period += " --to \(BeatListing.text(end, in: beatEntry.zone))" }
         StandardError.write(
-            "times without an offset are UTC; in \(known.zone.identifier) the period has other runs. For those, use \(period)"
+            "times without an offset are UTC; in \(beatEntry.zone.identifier) the period has other runs. For those, use \(period)"
         )
     }
 

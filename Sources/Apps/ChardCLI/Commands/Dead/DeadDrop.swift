@@ -11,6 +11,8 @@ struct DeadDrop: AsyncParsableCommand {
     @OptionGroup var action: DeadAction
 
     func run() async throws {
-        try await action.run("drop", "dropped") { await $0.drop($1, progress: $2) }
+        try await action.run(verb: "drop", participle: "dropped") { queue, filter, progress in
+            await queue.drop(filter, progress: progress)
+        }
     }
 }

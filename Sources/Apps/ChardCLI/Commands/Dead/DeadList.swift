@@ -24,26 +24,35 @@ struct DeadList: AsyncParsableCommand {
     func run() async throws {
         let filter = try options.filter()
         let queues = try await options.deadQueues()
-        if each { return try await showEach(filter, queues) }
+        if each { return try await showEach(filter, of: queues) }
+
         let causes = try await options.causes(filter, of: queues, count: limit)
-        if options.output.json { return CeleryValue.array(causes.map(\.value)).printAsJSON() }
-        if causes.isEmpty { print("No dead letters.") } else { DeadCause.table(causes).show() }
+        if options.output.json {
+            CeleryValue.array(causes.map(\.value)).printAsJSON()
+        } else if causes.isEmpty {
+            print("No dead letters.")
+        } else {
+            DeadCause.table(causes).show()
+        }
     }
 
-    private func showEach(_ filter: DeadFilter, _ queues: [DeadLetterQueue]) async throws {
-        var all: [DeadMessage] = []
-        for queue in queues { all += try await queue.letters(filter, count: limit).letters }
-        if options.output.json { return CeleryValue.array(all.map(\.value)).printAsJSON() }
-        if all.isEmpty { return print("No dead letters.") }
+    private func showEach(_ filter: DeadFilter, of queues: [DeadLetterQueue]) async throws {
+        var messages: [DeadMessage] = []
+        for queue in queues {
+            messages += try await queue.letters(filter, count: limit).letters
+        }
+        if options.output.json { return CeleryValue.array(messages.map(\.value)).printAsJSON() }
+        if messages.isEmpty { return print("No dead letters.") }
+
         var table = TextTable("id", "task", "queue", "died", "reason", "error")
-        for letter in all {
+        for letter in messages {
             table.add(
                 letter.taskID ?? "-",
                 letter.task ?? "-",
                 letter.queue,
-                DeadCause.moment(letter.time) ?? "-",
+                DeadCause.timeText(letter.time) ?? "-",
                 letter.reason,
-                String(letter.firstLine.prefix(120))
+                String(letter.firstLine.prefix(DeadCause.maxErrorLength))
             )
         }
         table.show()

@@ -31,13 +31,16 @@ struct DeadOptions: ParsableArguments {
 
     @OptionGroup var output: JSONOption
 
+    /// Builds the filter that the options describe.
+    ///
     /// - Parameter ids: Task IDs or their prefixes.
     func filter(ids: [String] = []) throws -> DeadFilter {
-        if let short = ids.first(where: { $0.utf8.count < DeadFilter.shortestID }) {
+        if let shortID = ids.first(where: { $0.utf8.count < DeadFilter.shortestID }) {
             throw ValidationError(
-                "\"\(short)\" is too short for an id prefix; use at least \(DeadFilter.shortestID) characters"
+                "\"\(shortID)\" is too short for an id prefix; use at least \(DeadFilter.shortestID) characters"
             )
         }
+
         var filter = DeadFilter()
         filter.ids = ids
         filter.task = task.map { GlobPattern($0) }
@@ -49,15 +52,16 @@ struct DeadOptions: ParsableArguments {
         return filter
     }
 
-    /// The dead-letter queues that have messages. A named queue must exist.
+    /// Returns the dead-letter queues that have messages. A queue that `--queues` names must exist.
     func deadQueues() async throws -> [DeadLetterQueue] {
         var overrides = settings.overrides
         overrides.queues = queues
         let configuration = try WorkerConfiguration.load(overrides: overrides).quiet
         let broker = try await configuration.connectToBroker(name: "chard dead")
-        var found: [DeadLetterQueue] = []
+
+        var deadQueues: [DeadLetterQueue] = []
         for queue in configuration.allConsumedQueues {
-            // Both its own name and that of the queue it belongs to are understood.
+            // The user may name either a queue or its dead-letter queue.
             let name = queue.name.hasSuffix(".dead") ? queue.name : queue.deadLetterQueue
             let status = try await broker.status(of: name)
             if status == nil, queues != nil {
@@ -66,15 +70,15 @@ struct DeadOptions: ParsableArguments {
                     "the broker has no dead-letter queue \"\(name)\" for queue \"\(queue.name)\""
                 )
             }
-            if let status, status.messages > 0, !found.contains(where: { $0.name == name }) {
-                found.append(DeadLetterQueue(name, configuration, redaction: configuration.redaction))
+            if let status, status.messages > 0, !deadQueues.contains(where: { $0.name == name }) {
+                deadQueues.append(DeadLetterQueue(name, configuration, redaction: configuration.redaction))
             }
         }
         broker.stop()
-        return found
+        return deadQueues
     }
 
-    /// The dead letters, grouped by cause.
+    /// Reads up to `count` dead letters from each queue, and groups them by cause.
     func causes(_ filter: DeadFilter, of queues: [DeadLetterQueue], count: Int) async throws -> [DeadCause] {
         var causes: [DeadCause] = []
         for queue in queues {

@@ -26,6 +26,8 @@ struct DeadRequeue: AsyncParsableCommand {
 
     func run() async throws {
         let perSecond = rate.flatMap { RateLimit($0) }?.perSecond
-        try await action.run("requeue", "requeued") { await $0.requeue($1, rate: perSecond, progress: $2) }
+        try await action.run(verb: "requeue", participle: "requeued") { queue, filter, progress in
+            await queue.requeue(filter, rate: perSecond, progress: progress)
+        }
     }
 }

@@ -16,16 +16,19 @@ struct DeadShow: AsyncParsableCommand {
 
     func run() async throws {
         let filter = try options.filter(ids: [id])
-        var found: [DeadMessage] = []
-        for queue in try await options.deadQueues() { found += try await queue.letters(filter, count: .max).letters }
-        guard !found.isEmpty else { throw CeleryError.notRunning("no dead letter found for task \(id)") }
-        if options.output.json { return CeleryValue.array(found.map(\.value)).printAsJSON() }
-        for letter in found {
-            guard case .map(let facts) = letter.value else { continue }
-            for (name, value) in facts where value != .null {
+        var messages: [DeadMessage] = []
+        for queue in try await options.deadQueues() {
+            messages += try await queue.letters(filter, count: .max).letters
+        }
+        guard !messages.isEmpty else { throw CeleryError.notRunning("no dead letter found for task \(id)") }
+
+        if options.output.json { return CeleryValue.array(messages.map(\.value)).printAsJSON() }
+        for letter in messages {
+            guard case .map(let fields) = letter.value else { continue }
+            for (name, value) in fields where value != .null {
                 print("\(name): \(value.stringValue ?? ReplyText.plain(value))")
             }
-            if found.count > 1 { print() }
+            if messages.count > 1 { print() }
         }
     }
 }

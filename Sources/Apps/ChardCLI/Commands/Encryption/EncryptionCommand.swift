@@ -19,6 +19,7 @@ struct EncryptionCommand: AsyncParsableCommand {
         subcommands: [AddKey.self, List.self, Activate.self, EncryptionReencrypt.self, EncryptionRetire.self]
     )
 
+    /// `chard encryption add-key`: generates a key.
     struct AddKey: EncryptionSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "add-key",
@@ -36,12 +37,14 @@ struct EncryptionCommand: AsyncParsableCommand {
             let key = EncryptionKey.random()
             keys.add(key)
             try keys.write(to: path)
+
             print(key.id)
             let use = keys.keys.count == 1 ? "It is active." : "It only decrypts until you activate it."
             Confirmation.show("Added the key \(key.id) to \(path). \(use)")
         }
     }
 
+    /// `chard encryption list`: shows which key is active.
     struct List: EncryptionSubcommand {
         static let configuration = CommandConfiguration(commandName: "list", abstract: "List the IDs of the keys.")
 
@@ -51,13 +54,14 @@ struct EncryptionCommand: AsyncParsableCommand {
 
         func run() async throws {
             var table = TextTable("key", "use")
-            for (place, key) in try EncryptionKeyFile(path: path()).keys.enumerated() {
-                table.add(key.id, place == 0 ? "active" : "decrypts only")
+            for (index, key) in try EncryptionKeyFile(path: path()).keys.enumerated() {
+                table.add(key.id, index == 0 ? "active" : "decrypts only")
             }
             output.show(table)
         }
     }
 
+    /// `chard encryption activate`: chooses the key for new data.
     struct Activate: EncryptionSubcommand {
         static let configuration = CommandConfiguration(
             commandName: "activate",
@@ -80,27 +84,31 @@ struct EncryptionCommand: AsyncParsableCommand {
     }
 }
 
+/// The option `--key-file`.
 struct KeyFileOption: ParsableArguments {
     @Option(help: "The key file. Overrides encryption.key_file.")
     var keyFile: String?
 }
 
+/// A subcommand of `chard encryption`, which works on the key file.
 protocol EncryptionSubcommand: AsyncParsableCommand {
     var settings: SettingsOptions { get }
     var file: KeyFileOption { get }
 }
 
 extension EncryptionSubcommand {
-    /// The settings are read last, because they are invalid until the file exists.
+    /// Returns the key file's path from the option, the environment or the settings. The settings are read last,
+    /// because they are invalid until the file exists.
     func path() throws -> String {
-        let variable = ProcessInfo.processInfo.environment[ConfigKeys.Encryption.keyFileVariable]
-        guard
-            let path = try file.keyFile ?? variable.flatMap({ $0.isEmpty ? nil : $0 })
-                ?? settings.load().encryption.keyFile
-        else { throw ValidationError("there is no key file; pass --key-file, or set encryption.key_file") }
-        return path
+        if let path = file.keyFile { return path }
+        if let path = ProcessInfo.processInfo.environment[ConfigKeys.Encryption.keyFileVariable], !path.isEmpty {
+            return path
+        }
+        if let path = try settings.load().encryption.keyFile { return path }
+        throw ValidationError("there is no key file; pass --key-file, or set encryption.key_file")
     }
 
+    /// Reads the key file, and throws if it has no key with this ID.
     func keys(containing id: String) throws -> EncryptionKeyFile {
         let path = try path()
         let file = try EncryptionKeyFile(path: path)

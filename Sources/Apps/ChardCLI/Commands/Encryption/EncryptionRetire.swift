@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import ChardCrypto
 
-/// `chard encryption reencrypt`.
+/// `chard encryption reencrypt`: moves stored values from older keys to the active one.
 struct EncryptionReencrypt: EncryptionSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "reencrypt",
@@ -23,21 +23,25 @@ struct EncryptionReencrypt: EncryptionSubcommand {
     func run() async throws {
         let configuration = try settings.load().quiet
         let keys = try KeyRing.load(path())
-        let before = try await scan(configuration, to: dryRun ? nil : keys)
+        let before = try await scan(configuration, reencryptingWith: dryRun ? nil : keys)
         // A second scan verifies the outcome, as workers may have moved or copied values meanwhile.
-        let after = dryRun ? before : try await scan(configuration, to: nil)
+        let after = dryRun ? before : try await scan(configuration, reencryptingWith: nil)
+
         var table = TextTable("store", "key", "found", "left")
         for use in Set(before.keys).union(after.keys).sorted() where use.keyID != keys.activeID {
             table.add(use.store, use.keyID, "\(before[use] ?? 0)", "\(after[use] ?? 0)")
         }
         output.show(table, orElse: "no stored value uses an older key")
+
         guard !dryRun, !table.isEmpty else { return }
-        let left = after.filter { $0.key.keyID != keys.activeID }.values.reduce(0, +)
-        output.confirm("Re-encrypted with key \(keys.activeID). Values that still need an older key: \(left).")
+        let remainingCount = after.filter { $0.key.keyID != keys.activeID }.values.reduce(0, +)
+        output.confirm(
+            "Re-encrypted with key \(keys.activeID). Values that still need an older key: \(remainingCount)."
+        )
     }
 }
 
-/// `chard encryption retire`.
+/// `chard encryption retire`: removes a key that no stored value needs any more.
 struct EncryptionRetire: EncryptionSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "retire",
@@ -62,27 +66,36 @@ struct EncryptionRetire: EncryptionSubcommand {
         guard try keys(containing: id).keys[0].id != id else {
             throw ValidationError("key \(id) is active; activate another key first")
         }
-        if !force {
-            let uses = try await scan(settings.load().quiet, to: nil).filter { $0.key.keyID == id }
-            guard uses.isEmpty else {
-                let places = uses.sorted { $0.key < $1.key }.map { "\($0.value.counted("value")) in \($0.key.store)" }
-                throw CeleryError.notRunning(
-                    "key \(id) is still needed for \(places.joined(separator: " and ")); run `chard encryption reencrypt`"
-                )
-            }
-        }
+        if !force { try await checkKeyIsUnused() }
+
         var keys = try keys(containing: id)
         var retired = EncryptionKeyFile()
         for key in keys.keys where key.id == id { retired.add(key) }
-        let copy = "\(try path()).retired-\(id)"
-        try retired.write(to: copy)
+
+        // The key is saved before it is removed, so that a crash cannot lose it.
+        let retiredPath = "\(try path()).retired-\(id)"
+        try retired.write(to: retiredPath)
         keys.remove(id)
         try keys.write(to: path())
-        print("key \(id) is retired; delete \(copy) when no delayed task, dead letter or backup needs it")
+        print("key \(id) is retired; delete \(retiredPath) when no delayed task, dead letter or backup needs it")
+    }
+
+    private func checkKeyIsUnused() async throws {
+        let uses = try await scan(settings.load().quiet, reencryptingWith: nil).filter { $0.key.keyID == id }
+        guard !uses.isEmpty else { return }
+
+        let stores = uses.sorted { $0.key < $1.key }.map { use, count in "\(count.counted("value")) in \(use.store)" }
+        throw CeleryError.notRunning(
+            "key \(id) is still needed for \(stores.joined(separator: " and ")); run `chard encryption reencrypt`"
+        )
     }
 }
 
-private func scan(_ configuration: WorkerConfiguration, to keys: KeyRing?) async throws -> [Reencryption.Use: Int] {
+/// Counts the stored values for each store and key. With `keys`, it also encrypts them again with the active key.
+private func scan(
+    _ configuration: WorkerConfiguration,
+    reencryptingWith keys: KeyRing?
+) async throws -> [Reencryption.Use: Int] {
     if let uses = try await Reencryption(configuration, to: keys).run() { return uses }
     throw ValidationError("no store is configured; use the workers' settings, with result_backend.url or processes.url")
 }

@@ -32,59 +32,99 @@ struct FlowList: AsyncParsableCommand {
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
     @OptionGroup var output: JSONOption
 
-    private static let mostClaims = 500
+    private static let maxClaims = 500
 
     func run() async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
+
         let flow = try celery.redactedFlow()
         let pauses = try await flow.pauses()
         let lines = try await flow.lines()
         let rules = try await FlowControl(celery).rules()
+
         let broker = try await celery.configuration.connectToBroker(name: "chard flow")
-        var turns = TextTable("task", "key", "running", "waiting", "queue")
+        let (heldTable, waitingTable) = try await Self.parkedTables(pauses: pauses, lines: lines, broker: broker)
+        broker.stop()
+
+        var rulesTable = TextTable("task", "rules")
+        for rule in rules { rulesTable.add(rule.task, rule.definition) }
+
+        // One more claim than is shown reveals whether the list is complete.
+        let claims = try await flow.claims(limit: Self.maxClaims + 1)
+        var claimsTable = TextTable("task", "key", "id", "state", "seconds", "queue")
+        for claim in claims.prefix(Self.maxClaims) {
+            let key = claim.key.isEmpty ? "-" : claim.key
+            claimsTable.add(claim.task, key, claim.id, claim.state, "\(claim.age.components.seconds)", claim.queue)
+        }
+
+        show(
+            pauses: FlowTables.pauses(pauses),
+            held: heldTable,
+            rules: rulesTable,
+            waiting: waitingTable,
+            claims: claimsTable
+        )
+        if claims.count > Self.maxClaims { output.note("only \(Self.maxClaims) claims are listed") }
+    }
+
+    /// Counts the parked tasks in the broker: those that a pause holds, and those that wait for a limit.
+    private static func parkedTables(
+        pauses: [Pause],
+        lines: [FlowControl.Line],
+        broker: any BrokerClient
+    ) async throws -> (held: TextTable, waiting: TextTable) {
         var held = TextTable("pause", "waiting", "queue")
+        var waiting = TextTable("task", "key", "running", "waiting", "queue")
+
+        // The tasks of a paused queue stay in that queue.
         for pause in pauses where pause.isOfWholeQueue {
             let queue = pause.queue ?? ""
-            held.add(pause.id, "\(try await broker.status(of: queue)?.messages ?? 0)", queue)
+            let count = try await broker.status(of: queue)?.messages ?? 0
+            held.add(pause.id, "\(count)", queue)
         }
+
         for line in lines {
-            let waiting = try await broker.status(of: line.holdingQueue)?.messages ?? 0
+            let count = try await broker.status(of: line.holdingQueue)?.messages ?? 0
+            // The line of a pause has no task.
             guard let task = line.task else {
-                if waiting > 0 { held.add(line.key, "\(waiting)", line.queue) }
+                if count > 0 { held.add(line.key, "\(count)", line.queue) }
                 continue
             }
-            if line.reason != .slot {
+
+            if line.reason == .slot {
+                waiting.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(count)", line.queue)
+            } else if count > 0 {
                 let key = line.key == "due" ? "(rate limit, due)" : "\(line.key) (\(line.reasonText))"
-                if waiting > 0 { turns.add(task.isEmpty ? "*" : task, key.trimmed, "-", "\(waiting)", line.queue) }
-                continue
+                waiting.add(task.isEmpty ? "*" : task, key.trimmed, "-", "\(count)", line.queue)
             }
-            turns.add(task, line.key.isEmpty ? "-" : line.key, "\(line.running)", "\(waiting)", line.queue)
         }
-        broker.stop()
-        var set = TextTable("task", "rules")
-        for rule in rules { set.add(rule.task, rule.definition) }
-        var claims = TextTable("task", "key", "id", "state", "seconds", "queue")
-        let listed = try await flow.claims(limit: Self.mostClaims + 1)
-        for claim in listed.prefix(Self.mostClaims) {
-            let key = claim.key.isEmpty ? "-" : claim.key
-            claims.add(claim.task, key, claim.id, claim.state, "\(claim.age.components.seconds)", claim.queue)
-        }
-        defer { if listed.count > Self.mostClaims { output.note("only \(Self.mostClaims) claims are listed") } }
+        return (held, waiting)
+    }
+
+    private func show(pauses: TextTable, held: TextTable, rules: TextTable, waiting: TextTable, claims: TextTable) {
         if output.json {
-            return CeleryValue.map([
-                "pauses": FlowTables.pauses(pauses).value, "rules": set.value, "waiting": turns.value,
-                "held": held.value, "claims": claims.value,
-            ]).printAsJSON()
+            let report: CeleryValue = .map([
+                "pauses": pauses.value,
+                "rules": rules.value,
+                "waiting": waiting.value,
+                "held": held.value,
+                "claims": claims.value,
+            ])
+            return report.printAsJSON()
         }
-        if pauses.isEmpty, set.isEmpty, turns.isEmpty, held.isEmpty, claims.isEmpty {
+
+        let sections = [
+            (title: "Paused", table: pauses),
+            (title: "Held by a pause", table: held),
+            (title: "Set at run time", table: rules),
+            (title: "Waiting for a limit", table: waiting),
+            (title: "Claims of unique tasks", table: claims),
+        ]
+        if sections.allSatisfy(\.table.isEmpty) {
             return print("There are no pauses, parked tasks or claims.")
         }
-        let tables = [
-            ("Paused", FlowTables.pauses(pauses)), ("Held by a pause", held), ("Set at run time", set),
-            ("Waiting for a limit", turns), ("Claims of unique tasks", claims),
-        ]
-        for (title, table) in tables where !table.isEmpty {
+        for (title, table) in sections where !table.isEmpty {
             print("\(title):")
             table.show(indent: "  ")
         }
@@ -146,6 +186,7 @@ struct FlowReset: AsyncParsableCommand {
     }
 }
 
+/// The table of pauses, which `chard flow` and `chard resume` share.
 enum FlowTables {
     static func pauses(_ pauses: [Pause]) -> TextTable {
         var table = TextTable("id", "paused", "since", "until", "by", "reason")
@@ -162,7 +203,7 @@ enum FlowTables {
         return table
     }
 
-    static func show(_ all: [Pause], _ output: JSONOption) {
-        output.show(pauses(all), orElse: "Nothing is paused.")
+    static func show(_ activePauses: [Pause], with output: JSONOption) {
+        output.show(pauses(activePauses), orElse: "Nothing is paused.")
     }
 }

@@ -22,15 +22,17 @@ struct FlowDrop: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try FlowControl(celery)
-        guard let found = try await celery.redactedFlow().pauses().first(where: { $0.id == pause }) else {
+
+        guard let activePause = try await celery.redactedFlow().pauses().first(where: { $0.id == pause }) else {
             throw CeleryError.notRunning("there is no pause \"\(pause)\"; `chard flow` lists the pauses")
         }
-        if let queue = found.queue, found.isOfWholeQueue {
+        if let queue = activePause.queue, activePause.isOfWholeQueue {
             throw CeleryError.notRunning("the tasks of a paused queue stay in it; use `chard purge -Q \(queue)`")
         }
-        guard force else { throw ValidationError("this deletes the paused \(found.subject); add -f to confirm") }
+        guard force else { throw ValidationError("this deletes the paused \(activePause.subject); add -f to confirm") }
+
         func outcome(_ count: Int) -> String { "\(count) dropped" }
-        let count = try await celery.audited("flow-drop", found.subject, outcome: outcome) {
+        let count = try await celery.audited("flow-drop", activePause.subject, outcome: outcome) {
             try await flow.purgeParked(byPause: pause)
         }
         print("Dropped \(count) task\(count == 1 ? "" : "s").")

@@ -21,26 +21,30 @@ struct FlowRelease: AsyncParsableCommand {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
         let flow = try FlowControl(celery)
+
+        var resumedCount = 0
         func outcome(_ count: Int) -> String { "\(count) released" }
-        var pauses = 0
-        let count = try await celery.audited(
-            "flow-release",
-            task,
-            outcome: outcome
-        ) {
-            var count = 0
-            for claim in try await flow.claims(limit: .max) where claim.id == task || claim.task == task {
-                if try await flow.release(claim) { count += 1 }
-            }
-            pauses = try await flow.resumeThrottles(of: task)
-            guard count + pauses > 0 else {
+        let releasedCount = try await celery.audited("flow-release", task, outcome: outcome) {
+            let releasedCount = try await releaseClaims(with: flow)
+            resumedCount = try await flow.resumeThrottles(of: task)
+            guard releasedCount + resumedCount > 0 else {
                 throw CeleryError.notRunning(
                     "\"\(task)\" holds no claim, and no pause of a throttle holds its tasks; `chard flow` lists both"
                 )
             }
-            return count
+            return releasedCount
         }
-        if pauses > 0 { print("Resumed \(pauses.counted("throttled key")).") }
-        if count > 0 { print("Released \(count) claim\(count == 1 ? "" : "s").") }
+
+        if resumedCount > 0 { print("Resumed \(resumedCount.counted("throttled key")).") }
+        if releasedCount > 0 { print("Released \(releasedCount) claim\(releasedCount == 1 ? "" : "s").") }
+    }
+
+    /// Releases the claims that the argument selects, and returns their number.
+    private func releaseClaims(with flow: FlowControl) async throws -> Int {
+        var count = 0
+        for claim in try await flow.claims(limit: .max) where claim.id == task || claim.task == task {
+            if try await flow.release(claim) { count += 1 }
+        }
+        return count
     }
 }

@@ -42,45 +42,59 @@ struct PauseCommand: AsyncParsableCommand {
         guard queue != nil || task != nil || !arguments.isEmpty else {
             throw ValidationError("specify what to pause with --queue, --task or --where")
         }
-        if let odd = arguments.first(where: { !$0.dropFirst().contains("=") }) {
-            throw ValidationError("--where must have the form customer_id=42, not \"\(odd)\"")
+        if let malformed = arguments.first(where: { !$0.dropFirst().contains("=") }) {
+            throw ValidationError("--where must have the form customer_id=42, not \"\(malformed)\"")
         }
     }
 
     func run() async throws {
         let celery = Celery(configuration: try settings.load().quiet)
         defer { celery.close() }
-        let values = arguments.map {
-            $0.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-        }
+
         let until = time.map { Timestamp.fromNow($0.duration) }
         let pause = Pause(
             queue: queue,
             task: task,
-            arguments: Dictionary(values.map { ($0[0], $0[1]) }) { $1 },
+            arguments: argumentValues,
             reason: reason,
             until: until,
             who: Celery.user
         )
+
         let flow = try FlowControl(celery)
         let details = until.map { "until \($0.iso); \(reason)" } ?? reason
-        let shown = pause.redacted(celery.configuration.redaction)
+        let redactedPause = pause.redacted(celery.configuration.redaction)
         if pause.isOfWholeQueue {
             try await celery.audited("queue-pause", queue ?? "", details: details) {
-                let (_, silent) = try await QueuePauser(celery).pause(pause)
+                let (_, silentWorkers) = try await QueuePauser(celery).pause(pause)
                 print(pause.id)
-                if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
+                if !silentWorkers.isEmpty {
+                    StandardError.write("note: \(silentWorkers.joined(separator: ", ")) did not reply")
+                }
             }
         } else {
-            try await celery.audited("tasks-pause", shown.subject, details: details) {
+            try await celery.audited("tasks-pause", redactedPause.subject, details: details) {
                 try await flow.pause(pause)
                 print(pause.id)
             }
         }
-        let length = time.map { " for \($0.duration.settingText)" } ?? ""
-        Confirmation.show("Paused \(shown.words)\(length). To resume, run `chard resume \(pause.id)`.")
+
+        let durationText = time.map { " for \($0.duration.settingText)" } ?? ""
+        Confirmation.show(
+            "Paused \(redactedPause.confirmationSubject)\(durationText). To resume, run `chard resume \(pause.id)`."
+        )
         if let queue { await NameHints(celery: celery).check(queue: queue) }
         if let task { await NameHints(celery: celery).check(task: task) }
+    }
+
+    /// The values of `--where` by their arguments' names. The last value for a name wins.
+    private var argumentValues: [String: String] {
+        var values: [String: String] = [:]
+        for argument in arguments {
+            let parts = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            values[String(parts[0])] = String(parts[1])
+        }
+        return values
     }
 }
 
@@ -109,24 +123,31 @@ struct ResumeCommand: AsyncParsableCommand {
         defer { celery.close() }
         let flow = try FlowControl(celery)
         let pauses = try await celery.redactedFlow().pauses()
-        guard let paused else { return FlowTables.show(pauses, output) }
+        guard let paused else { return FlowTables.show(pauses, with: output) }
+
         let pause = pauses.first { $0.id == paused } ?? pauses.first { $0.isOf(queue: paused) }
         if let pause, !pause.isOfWholeQueue {
             try await celery.audited("tasks-resume", pause.subject) { _ = try await flow.resume(pause.id) }
-            return output.confirm("Resumed \(pause.words).")
+            return output.confirm("Resumed \(pause.confirmationSubject).")
         }
+
         let queue = pause?.queue ?? paused
         try await celery.audited("queue-resume", queue) {
-            guard let (_, silent) = try await QueuePauser(celery).resume(queue) else {
+            guard let (_, silentWorkers) = try await QueuePauser(celery).resume(queue) else {
                 throw CeleryError.notRunning("\"\(paused)\" is not paused; `chard resume` lists the pauses")
             }
-            if !silent.isEmpty { StandardError.write("note: \(silent.joined(separator: ", ")) did not reply") }
+            if !silentWorkers.isEmpty {
+                StandardError.write("note: \(silentWorkers.joined(separator: ", ")) did not reply")
+            }
         }
         output.confirm("Resumed queue \(queue).")
     }
 }
 
 extension Pause {
-    /// What is paused.
-    fileprivate var words: String { (task == nil && !arguments.isEmpty ? "tasks " : "") + subject }
+    /// What is paused, as it reads after "Paused" or "Resumed".
+    fileprivate var confirmationSubject: String {
+        let selectsOnlyByArguments = task == nil && !arguments.isEmpty
+        return selectsOnlyByArguments ? "tasks " + subject : subject
+    }
 }

@@ -33,59 +33,66 @@ struct GatewayCommand: AsyncParsableCommand {
     @OptionGroup var logging: LoggingOptions
 
     func validate() throws {
-        guard 0...65_535 ~= port ?? 0 else { throw ValidationError("--port must be from 0 to 65535") }
+        if let port, !(0...65_535).contains(port) { throw ValidationError("--port must be from 0 to 65535") }
     }
 
     func run() async throws {
         let celery = try settings.celery(logLevel: logging.loglevel, logFormat: logging.logFormat)
         defer { celery.close() }
-        var chosen = celery.configuration.section(GatewaySettings.self)
-        chosen.address = address ?? chosen.address
-        chosen.port = port ?? chosen.port
+
+        var gatewaySettings = celery.configuration.section(GatewaySettings.self)
+        gatewaySettings.address = address ?? gatewaySettings.address
+        gatewaySettings.port = port ?? gatewaySettings.port
+
         let companion = try ClusterMember.member(of: celery, targets: [])
         await companion?.prepare()
         BrokenPipes.ignore()
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
-        var restarts = false
+
+        var needsRestart = false
         do {
-            let server = try GatewayServer(celery: celery, settings: chosen)
+            let server = try GatewayServer(celery: celery, settings: gatewaySettings)
             try await server.run { url in
                 print("The gateway is at \(url)")
                 ServiceManager.notifyReady()
                 companion?.begin(server.health, answeringAt: url)
-                restarts = await Self.waitForEnd(signals, server.health, celery: celery)
+                needsRestart = await Self.waitForEnd(signals, server.health, celery: celery)
                 server.announceShutdown()
                 await companion?.withdraw()
             }
         } catch {
-            await companion?.end()
+            await companion?.continuation()
             throw error
         }
-        await companion?.end()
-        if restarts { await celery.restartProgram() }
+
+        await companion?.continuation()
+        if needsRestart { await celery.restartProgram() }
     }
 
-    /// - Returns: True if the gateway must restart to use a changed password or settings file, and false after a signal.
+    /// Waits until the gateway should stop.
+    ///
+    /// - Returns: True if the gateway must restart to use a changed password or settings file, and false after a
+    ///   signal.
     private static func waitForEnd(
         _ signals: UnixSignalsSequence,
         _ health: any HealthSource,
         celery: Celery
     ) async -> Bool {
-        let (ends, end) = AsyncStream.makeStream(of: Bool.self)
-        // It keeps listening, so that a repeated signal does not cut the shutdown short.
+        let (outcomes, continuation) = AsyncStream.makeStream(of: Bool.self)
+        // This task keeps listening, so that a repeated signal does not cut the shutdown short.
         Task {
             for await _ in signals {
                 ShutdownRequest.make()
-                end.yield(false)
+                continuation.yield(false)
             }
         }
-        let renewal = Task {
+        let restartWatcher = Task {
             let isChanged = await celery.needsRestart("the gateway cannot connect to a server") {
                 await !health.health().isReady
             }
-            if isChanged { end.yield(true) }
+            if isChanged { continuation.yield(true) }
         }
-        defer { renewal.cancel() }
-        return await ends.first { _ in true } ?? false
+        defer { restartWatcher.cancel() }
+        return await outcomes.first { _ in true } ?? false
     }
 }

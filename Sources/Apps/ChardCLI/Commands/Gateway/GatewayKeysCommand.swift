@@ -11,6 +11,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         subcommands: [Create.self, List.self, Rotate.self, Revoke.self]
     )
 
+    /// `chard gateway keys create`: issues a key for a client.
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "create",
@@ -39,25 +40,28 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         func run() async throws {
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
-            let known = celery.configuration.section(GatewaySettings.self).clientNames
-            guard known.contains(client) else {
-                let near = Suggestion.nearest(to: client, among: known).map { "did you mean \"\($0)\"?" }
+
+            let clientNames = celery.configuration.section(GatewaySettings.self).clientNames
+            guard clientNames.contains(client) else {
+                let hint = Suggestion.nearest(to: client, among: clientNames).map { "did you mean \"\($0)\"?" }
                 throw GatewayError(
-                    "gateway.clients has no client \"\(client)\"; \(near ?? "add it to the settings first")"
+                    "gateway.clients has no client \"\(client)\"; \(hint ?? "add it to the settings first")"
                 )
             }
+
             let store = try APIKeyStore(celery)
-            let new = try await celery.audited(
+            let issued = try await celery.audited(
                 "gateway-key-create",
                 client,
                 details: note,
                 outcome: { "created \($0.key.id)" },
                 { try await store.create(client: client, note: note, lifetime: expires?.duration) }
             )
-            show(new.key, secret: new.secret, output)
+            show(issued.key, secret: issued.secret, with: output)
         }
     }
 
+    /// `chard gateway keys list`: shows the keys and their state.
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "list",
@@ -76,6 +80,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
             defer { celery.close() }
             let keys = try await APIKeyStore(celery).all().filter { client == nil || $0.client == client }
             if output.json { return CeleryValue.array(keys.map { .map(describe($0)) }).printAsJSON() }
+
             var table = TextTable("id", "client", "state", "created", "expires", "note")
             for key in keys {
                 let state = key.hasExpired ? "expired" : "active"
@@ -83,8 +88,8 @@ struct GatewayKeysCommand: AsyncParsableCommand {
                     key.id,
                     key.client,
                     state,
-                    short(key.created),
-                    key.expires.map(short) ?? "never",
+                    timeText(key.created),
+                    key.expires.map(timeText) ?? "never",
                     LogText.line(key.note)
                 )
             }
@@ -92,6 +97,7 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         }
     }
 
+    /// `chard gateway keys rotate`: issues a new key, and lets the old one expire.
     struct Rotate: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "rotate",
@@ -117,18 +123,22 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         func run() async throws {
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
-            let (store, id) = (try APIKeyStore(celery), keyID(id))
-            let new = try await celery.audited(
+
+            let store = try APIKeyStore(celery)
+            let id = keyID(id)
+            let issued = try await celery.audited(
                 "gateway-key-rotate",
                 id,
                 outcome: { "replaced by \($0.key.id)" },
                 { try await store.rotate(id, grace: grace.duration, lifetime: expires?.duration) }
             )
-            show(new.key, secret: new.secret, output)
-            if let end = new.old.expires { StandardError.write("The key \(id) expires at \(short(end)).") }
+
+            show(issued.key, secret: issued.secret, with: output)
+            if let end = issued.old.expires { StandardError.write("The key \(id) expires at \(timeText(end)).") }
         }
     }
 
+    /// `chard gateway keys revoke`: makes a key invalid at once.
     struct Revoke: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "revoke",
@@ -145,13 +155,16 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         func run() async throws {
             let celery = Celery(configuration: try settings.load().quiet)
             defer { celery.close() }
-            let (store, id) = (try APIKeyStore(celery), keyID(id))
+
+            let store = try APIKeyStore(celery)
+            let id = keyID(id)
             let key = try await celery.audited(
                 "gateway-key-revoke",
                 id,
                 outcome: { "revoked for \($0.client)" },
                 { try await store.revoke(id) }
             )
+
             if output.json { return CeleryValue.map(describe(key)).printAsJSON() }
             print("Revoked the key \(key.id) of \(key.client).")
         }
@@ -161,25 +174,37 @@ struct GatewayKeysCommand: AsyncParsableCommand {
         if expires?.duration == .zero { throw ValidationError("--expires must be more than 0; omit it for no expiry") }
     }
 
-    /// Accepts a whole key too. At most the length of an ID reaches the audit log, so a pasted secret does not.
+    /// Returns the ID in an argument, which may also be a whole key. Other text is cut to the length of an ID, so that
+    /// a pasted secret does not reach the audit log.
     private static func keyID(_ text: String) -> String {
-        APIKey.id(in: text) ?? (text.count > 12 ? "\(text.prefix(12))…" : text)
+        if let id = APIKey.id(in: text) { return id }
+        let idLength = 12
+        return text.count > idLength ? "\(text.prefix(idLength))…" : text
     }
 
-    /// Only the secret goes to standard output, so that a script can capture it.
-    private static func show(_ key: APIKey, secret: String, _ output: JSONOption) {
-        if output.json { return CeleryValue.map(describe(key).merging(["key": .string(secret)]) { $1 }).printAsJSON() }
+    /// Prints a new key. Only the secret goes to standard output, so that a script can capture it.
+    private static func show(_ key: APIKey, secret: String, with output: JSONOption) {
+        if output.json {
+            var fields = describe(key)
+            fields["key"] = .string(secret)
+            return CeleryValue.map(fields).printAsJSON()
+        }
         print(secret)
         StandardError.write("Created the key \(key.id) for \(key.client). Store it now; it cannot be shown again.")
     }
 
+    /// A key's fields as `--json` prints them.
     private static func describe(_ key: APIKey) -> CeleryMap {
         [
-            "id": .string(key.id), "client": .string(key.client), "note": .string(key.note),
-            "created": .string(key.created.iso), "expires": key.expires.map { .string($0.iso) } ?? .null,
+            "id": .string(key.id),
+            "client": .string(key.client),
+            "note": .string(key.note),
+            "created": .string(key.created.iso),
+            "expires": key.expires.map { .string($0.iso) } ?? .null,
             "expired": .bool(key.hasExpired),
         ]
     }
 
-    private static func short(_ time: Timestamp) -> String { "\(time.iso.prefix(19))Z" }
+    /// Formats a time in UTC, to the second.
+    private static func timeText(_ time: Timestamp) -> String { "\(time.iso.prefix(19))Z" }
 }

@@ -34,12 +34,14 @@ struct InitCommand: AsyncParsableCommand {
         if output != "-", FileManager.default.fileExists(atPath: output) {
             throw CeleryError.notRunning("\(output) already exists; choose another file with --output")
         }
+
         var app: (settings: CeleryMap, notes: [String])?
         if let from { app = try await PythonApp.export(from, python: python) }
-        let accepted = try AcceptedSettings(app?.settings ?? Self.plain)
+        let accepted = try AcceptedSettings(app?.settings ?? Self.defaultSettings)
         let text = accepted.text
         let notes = (app?.notes ?? []) + accepted.notes
         for note in notes { StandardError.write("note: \(note)") }
+
         guard output != "-" else { return print(text, terminator: "") }
         do {
             try text.write(toFile: output, atomically: true, encoding: .utf8)
@@ -49,14 +51,19 @@ struct InitCommand: AsyncParsableCommand {
         print("wrote \(output); run `chard check` to test it, and `chard settings` to list all settings")
     }
 
-    /// For an app that configures no queues.
-    private static let plain: CeleryMap = [
+    /// The settings for a file that is not created from an app.
+    private static let defaultSettings: CeleryMap = [
         "broker": ["url": "amqp://guest:guest@localhost:5672//"],
         "result_backend": ["url": "redis://localhost:6379/0", "expires": "1d"],
         "queues": [
             "celery": [
-                "concurrency": 8, "prefetch": 64, "delivery": "at_least_once", "max_deliveries": 5,
-                "soft_time_limit": "none", "time_limit": "none", "dead_letter": true,
+                "concurrency": 8,
+                "prefetch": 64,
+                "delivery": "at_least_once",
+                "max_deliveries": 5,
+                "soft_time_limit": "none",
+                "time_limit": "none",
+                "dead_letter": true,
             ]
         ],
     ]

@@ -3,14 +3,20 @@ import CeleryWorker
 /// Writes a queues.yaml, with the description from `chard settings` above the first use of each setting.
 struct SettingsWriter {
     /// Sections whose keys the user chooses, with their placeholders in `SettingsOverview`.
-    private static let named = ["queues": "Q", "tasks": "T", "beat.entries": "E"]
+    private static let placeholders = ["queues": "Q", "tasks": "T", "beat.entries": "E"]
+    /// A comment's line is broken before a word that would make it longer than this, not counting the space.
+    private static let commentWidth = 118
+    /// The words that YAML reads as a bool or as null.
+    private static let reservedWords = ["true", "false", "yes", "no", "on", "off", "null", "y", "n"]
 
+    /// Each setting's description, by its path in `SettingsOverview`.
     private let summaries = Dictionary(uniqueKeysWithValues: SettingsOverview.all().map { ($0.path, $0.key.summary) })
-    private var explained: Set<String> = []
+    private var explainedPaths: Set<String> = []
     private var lines = [
         "# Created by `chard init`. Run `chard settings` to list all settings, and `chard check` to test them."
     ]
 
+    /// Returns the contents of a file with these settings.
     static func text(_ settings: CeleryMap) -> String {
         var writer = SettingsWriter()
         for (name, value) in settings {
@@ -20,23 +26,31 @@ struct SettingsWriter {
         return writer.lines.joined(separator: "\n") + "\n"
     }
 
-    /// - Parameter path: The path in `SettingsOverview`.
+    /// Writes a setting, or a section with all its settings.
+    ///
+    /// - Parameter path: The setting's path in `SettingsOverview`.
     private mutating func write(_ name: String, _ value: CeleryValue, path: String, indent: String) {
-        if let summary = summaries[path], explained.insert(path).inserted { explain(summary, indent) }
+        if let summary = summaries[path], explainedPaths.insert(path).inserted {
+            writeComment(summary, indent: indent)
+        }
+
+        // A map is a section, unless it is the value of a setting.
         guard case .map(let map) = value, !map.isEmpty, summaries[path] == nil else {
-            lines.append("\(indent)\(Self.word(name)): \(value.stringValue.map(Self.word) ?? Self.inline(value))")
+            let text = value.stringValue.map(Self.scalar) ?? Self.inline(value)
+            lines.append("\(indent)\(Self.scalar(name)): \(text)")
             return
         }
-        lines.append("\(indent)\(Self.word(name)):")
+
+        lines.append("\(indent)\(Self.scalar(name)):")
         for (name, value) in map {
-            write(name, value, path: "\(path).\(Self.named[path] ?? name)", indent: indent + "  ")
+            write(name, value, path: "\(path).\(Self.placeholders[path] ?? name)", indent: indent + "  ")
         }
     }
 
-    private mutating func explain(_ summary: String, _ indent: String) {
+    private mutating func writeComment(_ summary: String, indent: String) {
         var line = "\(indent)#"
         for word in summary.split(separator: " ") {
-            if line.count + word.count > 118 {
+            if line.count + word.count > Self.commentWidth {
                 lines.append(line)
                 line = "\(indent)#"
             }
@@ -45,14 +59,14 @@ struct SettingsWriter {
         lines.append(line)
     }
 
-    /// Quoted if YAML would not read it as a string.
-    private static func word(_ name: String) -> String {
-        let isPlain = name.wholeMatch(of: /[A-Za-z][A-Za-z0-9_.-]*/) != nil
-        let words = ["true", "false", "yes", "no", "on", "off", "null", "y", "n"]
-        return isPlain && !words.contains(name.lowercased()) ? name : inline(.string(name))
+    /// Returns a string as YAML. It is quoted if YAML would otherwise not read it as that string.
+    private static func scalar(_ text: String) -> String {
+        let isPlain = text.wholeMatch(of: /[A-Za-z][A-Za-z0-9_.-]*/) != nil
+        return isPlain && !reservedWords.contains(text.lowercased()) ? text : inline(.string(text))
     }
 
-    /// Not JSON, whose escapes for emoji and whose exponents YAML reads differently.
+    /// Returns a value as one line of YAML. JSON would not do, because YAML reads its exponents and its escapes for
+    /// emoji differently.
     private static func inline(_ value: CeleryValue) -> String {
         String(decoding: YAMLEncoder.encode(value).dropLast(), as: UTF8.self)
     }

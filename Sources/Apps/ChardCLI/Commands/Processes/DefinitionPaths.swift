@@ -6,6 +6,7 @@ import Foundation
 
 /// Finds and reads the files of definitions and of their tests.
 enum DefinitionPaths {
+    /// A valid definition, with the file and the text that it came from.
     struct Source {
         var file: String
         var yaml: String
@@ -14,6 +15,7 @@ enum DefinitionPaths {
 
     static func isTest(_ file: String) -> Bool { file.hasSuffix(".test.yaml") || file.hasSuffix(".test.yml") }
 
+    /// Throws a usage error if the path does not exist.
     static func isFolder(_ path: String) throws -> Bool {
         var isFolder: ObjCBool = false
         guard FileManager.default.fileExists(atPath: path, isDirectory: &isFolder) else {
@@ -29,12 +31,13 @@ enum DefinitionPaths {
             .sorted().map { join(folder, $0) }
     }
 
+    /// Returns a path relative to a folder, in the form that messages show.
     static func join(_ folder: String, _ path: String) -> String {
         if path.hasPrefix("/") || folder == "." { return path }
         return folder.hasSuffix("/") ? folder + path : "\(folder)/\(path)"
     }
 
-    /// The file itself, or the definitions in a folder.
+    /// Returns the definitions in a folder, or the path itself if it is a file.
     static func definitions(_ path: String) throws -> [String] {
         guard try isFolder(path) else { return [path] }
         let files = try yamlFiles(in: path).filter { !isTest($0) }
@@ -49,12 +52,15 @@ enum DefinitionPaths {
         return text
     }
 
-    /// The app's definitions that an argument selects. Empty if it is a path of YAML.
+    /// Returns the app's definitions that an argument selects. The result is empty if the argument is a path of YAML
+    /// files.
     static func built(_ argument: String) throws -> [AppDefinition] {
         let exists = FileManager.default.fileExists(atPath: argument)
         guard !exists || argument.hasSuffix(".py") else { return [] }
+
         let selected = AppDefinition.selected(by: argument)
         guard selected.isEmpty else { return selected }
+
         guard !exists else {
             throw ValidationError(
                 PythonApp.current == nil
@@ -72,25 +78,39 @@ enum DefinitionPaths {
         return Source(file: file, yaml: yaml, definition: try DefinitionFile.read(yaml, file: file))
     }
 
+    /// Reads the definitions in files and those that the app has built. A definition that appears twice is returned
+    /// once.
+    ///
     /// - Throws: The problems of all definitions.
     static func read(_ files: [String], and built: [AppDefinition] = []) throws(DefinitionProblems) -> [Source] {
-        var sources = [Source]()
-        var problems = [DefinitionProblem]()
-        for place in 0..<files.count + built.count {
-            do throws(DefinitionProblems) {
-                let source = place < files.count ? try source(files[place]) : try built[place - files.count].read()
-                let file = source.file
-                let definition = source.definition
-                if let other = sources.first(where: { $0.definition.title == definition.title }) {
-                    guard other.definition != definition else { continue }
-                    let text = "\(other.file) also defines \(definition.title); give one of them a new version"
-                    problems.append(DefinitionProblem(file: file, line: nil, text: text))
-                }
-                sources.append(source)
+        var sources: [Source] = []
+        var problems: [DefinitionProblem] = []
+
+        func add(_ source: Source) {
+            let definition = source.definition
+            if let other = sources.first(where: { $0.definition.title == definition.title }) {
+                guard other.definition != definition else { return }
+                let text = "\(other.file) also defines \(definition.title); give one of them a new version"
+                problems.append(DefinitionProblem(file: source.file, line: nil, text: text))
+            }
+            sources.append(source)
+        }
+
+        for file in files {
+            do {
+                add(try source(file))
             } catch {
                 problems += error.problems
             }
         }
+        for appDefinition in built {
+            do {
+                add(try appDefinition.read())
+            } catch {
+                problems += error.problems
+            }
+        }
+
         guard problems.isEmpty else { throw DefinitionProblems(problems) }
         return sources
     }
@@ -104,7 +124,8 @@ extension JSONOption {
         } catch let error as DefinitionProblems where json {
             let problems = error.problems.map { problem -> CeleryValue in
                 [
-                    "file": .string(problem.file), "line": problem.line.map(CeleryValue.int) ?? .null,
+                    "file": .string(problem.file),
+                    "line": problem.line.map(CeleryValue.int) ?? .null,
                     "text": .string(problem.text),
                 ]
             }

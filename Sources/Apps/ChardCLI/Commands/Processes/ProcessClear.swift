@@ -4,7 +4,7 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
-/// `chard process clear`.
+/// `chard process clear`: deletes the history of processes that have ended.
 struct ProcessClear: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "clear",
@@ -34,28 +34,32 @@ struct ProcessClear: ProcessSubcommand {
     var dryRun = false
 
     func run() async throws {
-        let (filter, words) = (try filter(), [olderThan.defaultValueDescription, status, project].compactMap(\.self))
+        let filter = try filter()
+        let details = [olderThan.defaultValueDescription, status, project].compactMap(\.self).joined(separator: " ")
+
         try await options.withEngine { engine, celery in
             let count: Int
             if dryRun {
                 count = try await engine.clear(filter, isDryRun: true)
             } else {
-                count = try await celery.audited("process-clear", name ?? "all", details: words.joined(separator: " "))
-                {
+                count = try await celery.audited("process-clear", name ?? "all", details: details) {
                     try await engine.clear(filter)
                 }
             }
+
             if options.output.json { return CeleryValue.map(["processes": .int(count)]).printAsJSON() }
-            print("\(count) \(count == 1 ? "process" : "processes") \(dryRun ? "would be " : "")cleared")
+            let noun = count == 1 ? "process" : "processes"
+            print("\(count) \(noun) \(dryRun ? "would be " : "")cleared")
         }
     }
 
     private func filter() throws -> HistoryFilter {
         var filter = HistoryFilter(olderThan: olderThan.duration)
-        (filter.name, filter.project) = (name, project)
+        filter.name = name
+        filter.project = project
         filter.statuses = try ProcessOptions.statuses(status)
-        if let open = filter.statuses.first(where: { !$0.isOver }) {
-            throw ValidationError("a process that is \(open.rawValue) has not ended, so it cannot be cleared")
+        if let unfinished = filter.statuses.first(where: { !$0.isOver }) {
+            throw ValidationError("a process that is \(unfinished.rawValue) has not ended, so it cannot be cleared")
         }
         return filter
     }

@@ -4,7 +4,7 @@ import ChardDurableProcesses
 import ChardServices
 import ProcessEngine
 
-/// `chard process approvals`.
+/// `chard process approvals`: lists the steps that wait for a person's decision.
 struct ProcessApprovals: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "approvals",
@@ -23,27 +23,27 @@ struct ProcessApprovals: ProcessSubcommand {
     func run() async throws {
         guard (1...100_000).contains(limit) else { throw ValidationError("--limit must be 1 to 100000") }
         try await options.withEngine { engine, _ in
-            let found = try await engine.approvals(for: role.map { [$0] }, limit: limit + 1)
+            let approvals = try await engine.approvals(for: role.map { [$0] }, limit: limit + 1)
             var table = TextTable("id", "process", "step", "role", "since", "until")
-            for one in found.prefix(limit) {
+            for approval in approvals.prefix(limit) {
                 table.add(
-                    one.process.displayID,
-                    one.process.name,
-                    one.step,
-                    one.role ?? "-",
-                    one.since.iso,
-                    one.until?.iso ?? "-"
+                    approval.process.displayID,
+                    approval.process.name,
+                    approval.step,
+                    approval.role ?? "-",
+                    approval.since.iso,
+                    approval.until?.iso ?? "-"
                 )
             }
             options.output.show(table, orElse: "No approvals are pending.")
-            if found.count > limit {
+            if approvals.count > limit {
                 StandardError.write("note: more than \(limit) approvals are pending; raise --limit to see the rest")
             }
         }
     }
 }
 
-/// The approver and the comment.
+/// The options that `approve` and `reject` share.
 struct DecisionOptions: ParsableArguments {
     @Option(name: .customLong("as"), help: "The approver's name. Default: the current user.")
     var who = Celery.user
@@ -52,6 +52,7 @@ struct DecisionOptions: ParsableArguments {
     var comment: String?
 }
 
+/// `chard process approve`: lets a process continue past an approval step.
 struct ProcessApprove: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "approve",
@@ -70,6 +71,7 @@ struct ProcessApprove: ProcessSubcommand {
     }
 }
 
+/// `chard process reject`: denies an approval step.
 struct ProcessReject: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "reject",
@@ -88,6 +90,7 @@ struct ProcessReject: ProcessSubcommand {
     }
 }
 
+/// `chard process signal`: delivers an outside event to a process.
 struct ProcessSignalCommand: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "signal",
@@ -104,7 +107,9 @@ struct ProcessSignalCommand: ProcessSubcommand {
     @Option(name: .customLong("id"), help: ArgumentHelp("Deduplicate the signal by this ID.", valueName: "signal-id"))
     var signalID: String?
 
-    func validate() throws { if let signalID { try ProcessOptions.check(id: signalID) } }
+    func validate() throws {
+        if let signalID { try ProcessOptions.check(id: signalID) }
+    }
 
     func run() async throws {
         let command = ProcessCommand.signal(name, try ProcessOptions.value(value, "the value"), id: signalID)

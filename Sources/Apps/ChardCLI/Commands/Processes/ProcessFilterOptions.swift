@@ -37,18 +37,24 @@ struct ProcessFilterOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Only the subprocesses of this process.", valueName: "id"))
     var parent: String?
 
+    /// Whether no filter was given.
     var isEmpty: Bool {
         [status, project, version, parent].allSatisfy { $0 == nil } && conditions.isEmpty && newerThan == nil
             && olderThan == nil
     }
 
+    /// Validates the options, and builds the filter for processes with this name, or with any name.
     func filter(name: String?) throws -> ProcessFilter {
         // An unset shell variable must not pass for a filter.
-        let texts = [("the name", name), ("--project", project), ("--version", version), ("--parent", parent)]
-        if let (option, _) = texts.first(where: { $0.1 == "" }) { throw ValidationError("\(option) is empty") }
+        let textOptions = [("the name", name), ("--project", project), ("--version", version), ("--parent", parent)]
+        for (option, value) in textOptions where value == "" {
+            throw ValidationError("\(option) is empty")
+        }
         if version != nil, name == nil { throw ValidationError("--version requires the name of a process") }
+
         var filter = ProcessFilter()
-        (filter.name, filter.project) = (name, project)
+        filter.name = name
+        filter.project = project
         filter.version = try version.map { try ProcessOptions.version($0).description }
         filter.parent = parent.map { ProcessID.of(task: $0) }
         filter.inputs = try conditions.map { text in

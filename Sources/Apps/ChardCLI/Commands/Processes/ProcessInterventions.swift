@@ -3,6 +3,7 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
+/// `chard process cancel`: stops processes, and compensates what they have done.
 struct ProcessCancelCommand: BulkProcessCommand {
     static let configuration = CommandConfiguration(
         commandName: "cancel",
@@ -22,17 +23,21 @@ struct ProcessCancelCommand: BulkProcessCommand {
             verb: "cancel",
             details: reason ?? "",
             statuses: [.queued, .running, .stuck],
-            apply: { try await $0.perform(command, on: $1) }
+            apply: { engine, id in try await engine.perform(command, on: id) }
         )
         // A parent cancels its subprocesses. If one were cancelled first, the parent would fail instead.
-        change.narrow = { found in
-            let keys = Set(found.map(\.id))
-            return found.filter { $0.parent.map(keys.contains) != true }
+        change.narrow = { processes in
+            let selectedIDs = Set(processes.map(\.id))
+            return processes.filter { process in
+                guard let parent = process.parent else { return true }
+                return !selectedIDs.contains(parent)
+            }
         }
         try await run(change)
     }
 }
 
+/// `chard process retry`: runs the failed steps of processes again.
 struct ProcessRetry: BulkProcessCommand {
     static let configuration = CommandConfiguration(
         commandName: "retry",
@@ -56,17 +61,17 @@ struct ProcessRetry: BulkProcessCommand {
     func run() async throws {
         let input = try input.map { try ProcessOptions.map($0, "--input") }
         let command = ProcessCommand.retry(step: from, input: input, by: Celery.user)
-        try await run(
-            BulkChange(
-                verb: "retry",
-                details: from ?? "",
-                statuses: [.stuck],
-                apply: { try await $0.perform(command, on: $1) }
-            )
+        let change = BulkChange(
+            verb: "retry",
+            details: from ?? "",
+            statuses: [.stuck],
+            apply: { engine, id in try await engine.perform(command, on: id) }
         )
+        try await run(change)
     }
 }
 
+/// `chard process migrate`: moves processes to another version of their definition.
 struct ProcessMigrate: BulkProcessCommand {
     static let configuration = CommandConfiguration(
         commandName: "migrate",
@@ -85,15 +90,17 @@ struct ProcessMigrate: BulkProcessCommand {
     @Flag(help: "Then retry each process that is stuck or has failed.") var retry = false
 
     func run() async throws {
-        let (version, retry) = (try ProcessOptions.version(to), retry)
+        let version = try ProcessOptions.version(to)
+        let retry = retry
         if selection.ids.isEmpty, selection.name == nil {
             throw ValidationError("pass the ID of a process to migrate, or --name")
         }
+
         let change = BulkChange(
             verb: "migrate",
             details: "to \(version)\(retry ? ", with retry" : "")",
             statuses: [.queued, .running, .stuck],
-            narrow: { $0.filter { $0.version != version.description } },
+            narrow: { processes in processes.filter { $0.version != version.description } },
             apply: { engine, id in
                 let status = try await engine.migrate(id, to: version, by: Celery.user)
                 guard retry, status == .stuck || status == .failed else { return status }
@@ -108,6 +115,7 @@ struct ProcessMigrate: BulkProcessCommand {
     }
 }
 
+/// `chard process skip`: lets a process continue without a step.
 struct ProcessSkip: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "skip",
@@ -125,6 +133,7 @@ struct ProcessSkip: ProcessSubcommand {
     }
 }
 
+/// `chard process resolve`: supplies the result of a step that an operator has done by hand.
 struct ProcessResolve: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "resolve",
@@ -143,6 +152,7 @@ struct ProcessResolve: ProcessSubcommand {
     }
 }
 
+/// `chard process undo`: compensates the duplicate effect of a step.
 struct ProcessUndoCommand: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "undo",

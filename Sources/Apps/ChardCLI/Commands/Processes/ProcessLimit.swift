@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import ProcessEngine
 
-/// `chard process limit`.
+/// `chard process limit`: shows or changes the quotas of projects.
 struct ProcessLimit: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "limit",
@@ -30,44 +30,46 @@ struct ProcessLimit: ProcessSubcommand {
             guard aDay == nil else { throw ValidationError("--a-day requires the name of a project") }
             return try await show()
         }
-        let (running, aDay) = (
-            try Self.change(running, "the limit of running processes"),
-            try Self.change(aDay, "--a-day")
-        )
-        let words = [self.running, self.aDay.map { "\($0) a day" }].compactMap(\.self).joined(separator: ", ")
+
+        let runningChange = try Self.change(from: running, describedAs: "the limit of running processes")
+        let dailyChange = try Self.change(from: aDay, describedAs: "--a-day")
+        let details = [running, aDay.map { "\($0) a day" }].compactMap(\.self).joined(separator: ", ")
+
         try await options.withEngine { engine, celery in
-            try await celery.audited("process-limit", project, details: words) {
-                try await engine.limit(project, running: running, aDay: aDay)
+            try await celery.audited("process-limit", project, details: details) {
+                try await engine.limit(project, running: runningChange, aDay: dailyChange)
             }
         }
         output.confirm("Changed the quotas of the project \(project).")
     }
 
-    private static func change(_ text: String?, _ what: String) throws -> LimitChange {
+    /// Parses one quota. An omitted argument keeps the quota as it is.
+    private static func change(from text: String?, describedAs name: String) throws -> LimitChange {
         guard let text else { return .keep }
         if text == "none" { return .none }
         guard let number = Int(text), (0...1_000_000_000).contains(number) else {
-            throw ValidationError("\(what) must be a number or none, not \"\(text)\"")
+            throw ValidationError("\(name) must be a number or none, not \"\(text)\"")
         }
         return .to(number)
     }
 
     private func show() async throws {
+        func text(_ limit: Int?) -> String { limit.map(String.init) ?? "-" }
+
         try await options.withEngine { engine, _ in
             var table = TextTable("project", "running", "at_once", "today", "a_day", "waiting")
-            for one in try await engine.limits(of: project) {
-                func text(_ limit: Int?) -> String { limit.map(String.init) ?? "-" }
+            for quota in try await engine.limits(of: project) {
                 table.add(
-                    one.project,
-                    "\(one.runningNow)",
-                    text(one.running),
-                    "\(one.begunToday)",
-                    text(one.aDay),
-                    "\(one.waiting)"
+                    quota.project,
+                    "\(quota.runningNow)",
+                    text(quota.running),
+                    "\(quota.begunToday)",
+                    text(quota.aDay),
+                    "\(quota.waiting)"
                 )
             }
-            let nothing = project.map { "The project \($0) has no limit." } ?? "No project has a limit."
-            options.output.show(table, orElse: nothing)
+            let emptyMessage = project.map { "The project \($0) has no limit." } ?? "No project has a limit."
+            options.output.show(table, orElse: emptyMessage)
         }
     }
 }

@@ -5,7 +5,7 @@ import ChardMonitorModel
 import ChardServices
 import ProcessEngine
 
-/// `chard process list`.
+/// `chard process list`: shows one page of the processes that match the filters.
 struct ProcessList: ProcessSubcommand {
     static let configuration = CommandConfiguration(commandName: "list", abstract: "List processes, newest first.")
 
@@ -27,15 +27,17 @@ struct ProcessList: ProcessSubcommand {
         guard (1...10_000).contains(limit) else { throw ValidationError("--limit must be 1 to 10000") }
         let filter = try filters.filter(name: name)
         try await options.withEngine { engine, celery in
-            var last: ProcessSummary?
+            var previous: ProcessSummary?
             if let after {
-                last = try await engine.summary(of: after)
-                if last == nil { throw ProcessMissing(id: after) }
+                previous = try await engine.summary(of: after)
+                if previous == nil { throw ProcessMissing(id: after) }
             }
-            let found = try await celery.redacted(engine).processes(filter, after: last, limit: limit + 1)
-            output.show(Self.table(found.prefix(limit)), orElse: "No processes.")
-            if found.count > limit {
-                let next = found[limit - 1].id
+
+            // One more process than is shown reveals whether the list is complete.
+            let processes = try await celery.redacted(engine).processes(filter, after: previous, limit: limit + 1)
+            output.show(Self.table(processes.prefix(limit)), orElse: "No processes.")
+            if processes.count > limit {
+                let next = processes[limit - 1].id
                 StandardError.write("note: more than \(limit) processes match; raise --limit, or add --after \(next)")
             }
         }
@@ -43,15 +45,15 @@ struct ProcessList: ProcessSubcommand {
 
     static func table(_ processes: some Sequence<ProcessSummary>) -> TextTable {
         var table = TextTable("id", "process", "version", "status", "started", "ended", "reason")
-        for one in processes {
+        for process in processes {
             table.add(
-                one.displayID,
-                one.name,
-                one.version,
-                one.status.rawValue,
-                one.started.iso,
-                one.ended?.iso ?? "-",
-                ProcessText.line(one.reason ?? "", 100)
+                process.displayID,
+                process.name,
+                process.version,
+                process.status.rawValue,
+                process.started.iso,
+                process.ended?.iso ?? "-",
+                ProcessText.line(process.reason ?? "", 100)
             )
         }
         return table

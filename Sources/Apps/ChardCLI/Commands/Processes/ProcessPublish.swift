@@ -3,7 +3,7 @@ import CeleryWorker
 import ChardDurableProcesses
 import ProcessEngine
 
-/// `chard process publish`.
+/// `chard process publish`: validates definitions, and stores their new versions in the database.
 struct ProcessPublish: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "publish",
@@ -27,8 +27,8 @@ struct ProcessPublish: ProcessSubcommand {
 
     func run() async throws {
         let built = paths.isEmpty ? AppDefinition.all : try paths.flatMap(DefinitionPaths.built)
-        let files = try paths.filter { try DefinitionPaths.built($0).isEmpty }
-            .flatMap(DefinitionPaths.definitions).filter { !DefinitionPaths.isTest($0) }
+        let yamlPaths = try paths.filter { try DefinitionPaths.built($0).isEmpty }
+        let files = try yamlPaths.flatMap(DefinitionPaths.definitions).filter { !DefinitionPaths.isTest($0) }
         guard !files.isEmpty || !built.isEmpty else {
             throw ValidationError(
                 paths.isEmpty
@@ -36,23 +36,27 @@ struct ProcessPublish: ProcessSubcommand {
                     : "these are test files; run them with `chard process test`"
             )
         }
+
         let sources = try output.reportingProblems { try DefinitionPaths.read(files, and: built) }
         guard !check else { return showValid(sources) }
+
         try await options.withEngine { engine, celery in
             let titles = sources.map(\.definition.title).joined(separator: ", ")
             let published = try await celery.audited("process-publish", titles) {
                 try await engine.publish(sources.map { (yaml: $0.yaml, file: $0.file) }, by: Celery.user)
             }
+
             var table = TextTable("process", "version", "file", "published")
             for (source, (definition, isNew)) in zip(sources, published) {
                 table.add(definition.name, definition.version.description, source.file, isNew ? "now" : "before")
             }
             options.output.show(table)
-            let new = published.count { $0.1 }
+
+            let newCount = published.count { _, isNew in isNew }
             output.confirm(
-                new == 0 ? "All versions were already published." : "Published \(new.counted("new version"))."
+                newCount == 0 ? "All versions were already published." : "Published \(newCount.counted("new version"))."
             )
-            await noteUnknown(sources.map(\.definition), celery)
+            await noteUnregisteredTasks(of: sources.map(\.definition), celery: celery)
         }
     }
 
@@ -62,27 +66,32 @@ struct ProcessPublish: ProcessSubcommand {
             return
         }
         var table = TextTable("process", "version", "file")
-        for source in sources { table.add(source.definition.name, source.definition.version.description, source.file) }
+        for source in sources {
+            table.add(source.definition.name, source.definition.version.description, source.file)
+        }
         output.show(table)
     }
 
-    /// An unknown task is not an error, because its worker may start later.
-    private func noteUnknown(_ definitions: [ProcessDefinition], _ celery: Celery) async {
-        guard let answers = try? await celery.inspect().registered(), !answers.isEmpty else { return }
-        let known = Set(
-            answers.values.flatMap { $0.arrayValue ?? [] }.compactMap {
-                $0.stringValue?.split(separator: " ").first.map(String.init)
-            }
-        )
+    /// Prints a note for each task that no running worker has. That is not an error, because its worker may start
+    /// later.
+    private func noteUnregisteredTasks(of definitions: [ProcessDefinition], celery: Celery) async {
+        guard let replies = try? await celery.inspect().registered(), !replies.isEmpty else { return }
+
+        var registered: Set<String> = []
+        for entry in replies.values.flatMap({ $0.arrayValue ?? [] }) {
+            // A worker may add the task's options after a space.
+            if let name = entry.stringValue?.split(separator: " ").first { registered.insert(String(name)) }
+        }
+
         for definition in definitions {
-            for task in definition.tasks.subtracting(known).sorted() {
+            for task in definition.tasks.subtracting(registered).sorted() {
                 options.output.note("no running worker has registered the task \(task) of \(definition.title)")
             }
         }
     }
 }
 
-/// `chard process versions`.
+/// `chard process versions`: shows the published definitions.
 struct ProcessVersions: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "versions",
@@ -104,24 +113,32 @@ struct ProcessVersions: ProcessSubcommand {
 
     func run() async throws {
         try await options.withEngine { engine, _ in
-            let all = try await engine.definitions(name)
+            let versions = try await engine.definitions(name)
             if source, let name {
-                guard let latest = all.first, let (_, yaml) = try await engine.definition(name, latest.version) else {
+                guard let latest = versions.first, let (_, yaml) = try await engine.definition(name, latest.version)
+                else {
                     throw ProcessRefusal("no process named \(name) is published; `chard process versions` lists them")
                 }
                 return print(yaml)
             }
+
             var table = TextTable("process", "version", "published", "by", "retired", "open")
-            for one in all {
-                let retired = one.retired?.iso ?? "-"
-                table.add(one.name, one.version.description, one.published.iso, one.publisher, retired, "\(one.open)")
+            for entry in versions {
+                table.add(
+                    entry.name,
+                    entry.version.description,
+                    entry.published.iso,
+                    entry.publisher,
+                    entry.retired?.iso ?? "-",
+                    "\(entry.open)"
+                )
             }
             options.output.show(table, orElse: "No definitions are published.")
         }
     }
 }
 
-/// `chard process retire`.
+/// `chard process retire`: blocks or allows new starts of one version.
 struct ProcessRetire: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "retire",

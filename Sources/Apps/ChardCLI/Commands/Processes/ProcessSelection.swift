@@ -6,7 +6,7 @@ import ChardServices
 import Foundation
 import ProcessEngine
 
-/// The processes that a bulk command applies to, apart from the filters.
+/// The arguments that select a bulk command's processes by ID or name, and those for its confirmation.
 struct ProcessSelection: ParsableArguments {
     @Argument(help: "Process IDs. Without them, the filters select the processes.")
     var ids: [String] = []
@@ -23,7 +23,9 @@ struct ProcessSelection: ParsableArguments {
     )
     var yes = false
 
-    func validate() throws { for id in ids { try ProcessOptions.check(id: id) } }
+    func validate() throws {
+        for id in ids { try ProcessOptions.check(id: id) }
+    }
 }
 
 /// A subcommand that changes one process or many.
@@ -36,45 +38,67 @@ protocol BulkProcessCommand: ProcessSubcommand {
 struct BulkChange: Sendable {
     /// The name of the command, for example `cancel`.
     var verb: String
-    /// For the audit log.
+    /// Further information for the audit log.
     var details: String
-    /// What filters select without `--status`.
+    /// The statuses that filters select without `--status`.
     var statuses: Set<ProcessState.Status>
-    /// Removes processes from those that the filters found.
+    /// Removes the processes that should be skipped from those that the filters have found.
     var narrow: @Sendable ([ProcessSummary]) -> [ProcessSummary] = { $0 }
+    /// Changes one process, and returns its new status.
     var apply: @Sendable (ProcessEngine, _ id: String) async throws -> ProcessState.Status
 }
 
 extension BulkProcessCommand {
-    private static var atOnce: Int { 50 }
+    private typealias Outcome = Result<ProcessState.Status, any Error>
 
+    private static var maxConcurrentChanges: Int { 50 }
+    private static var pageSize: Int { 1000 }
+    /// How many processes a request for confirmation lists.
+    private static var previewLength: Int { 20 }
+
+    /// Selects the processes, asks for confirmation if filters have selected them, changes them, and reports the
+    /// outcome.
     func run(_ change: BulkChange) async throws {
         let filter = try filter(for: change)
         try await options.withEngine { engine, celery in
-            var seen = Set<String>()
-            var ids = selection.ids.filter { seen.insert(ProcessID.of(task: $0)).inserted }
+            var seenIDs: Set<String> = []
+            var ids = selection.ids.filter { seenIDs.insert(ProcessID.of(task: $0)).inserted }
+
             if filter != nil || selection.dryRun {
-                let found = try await celery.redacted(engine).summaries(find(filter, ids, change, engine))
-                if selection.dryRun { return output.show(ProcessList.table(found), orElse: "No processes match.") }
-                if !found.isEmpty, !selection.yes { try confirm(change.verb, found) }
-                ids = found.map(\.displayID)
+                let summaries =
+                    if let filter {
+                        change.narrow(try await Self.processes(matching: filter, in: engine))
+                    } else {
+                        try await Self.processes(withIDs: ids, in: engine)
+                    }
+                let selected = try await celery.redacted(engine).summaries(summaries)
+                if selection.dryRun { return output.show(ProcessList.table(selected), orElse: "No processes match.") }
+                if !selected.isEmpty, !selection.yes { try confirm(change.verb, of: selected) }
+                ids = selected.map(\.displayID)
             }
+
             let apply: @Sendable (String) async throws -> ProcessState.Status = { id in
                 let action = "process-\(change.verb)"
                 return try await celery.audited(action, id, details: change.details, outcome: { $0.rawValue }) {
                     // The confirmation may have taken minutes, and a retry means something else after a failure.
-                    if let filter, let now = try await engine.summary(of: id), !filter.statuses.contains(now.status) {
-                        throw ProcessRefusal("not changed, because its status is now \(now.status.rawValue)")
+                    if let filter, let current = try await engine.summary(of: id),
+                        !filter.statuses.contains(current.status)
+                    {
+                        throw ProcessRefusal("not changed, because its status is now \(current.status.rawValue)")
                     }
                     return try await change.apply(engine, id)
                 }
             }
-            if selection.ids.count == 1 { return options.show(try await apply(ids[0]), of: ids[0], after: change.verb) }
-            try report(ids, await Self.outcomes(ids, apply), change.verb)
+
+            if selection.ids.count == 1 {
+                options.show(try await apply(ids[0]), of: ids[0], after: change.verb)
+            } else {
+                try report(await Self.outcomes(of: apply, on: ids), for: ids, verb: change.verb)
+            }
         }
     }
 
-    /// nil: the processes are named by their IDs.
+    /// Returns the filter that selects the processes, or nil if they are named by their IDs.
     private func filter(for change: BulkChange) throws -> ProcessFilter? {
         let hasFilters = selection.name != nil || !filters.isEmpty
         guard selection.ids.isEmpty else {
@@ -84,39 +108,45 @@ extension BulkProcessCommand {
         guard hasFilters else {
             throw ValidationError("pass the ID of a process to \(change.verb), or a filter such as --name or --status")
         }
+
         var filter = try filters.filter(name: selection.name)
         if filter.statuses.isEmpty { filter.statuses = change.statuses }
         return filter
     }
 
-    private func find(
-        _ filter: ProcessFilter?,
-        _ ids: [String],
-        _ change: BulkChange,
-        _ engine: ProcessEngine
-    ) async throws -> [ProcessSummary] {
-        var found: [ProcessSummary] = []
-        guard let filter else {
-            for id in ids {
-                guard let summary = try await engine.summary(of: id) else { throw ProcessMissing(id: id) }
-                found.append(summary)
-            }
-            return found
+    private static func processes(withIDs ids: [String], in engine: ProcessEngine) async throws -> [ProcessSummary] {
+        var processes: [ProcessSummary] = []
+        for id in ids {
+            guard let summary = try await engine.summary(of: id) else { throw ProcessMissing(id: id) }
+            processes.append(summary)
         }
+        return processes
+    }
+
+    private static func processes(
+        matching filter: ProcessFilter,
+        in engine: ProcessEngine
+    ) async throws -> [ProcessSummary] {
+        var processes: [ProcessSummary] = []
         while true {
-            let page = try await engine.processes(filter, after: found.last, limit: 1000)
-            found += page
-            if page.count < 1000 { return change.narrow(found) }
+            let page = try await engine.processes(filter, after: processes.last, limit: pageSize)
+            processes += page
+            if page.count < pageSize { return processes }
         }
     }
 
-    private func confirm(_ verb: String, _ found: [ProcessSummary]) throws {
-        let count = Self.count(found.count)
+    /// Lists the first processes, asks the user, and throws unless the reply is "yes".
+    private func confirm(_ verb: String, of processes: [ProcessSummary]) throws {
+        let count = Self.countText(processes.count)
         guard isatty(STDIN_FILENO) != 0 else {
             throw ValidationError("this would \(verb) \(count); add --yes to confirm, or --dry-run to list them")
         }
-        for line in ProcessList.table(found.prefix(20)).lines { StandardError.write(line) }
-        if found.count > 20 { StandardError.write("and \(found.count - 20) more") }
+
+        for line in ProcessList.table(processes.prefix(Self.previewLength)).lines { StandardError.write(line) }
+        if processes.count > Self.previewLength {
+            StandardError.write("and \(processes.count - Self.previewLength) more")
+        }
+
         try FileHandle.standardError.write(contentsOf: Data("\(verb.capitalized) \(count)? [yes/no] ".utf8))
         guard readLine(strippingNewline: true)?.lowercased() == "yes" else {
             StandardError.write("Nothing was changed.")
@@ -124,26 +154,32 @@ extension BulkProcessCommand {
         }
     }
 
-    /// In the order of `ids`. Concurrent commands share a transaction.
+    /// Applies a change to many processes, and returns the outcomes in the order of `ids`. The changes run
+    /// concurrently, because concurrent commands share a transaction.
     private static func outcomes(
-        _ ids: [String],
-        _ apply: @escaping @Sendable (String) async throws -> ProcessState.Status
-    ) async -> [Result<ProcessState.Status, any Error>] {
-        await withTaskGroup(of: (Int, Result<ProcessState.Status, any Error>).self) { group in
-            var outcomes: [(Int, Result<ProcessState.Status, any Error>)] = []
-            for (place, id) in ids.enumerated() {
-                if place >= atOnce, let outcome = await group.next() { outcomes.append(outcome) }
+        of apply: @escaping @Sendable (String) async throws -> ProcessState.Status,
+        on ids: [String]
+    ) async -> [Outcome] {
+        await withTaskGroup(of: (index: Int, outcome: Outcome).self) { group in
+            var finished: [(index: Int, outcome: Outcome)] = []
+            for (index, id) in ids.enumerated() {
+                if index >= maxConcurrentChanges, let next = await group.next() { finished.append(next) }
                 group.addTask {
-                    do { return (place, .success(try await apply(id))) } catch { return (place, .failure(error)) }
+                    do {
+                        return (index, .success(try await apply(id)))
+                    } catch {
+                        return (index, .failure(error))
+                    }
                 }
             }
-            for await outcome in group { outcomes.append(outcome) }
-            return outcomes.sorted { $0.0 < $1.0 }.map(\.1)
+            for await next in group { finished.append(next) }
+            return finished.sorted { $0.index < $1.index }.map(\.outcome)
         }
     }
 
-    private func report(_ ids: [String], _ outcomes: [Result<ProcessState.Status, any Error>], _ verb: String) throws {
-        var rows = [CeleryValue]()
+    /// Prints the outcomes, and throws if any change has failed.
+    private func report(_ outcomes: [Outcome], for ids: [String], verb: String) throws {
+        var rows: [CeleryValue] = []
         var failures = 0
         for (id, outcome) in zip(ids, outcomes) {
             switch outcome {
@@ -155,13 +191,16 @@ extension BulkProcessCommand {
                 StandardError.write("error: cannot \(verb) \(id): \(ProcessText.line("\(error)", 1000))")
             }
         }
+
         if output.json {
             CeleryValue.array(rows).printAsJSON()
+        } else if ids.isEmpty {
+            print("No processes match.")
         } else {
-            print(ids.isEmpty ? "No processes match." : "Changed \(ids.count - failures) of \(Self.count(ids.count)).")
+            print("Changed \(ids.count - failures) of \(Self.countText(ids.count)).")
         }
         if failures > 0 { throw ExitCode.failure }
     }
 
-    private static func count(_ count: Int) -> String { "\(count) \(count == 1 ? "process" : "processes")" }
+    private static func countText(_ count: Int) -> String { "\(count) \(count == 1 ? "process" : "processes")" }
 }

@@ -4,13 +4,17 @@ import ChardDurableProcesses
 import ChardServices
 import ProcessEngine
 
-/// `chard process start`.
+/// `chard process start`: starts a process, and optionally waits for its output.
 struct ProcessStartCommand: ProcessSubcommand {
     static let configuration = CommandConfiguration(
         commandName: "start",
         abstract: "Start a process and print its ID, or with --wait its output.",
         discussion: "With --wait, the exit status is 1 if the process failed and 2 if it did not end in time."
     )
+
+    private static let pollInterval = Duration.milliseconds(50)
+    /// The exit status if the process has not ended within `--wait`.
+    private static let timedOut = ExitCode(2)
 
     @OptionGroup(title: SettingsOptions.title) var settings: SettingsOptions
     @OptionGroup var output: JSONOption
@@ -51,6 +55,33 @@ struct ProcessStartCommand: ProcessSubcommand {
     }
 
     func run() async throws {
+        let start = try makeRequest()
+        try await options.withEngine { engine, celery in
+            let details = [name, signal.map { "signal \($0)" }].compactMap(\.self).joined(separator: ", ")
+            let requestedID = id ?? TaskID.make()
+            let id = try await celery.audited("process-start", requestedID, details: details) {
+                try await engine.start(start, id: requestedID)
+            }
+
+            // The first transition ran in this command, so no worker logs its outcome.
+            if let process = try? await engine.summary(of: id), process.status == .stuck {
+                StandardError.write("warning: process \(id) is stuck and needs an operator: \(process.reason ?? "")")
+            }
+
+            if let wait {
+                try await printOutput(of: id, in: engine, waitingUpTo: wait.duration)
+            } else if output.json {
+                CeleryValue.map(["id": .string(id)]).printAsJSON()
+            } else {
+                print(id)
+                // The message does not say "started", because the ID may have existed, or a quota may delay the start.
+                Confirmation.show("The process \(name) is stored. To follow it, run `chard process show \(id)`.")
+            }
+        }
+    }
+
+    /// Parses the arguments that describe the process to start.
+    private func makeRequest() throws -> ProcessStart {
         var start = ProcessStart(name, input: try ProcessOptions.map(input, "the input"), project: project)
         if let version {
             guard let range = VersionRange(version) else {
@@ -61,28 +92,12 @@ struct ProcessStartCommand: ProcessSubcommand {
         if let signal {
             start.signal = (signal, try ProcessOptions.value(signalValue ?? "null", "--signal-value"), signalID)
         }
-        try await options.withEngine { engine, celery in
-            let details = [name, signal.map { "signal \($0)" }].compactMap(\.self).joined(separator: ", ")
-            let wanted = id ?? TaskID.make()
-            let id = try await celery.audited("process-start", wanted, details: details) {
-                try await engine.start(start, id: wanted)
-            }
-            // The first transition ran in this command, so no worker logs its outcome.
-            if let process = try? await engine.summary(of: id), process.status == .stuck {
-                StandardError.write("warning: process \(id) is stuck and needs an operator: \(process.reason ?? "")")
-            }
-            guard let wait else {
-                if output.json { return CeleryValue.map(["id": .string(id)]).printAsJSON() }
-                print(id)
-                // Not "started": the ID may have existed, or a quota may delay the start.
-                return Confirmation.show("The process \(name) is stored. To follow it, run `chard process show \(id)`.")
-            }
-            try await end(of: id, engine, within: wait.duration)
-        }
+        return start
     }
 
-    private func end(of id: String, _ engine: ProcessEngine, within limit: Duration) async throws {
-        let end = ContinuousClock.now + limit
+    /// Waits for a process to end, and prints its output. It throws an exit code if the process has failed or is late.
+    private func printOutput(of id: String, in engine: ProcessEngine, waitingUpTo timeout: Duration) async throws {
+        let deadline = ContinuousClock.now + timeout
         while let process = try await engine.summary(of: id) {
             if process.status.isOver {
                 let state = try await engine.process(id)?.state
@@ -92,11 +107,12 @@ struct ProcessStartCommand: ProcessSubcommand {
                 }
                 return print(ProcessText.json(state?.output ?? .null))
             }
-            guard ContinuousClock.now < end else {
+
+            guard ContinuousClock.now < deadline else {
                 StandardError.write("error: process \(id) did not end in time; it is \(process.status.rawValue)")
-                throw ExitCode(2)
+                throw Self.timedOut
             }
-            try await Task.sleep(for: .milliseconds(50))
+            try await Task.sleep(for: Self.pollInterval)
         }
         throw ProcessMissing(id: id)
     }

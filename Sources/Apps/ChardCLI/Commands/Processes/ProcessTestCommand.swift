@@ -4,7 +4,7 @@ import ChardDurableProcesses
 import ChardServices
 import Foundation
 
-/// `chard process test`.
+/// `chard process test`: runs test files, or makes a dry run of one definition.
 struct ProcessTestCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "test",
@@ -20,6 +20,9 @@ struct ProcessTestCommand: ParsableCommand {
               chard -A shop process test checkout --input '{"order_id": 42}'
             """
     )
+
+    /// How many lines of a failed case's timeline are printed without `--verbose`.
+    private static let maxTimelineLines = 60
 
     @OptionGroup var output: JSONOption
 
@@ -44,17 +47,19 @@ struct ProcessTestCommand: ParsableCommand {
     func run() throws {
         var paths = paths
         // Beside tests, a Python file only adds its definitions.
-        if paths.count > 1 { try paths.removeAll { try $0.hasSuffix(".py") && !DefinitionPaths.built($0).isEmpty } }
-        guard !paths.isEmpty else { throw ValidationError("name the tests, or one definition for a dry run") }
-        let definitions = try paths.filter {
-            try !DefinitionPaths.built($0).isEmpty || !DefinitionPaths.isFolder($0) && !DefinitionPaths.isTest($0)
+        if paths.count > 1 {
+            try paths.removeAll { try $0.hasSuffix(".py") && !DefinitionPaths.built($0).isEmpty }
         }
-        guard let definition = definitions.first else {
+        guard !paths.isEmpty else { throw ValidationError("name the tests, or one definition for a dry run") }
+
+        guard let definition = try paths.filter(Self.namesDefinition).first else {
             guard input == nil, stubs.isEmpty else {
                 throw ValidationError("--input and --stub are for a dry run; pass a definition instead of tests")
             }
-            return try report(try output.reportingProblems { try cases(in: paths) }.map { $0.run() })
+            let testCases = try output.reportingProblems { try cases(in: paths) }
+            return try report(testCases.map { $0.run() })
         }
+
         guard paths.count == 1, pattern == nil else {
             throw ValidationError(
                 "\(definition) is not named *.test.yaml; a dry run takes one definition, without other files or --case"
@@ -63,11 +68,18 @@ struct ProcessTestCommand: ParsableCommand {
         try dryRun(definition)
     }
 
+    /// Whether an argument is a definition, as opposed to a test file or a folder of them.
+    private static func namesDefinition(_ argument: String) throws -> Bool {
+        if try !DefinitionPaths.built(argument).isEmpty { return true }
+        return try !DefinitionPaths.isFolder(argument) && !DefinitionPaths.isTest(argument)
+    }
+
+    /// Reads the test files, and returns the cases that `--case` selects.
     private func cases(in paths: [String]) throws -> [ProcessTestCase] {
-        var cases = [ProcessTestCase]()
-        var problems = [DefinitionProblem]()
+        var cases: [ProcessTestCase] = []
+        var problems: [DefinitionProblem] = []
         var library = DefinitionLibrary()
-        for file in try paths.flatMap(Self.tests) {
+        for file in try paths.flatMap(Self.testFiles(at:)) {
             do {
                 let tests = try ProcessTestFile(try DefinitionPaths.text(file), file: file)
                 cases += try tests.cases(with: try library.definitions(beside: file, and: tests.definitionPaths))
@@ -76,31 +88,37 @@ struct ProcessTestCommand: ParsableCommand {
             }
         }
         guard problems.isEmpty else { throw DefinitionProblems(problems) }
+
         guard let pattern else { return cases }
         let selected = cases.filter { $0.name.contains(pattern) }
         if selected.isEmpty { throw ValidationError("no case has \"\(pattern)\" in its name") }
         return selected
     }
 
-    private static func tests(_ path: String) throws -> [String] {
+    private static func testFiles(at path: String) throws -> [String] {
         guard try DefinitionPaths.isFolder(path) else { return [path] }
         let files = try DefinitionPaths.yamlFiles(in: path).filter(DefinitionPaths.isTest)
         guard !files.isEmpty else { throw ValidationError("\(path) contains no test file (*.test.yaml)") }
         return files
     }
 
+    /// Prints the results, and throws if any case has failed.
     private func report(_ results: [ProcessTestResult]) throws {
         let failed = results.count { !$0.isPassed }
         if output.json {
-            let cases = CeleryValue.array(results.map(\.json))
-            CeleryValue.map(["passed": .int(results.count - failed), "failed": .int(failed), "cases": cases])
-                .printAsJSON()
+            let report = CeleryValue.map([
+                "passed": .int(results.count - failed),
+                "failed": .int(failed),
+                "cases": .array(results.map(\.json)),
+            ])
+            report.printAsJSON()
         } else {
             for result in results {
                 print("\(result.isPassed ? "ok  " : "FAIL")  \(result.file): \(result.name)")
                 for failure in result.failures { print("      \(failure)") }
                 guard verbose || !result.isPassed else { continue }
-                print("\n" + result.lines(limit: verbose ? nil : 60).map { "      \($0)\n" }.joined())
+                let timeline = result.lines(limit: verbose ? nil : Self.maxTimelineLines)
+                print("\n" + timeline.map { "      \($0)\n" }.joined())
             }
             print("\(results.count - failed) passed, \(failed) failed")
         }
@@ -108,54 +126,73 @@ struct ProcessTestCommand: ParsableCommand {
     }
 
     private func dryRun(_ file: String) throws {
-        let results = try stubs.map { text in
-            let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
-            guard parts.count == 2 else {
-                throw ValidationError("--stub must name a step and its result, as in charge='{\"id\": 7}'")
-            }
-            return (parts[0], try ProcessOptions.value(parts[1], "the result of --stub \(parts[0])"))
+        let stubResults = try stubs.map(Self.parseStub)
+        let result = try output.reportingProblems { try dryRunCase(of: file, stubResults: stubResults).run() }
+        if output.json {
+            result.json.printAsJSON()
+        } else {
+            print(result.lines(limit: nil).joined(separator: "\n"))
         }
-        let result = try output.reportingProblems {
-            let built = try DefinitionPaths.built(file)
-            let found = try DefinitionPaths.read(built.isEmpty ? [file] : [], and: built).map(\.definition)
-            let names = Set(found.map(\.name)).sorted()
-            guard names.count == 1, let definition = found.max(by: { $0.version < $1.version }) else {
-                throw ValidationError("a dry run takes one process; add its name: \(names.joined(separator: ", "))")
-            }
-            var library = DefinitionLibrary()
-            var others = [ProcessDefinition]()
-            if definition.steps.contains(where: { $0.kind == "process" }) {
-                others =
-                    built.isEmpty
-                    ? try library.definitions(beside: file, and: [])
-                    : try DefinitionPaths.read([], and: AppDefinition.all).map(\.definition)
-            }
-            return try ProcessTestCase(
-                dryRunOf: definition,
-                file: file,
-                others: others,
-                input: try ProcessOptions.map(input ?? "{}", "--input"),
-                results: results,
-                now: Int(Timestamp.fromNow(.zero).microsecondsSince1970 / 1000)
-            ).run()
-        }
-        if output.json { result.json.printAsJSON() } else { print(result.lines(limit: nil).joined(separator: "\n")) }
         guard !result.isPassed else { return }
+
         for failure in result.failures { StandardError.write("error: \(failure)") }
         StandardError.write("note: tasks return placeholders in a dry run; set a result with --stub STEP=JSON")
         throw ExitCode.failure
+    }
+
+    /// Splits `STEP=JSON` into the name of a step or task, and its result.
+    private static func parseStub(_ text: String) throws -> (String, CeleryValue) {
+        let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
+        guard parts.count == 2 else {
+            throw ValidationError("--stub must name a step and its result, as in charge='{\"id\": 7}'")
+        }
+        return (parts[0], try ProcessOptions.value(parts[1], "the result of --stub \(parts[0])"))
+    }
+
+    /// Builds the test case for the latest version of the one process that the argument selects.
+    private func dryRunCase(of file: String, stubResults: [(String, CeleryValue)]) throws -> ProcessTestCase {
+        let built = try DefinitionPaths.built(file)
+        let versions = try DefinitionPaths.read(built.isEmpty ? [file] : [], and: built).map(\.definition)
+        let names = Set(versions.map(\.name)).sorted()
+        guard names.count == 1, let definition = versions.max(by: { $0.version < $1.version }) else {
+            throw ValidationError("a dry run takes one process; add its name: \(names.joined(separator: ", "))")
+        }
+
+        // Other definitions are only read if this one has subprocesses.
+        var others: [ProcessDefinition] = []
+        if definition.steps.contains(where: { $0.kind == "process" }) {
+            if built.isEmpty {
+                var library = DefinitionLibrary()
+                others = try library.definitions(beside: file, and: [])
+            } else {
+                others = try DefinitionPaths.read([], and: AppDefinition.all).map(\.definition)
+            }
+        }
+
+        return try ProcessTestCase(
+            dryRunOf: definition,
+            file: file,
+            others: others,
+            input: try ProcessOptions.map(input ?? "{}", "--input"),
+            results: stubResults,
+            now: Int(Timestamp.fromNow(.zero).microsecondsSince1970 / 1000)
+        )
     }
 }
 
 /// The definitions that tests can use. Each folder is read once.
 private struct DefinitionLibrary {
-    private var known: [[String]: [ProcessDefinition]] = [:]
+    /// The definitions that have been read, by their folder and additional paths.
+    private var cache: [[String]: [ProcessDefinition]] = [:]
 
-    /// The app's, those in the file's folder and its subfolders, and those in `paths`, which are relative to that folder.
+    /// Returns the app's definitions, those in the file's folder and its subfolders, and those in `paths`, which are
+    /// relative to that folder.
     mutating func definitions(beside file: String, and paths: [String]) throws -> [ProcessDefinition] {
         let parent = NSString(string: file).deletingLastPathComponent
         let folder = parent.isEmpty ? "." : parent
-        if let definitions = known[[folder] + paths] { return definitions }
+        let cacheKey = [folder] + paths
+        if let definitions = cache[cacheKey] { return definitions }
+
         var files = try DefinitionPaths.yamlFiles(in: folder).filter(Self.isDefinition)
         for path in paths {
             do {
@@ -164,12 +201,13 @@ private struct DefinitionLibrary {
                 throw DefinitionProblems([DefinitionProblem(file: file, line: nil, text: "definitions: \(error)")])
             }
         }
+
         let definitions = try DefinitionPaths.read(files, and: AppDefinition.all).map(\.definition)
-        known[[folder] + paths] = definitions
+        cache[cacheKey] = definitions
         return definitions
     }
 
-    /// The folder may also contain other YAML, such as queues.yaml.
+    /// Whether a file has the top-level key `process`. The folder may also contain other YAML, such as `queues.yaml`.
     private static func isDefinition(_ file: String) -> Bool {
         guard !DefinitionPaths.isTest(file), let text = try? DefinitionPaths.text(file) else { return false }
         return text.range(of: #"(?m)(^|^\{.*)["']?\bprocess["']?\s*:"#, options: .regularExpression) != nil

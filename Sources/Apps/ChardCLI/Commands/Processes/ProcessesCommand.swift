@@ -21,10 +21,24 @@ struct ProcessesCommand: AsyncParsableCommand {
               chard -A shop process retry --status stuck --dry-run
             """,
         subcommands: [
-            ProcessTestCommand.self, ProcessPublish.self, ProcessVersions.self, ProcessRetire.self,
-            ProcessStartCommand.self, ProcessList.self, ProcessShow.self, ProcessApprovals.self, ProcessApprove.self,
-            ProcessReject.self, ProcessSignalCommand.self, ProcessCancelCommand.self, ProcessRetry.self,
-            ProcessSkip.self, ProcessResolve.self, ProcessUndoCommand.self, ProcessMigrate.self, ProcessLimit.self,
+            ProcessTestCommand.self,
+            ProcessPublish.self,
+            ProcessVersions.self,
+            ProcessRetire.self,
+            ProcessStartCommand.self,
+            ProcessList.self,
+            ProcessShow.self,
+            ProcessApprovals.self,
+            ProcessApprove.self,
+            ProcessReject.self,
+            ProcessSignalCommand.self,
+            ProcessCancelCommand.self,
+            ProcessRetry.self,
+            ProcessSkip.self,
+            ProcessResolve.self,
+            ProcessUndoCommand.self,
+            ProcessMigrate.self,
+            ProcessLimit.self,
             ProcessClear.self,
         ]
     )
@@ -41,6 +55,7 @@ extension ProcessSubcommand {
     var options: ProcessOptions { ProcessOptions(settings: settings, output: output) }
 }
 
+/// What the subcommands of `chard process` share: opening the engine, printing a status, and parsing arguments.
 struct ProcessOptions {
     let settings: SettingsOptions
     let output: JSONOption
@@ -51,6 +66,7 @@ struct ProcessOptions {
         guard let url = configuration.section(ProcessSettings.self).url else {
             throw ValidationError("the process database is not configured; set processes.url or CHARD_PROCESSES_URL")
         }
+
         let celery = Celery(configuration: configuration.drivingProcesses)
         defer { celery.close() }
         let engine = ProcessEngine(celery, url)
@@ -75,6 +91,7 @@ struct ProcessOptions {
         show(status, of: id, after: action)
     }
 
+    /// Prints a process's status after an action.
     func show(_ status: ProcessState.Status, of id: String, after action: String) {
         if output.json {
             CeleryValue.map(["id": .string(id), "status": .string(status.rawValue)]).printAsJSON()
@@ -84,13 +101,16 @@ struct ProcessOptions {
         }
     }
 
-    /// Parses a JSON argument.
+    /// Parses a JSON argument. `name` describes the argument in an error.
     static func value(_ text: String, _ name: String) throws -> CeleryValue {
-        do { return try JSONParser.parse(Array(text.utf8)) } catch {
+        do {
+            return try JSONParser.parse(Array(text.utf8))
+        } catch {
             throw ValidationError("\(name) must be JSON, with strings in double quotes: \(error)")
         }
     }
 
+    /// Parses an argument that must be a JSON object.
     static func map(_ text: String, _ name: String) throws -> CeleryMap {
         guard case .map(let map) = try value(text, name) else {
             throw ValidationError("\(name) must be a JSON object, for example '{\"order_id\": 7}'")
@@ -100,13 +120,17 @@ struct ProcessOptions {
 
     /// Parses a comma-separated list of statuses.
     static func statuses(_ text: String?) throws -> Set<ProcessState.Status> {
-        Set(
-            try (text?.split(separator: ",", omittingEmptySubsequences: false) ?? []).map { word in
-                if let status = ProcessState.Status(rawValue: String(word)) { return status }
-                let known = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
-                throw ValidationError("unknown status \"\(word)\"; use \(known)")
+        guard let text else { return [] }
+
+        var statuses: Set<ProcessState.Status> = []
+        for word in text.split(separator: ",", omittingEmptySubsequences: false) {
+            guard let status = ProcessState.Status(rawValue: String(word)) else {
+                let choices = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
+                throw ValidationError("unknown status \"\(word)\"; use \(choices)")
             }
-        )
+            statuses.insert(status)
+        }
+        return statuses
     }
 
     static func version(_ text: String) throws -> SemanticVersion {

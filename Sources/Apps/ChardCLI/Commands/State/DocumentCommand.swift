@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import ChardBuiltinTasks
 
-/// `chard session` and `chard agent`.
+/// `chard session` and `chard agent`, which have the same subcommands for their two kinds of documents.
 struct DocumentCommand<Kind: DocumentKind>: AsyncParsableCommand {
     static var configuration: CommandConfiguration {
         CommandConfiguration(
@@ -111,7 +111,7 @@ struct DocumentCommand<Kind: DocumentKind>: AsyncParsableCommand {
         @Option(help: "Fail unless this version is stored.") var ifVersion: Int?
 
         func run(_ celery: Celery) async throws {
-            try await delete(Kind.noun, id, as: "\(Kind.name)-delete", celery) {
+            try await delete(Kind.noun, id: id, action: "\(Kind.name)-delete", celery: celery) {
                 try await Kind.store(celery).delete(id, ifVersion: ifVersion)
             }
         }
@@ -133,10 +133,10 @@ struct DocumentCommand<Kind: DocumentKind>: AsyncParsableCommand {
                     throw StateMissing(noun: Kind.noun, id: id)
                 }
             }
-            show(
-                ["id": .string(id), "ttl": ttl.duration.map { .double($0.secondsValue) } ?? .null],
-                or: "The \(Kind.noun) \(id) " + (ttl.duration == nil ? "never expires." : "expires in \(ttl.text).")
-            )
+
+            let seconds: CeleryValue = ttl.duration.map { .double($0.secondsValue) } ?? .null
+            let expiry = ttl.duration == nil ? "never expires." : "expires in \(ttl.text)."
+            show(["id": .string(id), "ttl": seconds], or: "The \(Kind.noun) \(id) " + expiry)
         }
     }
 

@@ -2,7 +2,7 @@ import ArgumentParser
 import CeleryWorker
 import ChardBuiltinTasks
 
-/// `chard metric`.
+/// `chard metric`: reads and changes the counters of `TaskContext.metrics`.
 struct MetricCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "metric",
@@ -62,7 +62,7 @@ struct MetricCommand: AsyncParsableCommand {
         @Argument(help: "The name of the counter.") var name: String
 
         func run(_ celery: Celery) async throws {
-            try await delete("metric", "\(service):\(name)", as: "metric-delete", celery) {
+            try await delete("metric", id: "\(service):\(name)", action: "metric-delete", celery: celery) {
                 try await celery.metrics.delete(service: service, name: name)
             }
         }
@@ -88,6 +88,7 @@ struct MetricCommand: AsyncParsableCommand {
 }
 
 extension StateSubcommand {
+    /// Reads a counter, and prints its total.
     fileprivate func show(metric name: String, of service: String, _ celery: Celery) async throws {
         let reading = try await celery.metrics.read(service: service, name: name)
         show(StateValues.metric(total: reading.total, nodes: reading.nodes), or: "\(reading.total)")

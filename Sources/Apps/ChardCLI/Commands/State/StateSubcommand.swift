@@ -9,6 +9,7 @@ protocol StateSubcommand: AsyncParsableCommand {
     var settings: SettingsOptions { get }
     var output: JSONOption { get }
 
+    /// Does the command's work. The client is opened before it, and closed afterwards.
     func run(_ celery: Celery) async throws
 }
 
@@ -25,20 +26,25 @@ extension StateSubcommand {
         await celery.closeState()
     }
 
+    /// Prints the value with `--json`, and the text otherwise.
     func show(_ value: CeleryValue, or text: @autoclosure () -> String) {
-        if output.json { value.printAsJSON() } else { print(text()) }
+        if output.json {
+            value.printAsJSON()
+        } else {
+            print(text())
+        }
     }
 
     /// Runs a deletion with an entry in the audit log. Deleting nothing is not an error, so that scripts can repeat it.
+    ///
+    /// - Parameter work: Deletes the data, and returns whether it existed.
     func delete(
         _ noun: String,
-        _ id: String,
-        as action: String,
-        _ celery: Celery,
+        id: String,
+        action: String,
+        celery: Celery,
         _ work: () async throws -> Bool
-    )
-        async throws
-    {
+    ) async throws {
         let existed = try await celery.audited(action, id, outcome: { $0 ? "deleted" : "did not exist" }, work)
         show(
             ["id": .string(id), "deleted": .bool(existed)],
@@ -52,17 +58,20 @@ extension StateSubcommand {
         for await event in events {
             if event.kind == .gap {
                 show(["change": "gap"], or: "Reconnected to Redis. Changes may be missing.")
-            } else {
-                let change = event.kind.rawValue
-                let version = event.version > 0 ? CeleryValue.int(event.version) : .null
-                let words =
-                    [Timestamp.fromNow(.zero).iso, change, event.id]
-                    + (version.isNull ? [] : ["version \(event.version)"])
-                show(
-                    ["id": .string(event.id), "change": .string(change), "version": version],
-                    or: words.joined(separator: "  ")
-                )
+                continue
             }
+
+            let change = event.kind.rawValue
+            var version = CeleryValue.null
+            var columns = [Timestamp.fromNow(.zero).iso, change, event.id]
+            if event.version > 0 {
+                version = .int(event.version)
+                columns.append("version \(event.version)")
+            }
+            show(
+                ["id": .string(event.id), "change": .string(change), "version": version],
+                or: columns.joined(separator: "  ")
+            )
         }
     }
 }
@@ -77,7 +86,7 @@ struct StateMissing: Error, CustomStringConvertible {
 
 /// A time to live on the command line: a duration, or `never`.
 struct TimeToLive: ExpressibleByArgument {
-    /// Nil for `never`.
+    /// The time to live, or nil for `never`.
     let duration: Duration?
 
     init?(argument: String) {
@@ -94,14 +103,18 @@ struct TimeToLive: ExpressibleByArgument {
     var text: String { duration?.settingText ?? "never" }
 }
 
-/// Reads the input of a command, and stops at the limit because a pipe may never end.
+/// Reads a command's input. It stops at a size limit, because a pipe may never end.
 enum StateInput {
-    /// - Parameter path: `-` for standard input.
+    private static let chunkSize = 1 << 20
+
+    /// Reads a file, or standard input if the path is `-`.
     static func bytes(ofFile path: String, limit: Int) throws -> [UInt8] {
         var bytes: [UInt8] = []
         do {
             let file = path == "-" ? .standardInput : try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
-            while bytes.count <= limit, let part = try file.read(upToCount: 1 << 20), !part.isEmpty { bytes += part }
+            while bytes.count <= limit, let chunk = try file.read(upToCount: chunkSize), !chunk.isEmpty {
+                bytes += chunk
+            }
         } catch {
             throw CeleryError.notRunning("cannot read \(path): \(error.localizedDescription)")
         }
@@ -111,10 +124,12 @@ enum StateInput {
         return bytes
     }
 
-    /// - Parameter text: JSON, or `-` to read it from standard input.
+    /// Parses a JSON argument, or standard input if the argument is `-`.
     static func json(_ text: String) throws -> CeleryValue {
         let bytes = text == "-" ? try bytes(ofFile: text, limit: StateOptions().maxDocumentBytes) : Array(text.utf8)
-        do { return try JSONParser.parse(bytes) } catch {
+        do {
+            return try JSONParser.parse(bytes)
+        } catch {
             throw ValidationError("the data must be JSON, with strings in double quotes: \(error)")
         }
     }

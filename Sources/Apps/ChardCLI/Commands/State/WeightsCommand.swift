@@ -4,7 +4,7 @@ import ChardBuiltinTasks
 import ChardState
 import Foundation
 
-/// `chard weights`.
+/// `chard weights`: stores and loads the model weights of `TaskContext.models`.
 struct WeightsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "weights",
@@ -19,6 +19,7 @@ struct WeightsCommand: AsyncParsableCommand {
         subcommands: [Store.self, Load.self, Info.self, Delete.self, Watch.self]
     )
 
+    /// How messages refer to a set of weights.
     private static let noun = "model"
 
     struct Store: StateSubcommand {
@@ -50,7 +51,9 @@ struct WeightsCommand: AsyncParsableCommand {
 
         func run(_ celery: Celery) async throws {
             guard let weights = try await celery.models.load(name) else { throw StateMissing(noun: noun, id: name) }
-            do { try Data(weights.value).write(to: URL(fileURLWithPath: file)) } catch {
+            do {
+                try Data(weights.value).write(to: URL(fileURLWithPath: file))
+            } catch {
                 throw CeleryError.notRunning("cannot write \(file): \(error.localizedDescription)")
             }
             show(weights: name, version: weights.version, size: weights.value.count)
@@ -79,7 +82,9 @@ struct WeightsCommand: AsyncParsableCommand {
         @Argument(help: "The name of the model.") var name: String
 
         func run(_ celery: Celery) async throws {
-            try await delete(noun, name, as: "weights-delete", celery) { try await celery.models.delete(name) }
+            try await delete(noun, id: name, action: "weights-delete", celery: celery) {
+                try await celery.models.delete(name)
+            }
         }
     }
 
