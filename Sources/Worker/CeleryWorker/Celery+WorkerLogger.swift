@@ -1,7 +1,7 @@
 import Logging
 
 extension Celery {
-    /// A worker's client. It applies the configured log level to the program's own logger, if there is one.
+    /// Creates a worker's client. It applies the configured log level to the program's own logger, if there is one.
     package static func forWorker(_ configuration: WorkerConfiguration, logger: Logger?) -> Celery {
         var logger = logger
         if let level = configuration.worker.explicitLogLevel { logger?.logLevel = level }

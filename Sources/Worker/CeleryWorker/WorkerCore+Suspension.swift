@@ -4,15 +4,15 @@ import Synchronization
 /// Why a running worker takes no tasks from its queues.
 struct Suspension: Sendable {
     enum Reason: Sendable {
-        /// It has not passed its startup checks.
+        /// The worker has not passed its startup checks.
         case startup
         /// The Python app's startup code has not finished.
         case appStartup
-        /// The `drain` command.
+        /// The worker has received the `drain` command.
         case drain
-        /// It will restart with new settings.
+        /// The worker will restart with new settings.
         case reload
-        /// Its Python tasks could not sign their messages.
+        /// The worker's Python tasks could not sign their messages.
         case signing
     }
 
@@ -21,7 +21,7 @@ struct Suspension: Sendable {
     var generation = 0
     /// Whether the connection thread has cancelled the consumers.
     var isConfirmed = false
-    /// Ends a drain.
+    /// The task that ends a drain when its time is over.
     var timer: Task<Void, Never>?
     /// What the startup checks are waiting for.
     var startupProblem: String?
@@ -39,11 +39,12 @@ extension WorkerCore {
     var isSuspendedAndIdle: Bool {
         guard suspension.withLock({ $0.isConfirmed }) else { return false }
         let counts = pool.runners.counts
-        return counts.running + counts.waiting + runs.running.count == 0
-            && !broker.hasWorkWithoutSlot && partitions?.servedPartitions.isEmpty ?? true
+        let hasPartitions = !(partitions?.servedPartitions.isEmpty ?? true)
+        return counts.running + counts.waiting + runs.running.count == 0 && !broker.hasWorkWithoutSlot && !hasPartitions
     }
 
-    /// Suspends the worker for a limited time, so that it resumes if the autoscaler dies. Another call restarts the time.
+    /// Suspends the worker for a limited time, so that it resumes if the autoscaler dies. Another call restarts the
+    /// time.
     func drain(for duration: Duration) {
         if !isSuspended(for: .drain) { logger.notice("draining: running tasks continue, but no new ones start") }
         let timer = Task { [weak self] in
@@ -68,26 +69,32 @@ extension WorkerCore {
         }
     }
 
+    /// Changes the reasons, and stops or resumes consuming if the first was added or the last was removed.
     private func changeSuspension(_ change: (inout Set<Suspension.Reason>) -> Void) {
         let generation = suspension.withLock { state -> Int? in
             let wasSuspended = !state.reasons.isEmpty
             change(&state.reasons)
-            guard wasSuspended == state.reasons.isEmpty else { return nil }
+            let isSuspended = !state.reasons.isEmpty
+            guard isSuspended != wasSuspended else { return nil }
             state.generation += 1
             state.isConfirmed = false
-            pool.setSuspended(!wasSuspended)
+            pool.setSuspended(isSuspended)
             return state.generation
         }
         guard let generation else { return }
         partitions?.followSuspension()
-        broker.submit(
-            .answer { [self] in
-                suspension.withLock { if $0.generation == generation { $0.isConfirmed = !$0.reasons.isEmpty } }
-            }
-        )
+        // The connection's thread handles requests in order, so it has changed the consumers when it calls this.
+        broker.submit(.answer { [self] in confirmSuspension(generation) })
     }
 
-    /// A drained worker becomes unready only when it is idle, because Kubernetes removes unready pods first.
+    private func confirmSuspension(_ generation: Int) {
+        suspension.withLock { state in
+            if state.generation == generation { state.isConfirmed = !state.reasons.isEmpty }
+        }
+    }
+
+    /// The verdict for the health checks. A drained worker becomes unready only when it is idle, because Kubernetes
+    /// removes unready pods first.
     var suspensionVerdict: ProcessHealth.Verdict? {
         if let problem = suspension.withLock({ $0.startupProblem }) { return .impaired(problem) }
         return isSuspended(for: .drain) && isSuspendedAndIdle ? .impaired("drained: the worker can be removed") : nil

@@ -4,7 +4,7 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// The steps of a shutdown, in their order. Each waits for an event, and only for a limited time.
+/// Performs the steps of a worker's shutdown in order. Each step waits for an event, but only for a limited time.
 final class WorkerShutdown: Sendable {
     private let core: WorkerCore
     private let reactor: Reactor
@@ -22,19 +22,23 @@ final class WorkerShutdown: Sendable {
         self.reactor = reactor
     }
 
+    /// Shuts the worker down, and reports what became of its tasks.
     func run() async -> Worker.Report {
         await stopConsuming()
         core.drainPython()
         core.background.add { await self.returnWaitingTasks() }
+
         // Another worker continues the tasks with leases, so they stop now.
         for run in core.runs.running.all where run.delivery.hold?.isHeld == true { run.stop(.shutdown) }
         if await !waitForRunningTasks() { await interruptRunningTasks() }
         await waitForSettlement()
+
         let report = Worker.Report(
             finished: core.runs.totals.finished,
             returned: core.broker.returnedCount.load(ordering: .relaxed),
             abandoned: core.runs.running.count + core.runs.totals.interrupted.load(ordering: .relaxed)
         )
+
         await core.pool.processes.stop()
         await core.stopPython(since: start)
         await disconnect()
@@ -54,7 +58,7 @@ final class WorkerShutdown: Sendable {
         core.runs.running.count == 0 && core.pool.runners.counts.running == 0 && core.broker.movingCount.load() == 0
     }
 
-    /// Waits as long as the kind of shutdown allows. Returns whether all have ended.
+    /// Waits for the running tasks as long as the kind of shutdown allows. Returns whether all have ended.
     private func waitForRunningTasks() async -> Bool {
         if !isCold {
             // The longest grace period stands for Celery's, which has no limit.
@@ -74,6 +78,7 @@ final class WorkerShutdown: Sendable {
         return isIdle
     }
 
+    /// Cancels the running tasks, kills the Python tasks that do not stop, and releases the leases of the others.
     private func interruptRunningTasks() async {
         let running = core.runs.running
         for run in running.all { run.stop(.shutdown) }
@@ -87,12 +92,13 @@ final class WorkerShutdown: Sendable {
 
     // MARK: Connections
 
+    /// Waits until the results are stored and the acknowledgements are confirmed.
     private func waitForSettlement() async {
         let broker = core.broker
         await changes.wait(atMost: .seconds(2)) { !broker.hasWorkWithoutSlot }
         await changes.wait(atMost: .seconds(10)) { core.outbox.isEmpty && broker.isSettled.load(ordering: .acquiring) }
         await changes.wait(atMost: Receipt.confirmationTime) { broker.hasCleanedUp }
-        // `ResultEchoes` signals nothing.
+        // `ResultEchoes` does not notify `changes`, so it is polled.
         for _ in 0..<100 where core.celery.results?.echoes.isEmpty == false {
             try? await Task.sleep(for: .milliseconds(10))
         }
@@ -110,8 +116,8 @@ final class WorkerShutdown: Sendable {
 
     // MARK: Parked and delayed tasks
 
-    /// Returns them now, because the worker may be killed before its tasks end. Then once more, for the messages that the
-    /// closed connection has requeued.
+    /// Returns the parked and delayed tasks to their queues at once, because the worker may be killed before its tasks
+    /// end. It does so again for the messages that the closed connection has requeued.
     private func returnWaitingTasks() async {
         await core.broker.waitForCancellations()
         await core.flow.waitingTasks.run()
@@ -121,11 +127,12 @@ final class WorkerShutdown: Sendable {
         changes.notify()
     }
 
-    /// A large backlog may take the rest of the grace period, unless the broker is unavailable.
+    /// Waits for `returnWaitingTasks`. A large backlog may take the rest of the grace period, unless the broker is
+    /// unavailable.
     private func waitForReturnedTasks() async {
-        let left = settings.gracePeriod - (ContinuousClock.now - start)
+        let remaining = settings.gracePeriod - (ContinuousClock.now - start)
         let isDone = await changes.wait(atMost: .seconds(2)) { hasReturnedTasks.load(ordering: .acquiring) }
         guard !isDone, core.broker.connection.isConnected else { return }
-        await changes.wait(atMost: left) { hasReturnedTasks.load(ordering: .acquiring) || isCold }
+        await changes.wait(atMost: remaining) { hasReturnedTasks.load(ordering: .acquiring) || isCold }
     }
 }

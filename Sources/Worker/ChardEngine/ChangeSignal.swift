@@ -11,13 +11,14 @@ package final class ChangeSignal: Sendable {
 
     package init() {}
 
-    /// Costs one lock while nobody waits. It evaluates no condition, so the caller may hold the locks that those take.
+    /// Wakes all waiters. It evaluates no condition, so the caller may hold the locks that conditions take. It costs
+    /// one lock while nobody waits.
     package func notify() {
         guard let waiters = state.withLock({ $0.waiters.isEmpty ? nil : $0.waiters }) else { return }
         for waiter in waiters.values { waiter.yield() }
     }
 
-    /// Returns true as soon as the condition holds; false after `limit`, or when the task is cancelled.
+    /// Returns true as soon as the condition holds. Returns false after `limit`, or when the task is cancelled.
     @discardableResult
     package func wait(atMost limit: Duration? = nil, until condition: () -> Bool) async -> Bool {
         let (changes, waiter) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
@@ -28,6 +29,7 @@ package final class ChangeSignal: Sendable {
         }
         defer { state.withLock { $0.waiters[id] = nil } }
         if condition() { return true }
+
         let timer = limit.map { limit in
             Task {
                 try? await SystemClock().sleep(for: limit)

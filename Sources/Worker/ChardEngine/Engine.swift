@@ -3,8 +3,9 @@ import ChardChildProcesses
 import ChardIO
 import Synchronization
 
-/// A worker's pipeline without its connections. The caller plays the broker: it gives a ``ConsumerDriver`` a connection,
-/// delivers messages, and takes the results and acknowledgements. `ConsumerLoop` does the same with sockets.
+/// A worker's pipeline without its connections. The caller plays the broker: it gives a
+/// ``ConsumerDriver`` a connection, delivers messages, and takes the results and acknowledgements. `ConsumerLoop` does
+/// the same with sockets.
 package final class Engine: Sendable {
     package struct Options: Sendable {
         /// Whether work happens only in `step`, instead of on threads.
@@ -15,23 +16,26 @@ package final class Engine: Sendable {
         package var ended: @Sendable (String, Outcome) -> Void = { _, _ in }
         /// Whether the engine gets a single message, so that a partition has no order to keep.
         package var hasOneMessage = false
-        /// Stands in for the processes of a Python app.
+        /// A substitute for the processes of a Python app.
         var python: (any PythonHost & PythonExecutor)?
 
         package init() {}
     }
 
+    /// An ack or a nack for the broker.
     package struct Answer: Sendable {
         package let lane: Int
         package let tag: UInt64
         package let requeues: Bool
-        /// To be removed, and to be called, when the broker has the answer.
+        /// The receipt to remove when the broker has handled the ack.
         package let receipt: UInt64?
+        /// The cleanup to call when the broker has handled the ack.
         package let cleanup: Cleanup?
     }
 
+    /// What the engine has produced since the last call of `takeOutput`.
     package struct Output: Sendable {
-        /// To be stored before the answers are sent.
+        /// The states to store before the acks and nacks are sent.
         package var documents: [ResultDocument] = []
         package var receipts: [UInt64] = []
         package var answers: [Answer] = []
@@ -39,7 +43,7 @@ package final class Engine: Sendable {
 
     private let core: Pipeline
 
-    /// - Parameter queues: The queues that it consumes.
+    /// - Parameter queues: The queues that the engine consumes.
     package init(_ celery: Celery, queues: [QueueSettings], nodename: String? = nil, options: Options) throws {
         var configuration = celery.configuration
         configuration.consumedQueues = queues
@@ -62,6 +66,7 @@ package final class Engine: Sendable {
 
     // MARK: The broker's side
 
+    /// Delivers a message of the queue with the index `lane`.
     package func deliver(
         _ message: BrokerMessage,
         redelivered: Bool,
@@ -85,14 +90,17 @@ package final class Engine: Sendable {
     /// The requests for a ``ConsumerDriver``.
     package func takeRequests() -> [ConsumerHandle.Request] { core.broker.takeRequests() }
 
+    /// Replies to a fetch that its queue is empty.
     package func fetchedNothing(_ id: UInt32) { core.broker.fetches.answer(id, .nothing) }
 
-    /// Looks after the messages that wait for a slot. Returns when it wants to be called again.
+    /// Screens the messages that wait for a slot, or yields them to other workers. Returns when it should be called
+    /// again.
     package func lookAtWaiting() -> MonotonicTime { min(core.screening.look(), core.prefetchWatch.look()) }
 
     /// Handles a message in a child of the current Swift task, so that its body sees the caller's task-local values.
     package func handle(_ message: BrokerMessage, redelivered: Bool, tag: UInt64, lane: Int) -> Task<Void, Never> {
-        let (entry, task) = (entry(message, redelivered, tag, lane), RunnerTask(isSuspended: true))
+        let entry = entry(message, redelivered, tag, lane)
+        let task = RunnerTask(isSuspended: true)
         core.pool.runners.resumed(lane: lane)
         let handle = Task { [core] in await core.intake.handle(entry, lane: lane, in: task, before: { nil }) }
         task.belongs(to: handle)
@@ -111,20 +119,20 @@ package final class Engine: Sendable {
         return PriorityDispatch.Entry(batch: batch, index: 0, epoch: epoch, receivedAt: core.clock.now)
     }
 
-    /// For a caller that plays the broker's side of a connection.
+    /// Creates the tracker of acknowledgements, for a caller that plays the broker's side of a connection.
     package func makeAcknowledgements() -> Acknowledgements { Acknowledgements(core.pool, core.broker) }
 
     package func makeConsumers(_ acknowledgements: Acknowledgements) -> ConsumerDriver {
         ConsumerDriver(core.pool, core.broker, acknowledgements, intake: core.intake, flow: core.flow)
     }
 
-    /// The states to store, and the answers to send after that.
+    /// Takes the states to store, and the acks and nacks to send after that.
     package func takeItems() -> (documents: [ResultDocument], items: [Outbox.Item]) {
         guard let batch = core.outbox.take() else { return ([], []) }
         return (batch.documents, batch.ready + batch.items)
     }
 
-    /// The same for a caller that has no connection to play.
+    /// Like `takeItems`, for a caller that simulates no connection. It drops the items of closed channels.
     package func takeOutput() -> Output {
         let (documents, items) = takeItems()
         var output = Output(documents: documents, receipts: items.compactMap(\.receipt))
@@ -133,11 +141,10 @@ package final class Engine: Sendable {
                 cleanUp(item.cleanup, isConfirmed: false)
                 return nil
             }
-            let requeues = item.answer == .requeue
             return Answer(
                 lane: item.lane,
                 tag: item.tag,
-                requeues: requeues,
+                requeues: item.answer == .requeue,
                 receipt: item.receipt,
                 cleanup: item.cleanup
             )
@@ -149,7 +156,7 @@ package final class Engine: Sendable {
         if let cleanup { core.broker.inBackground(core.clock) { await cleanup(isConfirmed) } }
     }
 
-    /// The broker has requeued everything that was not acknowledged.
+    /// Reports a lost connection, after which the broker has requeued everything that was not acknowledged.
     package func connectionLost() {
         for lane in core.pool.lanes.all { lane.epoch.add(1, ordering: .relaxed) }
         _ = core.intake.removeWaiting(lane: nil)
@@ -172,10 +179,10 @@ package final class Engine: Sendable {
         await core.flow.run()
     }
 
-    /// Renews leases and returns those of dead workers, until it is cancelled.
+    /// Renews leases and requeues the tasks of dead workers, until it is cancelled.
     package func keepLeases() async { await core.leases.keep() }
 
-    /// Whether it has no message, and nothing left to release.
+    /// Whether the engine has no message, and nothing left to release.
     package var isIdle: Bool {
         let counts = core.pool.runners.counts
         return counts.running == 0 && counts.waiting == 0 && counts.jobs == 0
@@ -204,21 +211,22 @@ package final class Engine: Sendable {
         core.broker.submit(.drain {})
     }
 
-    /// See `WaitingTaskReturn`.
+    /// Returns parked and delayed tasks to their queues. See `WaitingTaskReturn`.
     package func returnWaitingTasks() async { await core.flow.waitingTasks.run() }
 
-    /// As `cancel_consumer` does for a queue that is not paused.
+    /// Cancels a queue's consumer, as `cancel_consumer` does for a queue that is not paused.
     package func cancelConsumer(lane: Int) async {
         core.pool.cancel(core.pool.lanes[lane])
         await core.flow.waitingTasks.run(afterCancelling: core.pool.lanes[lane])
     }
 
-    /// The grace period is over.
+    /// Stops all running tasks, as at the end of the grace period.
     package func interrupt() {
         for run in core.runs.running.all { run.stop(.shutdown) }
     }
 }
 
 extension Celery {
+    /// Whether a task with this name is registered.
     package func knows(_ task: String) -> Bool { registry[task] != nil }
 }

@@ -8,9 +8,9 @@ package final class EngineResources: Sendable {
     let log: RunLog
     let retrier: Retrier
     let tokens: MessageTokens
-    /// Nil unless the worker runs a Python app.
+    /// The connection to the app's main process. Nil unless the worker runs a Python app.
     let python: PythonHelper?
-    /// Nil in a worker with connections.
+    /// The options of an engine that runs in memory, as in tests. Nil in a real worker.
     let embedding: Engine.Options?
 
     init(_ context: WorkerContext, _ observers: Pipeline.Observers, embedding: Engine.Options?) {

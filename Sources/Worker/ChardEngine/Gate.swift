@@ -2,27 +2,30 @@ import CeleryProtocol
 
 /// Decides whether a task may start now.
 ///
-/// A gate records what it acquires in `run.holds`, before it asks for it. It never releases anything, and never moves or
-/// acknowledges the message: it returns a verdict, and `VerdictHandler` carries that out.
+/// A gate records what it acquires in `run.holds`, before it asks for it. It never releases anything, and never moves
+/// or acknowledges the message: it returns a verdict, and `VerdictHandler` carries that out.
 protocol Gate: Sendable {
-    /// Called for every task, so it must be cheap.
+    /// Whether `check` has anything to do for this run. It is called for every task, so it must be cheap.
     func applies(to run: TaskRun) -> Bool
 
+    /// Decides whether the run may continue to the next gate.
+    ///
     /// - Throws: A store's error. The message is then checked again shortly.
     func check(_ run: TaskRun) async throws -> Verdict
 }
 
 /// What gates have done for a delivery. It stays with the delivery while that waits in this worker.
 struct GateRecord: Sendable, Equatable {
-    /// Whether it has passed `DebounceGate` before it had a slot.
+    /// Whether the message has passed `DebounceGate` before it had a slot.
     var isDebounced = false
     var hasClaimedToken = false
-    /// For a message that came without a token: the name that it had before, or has been given here.
+    /// The name that a message without a token had in an earlier delivery, or has been given by this worker.
     var assignedName: String?
-    /// Whether monitors were told of it when it began to wait.
+    /// Whether monitors were notified of the message when it began to wait.
     var isAnnounced = false
 }
 
+/// A gate's decision about a message.
 enum Verdict: Sendable {
     case pass
     /// The message comes back later.
@@ -34,14 +37,16 @@ enum Verdict: Sendable {
     /// The message is no longer this worker's.
     case abandon
 
+    /// Where a message waits, and for how long.
     enum Wait: Sendable {
-        /// Briefly, in this worker's memory.
+        /// The message waits briefly in this worker's memory.
         case here(Duration)
-        /// In a delay queue.
+        /// The message waits in a delay queue.
         case inBroker(Duration, headers: CeleryMap = [:])
-        /// Until its own ETA.
+        /// The message waits until its ETA.
         case until(Timestamp)
-        /// Until its line has a turn. With a refusal, it was first and stays so.
+        /// The message waits until its line has a turn. If a permit was denied, the message was first in its line, and
+        /// stays first.
         case inLine(Needs, Scheduler.Refusal? = nil)
     }
 

@@ -3,7 +3,8 @@ protocol RareFields: Sendable {
     init()
 }
 
-/// Keeps rare fields on the heap from their first change on, so that all other values copy and destroy one nil instead.
+/// Keeps rare fields on the heap from their first change on, so that all other values copy and destroy only one nil
+/// pointer.
 ///
 /// `@unchecked Sendable`: a box is changed only while this value has the only reference to it.
 struct OutOfLine<Fields: RareFields>: @unchecked Sendable {

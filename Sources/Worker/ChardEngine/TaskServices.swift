@@ -37,9 +37,9 @@ package final class TaskServices: EngineComponent {
 
     var workflow: Workflow { Workflow(services: self) }
 
-    /// Stores a state that does not end the run; nothing without a backend.
+    /// Stores a state that does not end the run. It does nothing without a result backend.
     ///
-    /// - Throws: `LeaseLost` when the task is another worker's by now.
+    /// - Throws: `LeaseLost` if another worker has taken over the task.
     func store(_ document: ResultDocument, of run: TaskRun) async throws {
         guard let backend else { return }
         run.state.withLock { $0.hasStoredState = true }
@@ -52,21 +52,24 @@ package final class TaskServices: EngineComponent {
         }
     }
 
+    /// Stores the state STARTED. A failure does not keep the task from running.
     func storeStarted(_ run: TaskRun) async {
         guard !run.ignoresResult else { return }
         let meta: CeleryValue = ["pid": .int(Int(celery.processID)), "hostname": .string(nodename)]
         do {
             try await store(documents.document(run, status: .started, result: JSONWriter.bytes(meta)), of: run)
         } catch is LeaseLost {
+            // `store` has stopped the run.
         } catch {
             troubles.note("storing the state STARTED", error, isBypassed: true)
         }
     }
 
-    /// Another start of the task has replaced this run, whose outcome no longer counts.
+    /// Stops a run that another start of the task has replaced, and whose outcome no longer counts.
     func isSuperseded(_ run: TaskRun) { runs.loseLease(run) }
 
-    /// A task that has succeeded needs no checkpoint any more. After a failure, a later message with its ID may resume from it.
+    /// Deletes the checkpoint of a task that has succeeded. After a final failure, it is kept for a later message with
+    /// the same ID.
     func releaseCheckpoint(of run: TaskRun, after outcome: Outcome) {
         guard run.hasCheckpoint.load(ordering: .relaxed), let checkpoints else { return }
         if outcome.isSuccess {

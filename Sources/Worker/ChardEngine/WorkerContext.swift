@@ -13,7 +13,8 @@ package final class WorkerContext: Sendable {
     package let audit: RejectionAudit
     let clock: any EngineClock
     let envelopes: Envelopes?
-    /// Kept, because making the closure allocates.
+    /// The function that decompresses bodies. It is stored, because creating the closure for each message would
+    /// allocate.
     private let decompress: Decompress? = WorkerContext.unpack
 
     init(celery: Celery, configuration: WorkerConfiguration, nodename: String, logger: Logger) throws {
@@ -38,6 +39,8 @@ package final class WorkerContext: Sendable {
         limits = DecodingLimits(maxBodyBytes: configuration.worker.maxBodySize)
     }
 
+    /// Decodes a delivery, and opens its signature and encryption if the worker uses them.
+    ///
     /// - Parameter isFromBroker: False if a worker has handed the message over, and has checked its destination.
     package func decode(_ delivery: Delivery, isFromBroker: Bool = true) throws(MessageError) -> TaskMessage {
         if let envelopes {
@@ -60,7 +63,7 @@ package final class WorkerContext: Sendable {
         )
     }
 
-    /// The priority of the tasks that a message triggers; nil if it is not inherited.
+    /// The priority of the tasks that a message triggers, or nil if it is not inherited.
     func inheritedPriority(of delivery: Delivery) -> UInt8? {
         guard configuration.worker.inheritParentPriority else { return nil }
         return try? BasicProperties(decoding: delivery.batch.bytes, range: delivery.frame.properties).priority

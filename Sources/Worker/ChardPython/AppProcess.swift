@@ -7,14 +7,17 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// A Python process that has imported the app of `-A`, and serves requests. `_gateway` is the other side.
+/// A Python process that has imported the app of `-A`, and serves requests. Its code is the package `_gateway`.
 package final class AppProcess: Sendable {
+    /// Where the process comes from.
     package enum Source: Sendable {
         case new(SpawnRequest)
-        /// The process that has reported the manifest, which saves a second import. A new one replaces it.
+        /// The process that has reported the manifest, which saves a second import. If it ends, `then` starts its
+        /// replacement.
         case loader(ForkServer, then: SpawnRequest)
     }
 
+    /// The connection to the process, whichever way it was started.
     private final class Child: Sendable {
         let send: @Sendable ([UInt8]) -> Void
         let kill: @Sendable () -> Void
@@ -27,7 +30,10 @@ package final class AppProcess: Sendable {
         }
 
         init(_ fork: Fork) {
-            send = { if let frame = FrameReader.frame($0) { fork.send(frame) } else { fork.kill() } }
+            send = { payload in
+                guard let frame = FrameReader.frame(payload) else { return fork.kill() }
+                fork.send(frame)
+            }
             kill = { fork.kill() }
             close = { fork.close() }
         }
@@ -37,11 +43,11 @@ package final class AppProcess: Sendable {
 
     private struct State {
         var child: Child?
-        /// It stays while the process is being replaced.
+        /// The app's last description, which is kept while the process is being replaced.
         var description: AppDescription?
-        /// Nil while the process serves requests.
+        /// Why the process is unavailable. Nil while it serves requests.
         var problem: String? = "it is being imported"
-        /// Until their replies arrive, also if nobody waits for them any more.
+        /// The requests without a reply, by number. A request stays here after its timeout, so that a hang is noticed.
         var requests: [Int: (sent: MonotonicTime, reply: Reply)] = [:]
         var lastNumber = 0
         var hasStarted = false
@@ -51,7 +57,7 @@ package final class AppProcess: Sendable {
 
     /// How long the app's exit handlers may take.
     static let exitLimit = Duration.seconds(60)
-    /// Those whose process is running, so that the program can wait for their exit handlers.
+    /// The instances whose process is running, so that the program can wait for their exit handlers.
     static let running = Mutex<[AppProcess]>([])
     /// Bounds the memory of requests that wait for a process that hangs.
     private static let maxRequests = 50_000
@@ -62,10 +68,10 @@ package final class AppProcess: Sendable {
     private let timeout: Duration
     private let state = Mutex(State())
 
-    /// A request that takes this long has a thread that will not return.
+    /// A request that takes this long is assumed to hang.
     private var hangLimit: Duration { max(timeout, .seconds(60)) }
 
-    /// - Parameter timeout: For a request that names none.
+    /// - Parameter timeout: The timeout of requests that have none of their own.
     package init(_ source: Source, for celery: Celery, clock: any EngineClock, timeout: Duration) {
         self.source = source
         self.celery = celery
@@ -73,36 +79,44 @@ package final class AppProcess: Sendable {
         self.timeout = timeout
     }
 
-    /// Nil before `start` has returned.
+    /// The app's description. Nil before `start` has returned.
     package var description: AppDescription? { state.withLock { $0.description } }
+    /// Why the process is unavailable. Nil while it serves requests.
     package var problem: String? { state.withLock { $0.problem } }
 
-    /// Returns when the app has been imported.
+    /// Starts the process, and returns when it has imported the app.
     package func start() async throws {
         let (reports, first) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
         let callbacks = FramedChild.Callbacks(
             onFrame: { [self] frame in
                 let value = (try? JSONParser.parse(frame)) ?? .null
+                // The only frame without a request's number is the app's description.
                 guard let number = value["number"]?.intValue else {
                     _ = first.yield(value)
                     return
                 }
-                state.withLock { $0.requests.removeValue(forKey: number) }?.reply.yield(value)
+                let request = state.withLock { $0.requests.removeValue(forKey: number) }
+                request?.reply.yield(value)
             },
             onEnd: { [self] end in first.finish(throwing: ended(end)) }
         )
+
         let child = try connect(callbacks)
         do {
             guard let report = try await reports.first(where: { _ in true }) else { throw CancellationError() }
             let description = try AppDescription(report)
-            state.withLock { if $0.child === child { ($0.description, $0.problem) = (description, nil) } }
+            state.withLock { state in
+                guard state.child === child else { return }
+                state.description = description
+                state.problem = nil
+            }
         } catch {
             child.kill()
             throw AppUnavailable("cannot load the Celery app: \(error)")
         }
     }
 
-    /// Under the lock, so that the child is known before its end is reported.
+    /// Starts the process or connects to it. It holds the lock, so that the child is known before its end is reported.
     private func connect(_ callbacks: FramedChild.Callbacks) throws -> Child {
         try state.withLock { state in
             guard !state.isClosed else { throw CancellationError() }
@@ -122,7 +136,8 @@ package final class AppProcess: Sendable {
         }
     }
 
-    /// For a process that nothing supervises. One that hangs is killed, and replaced at a later call.
+    /// Starts the process unless it is running, for a caller that does not call `supervise`. A process that hangs is
+    /// killed, and replaced at a later call.
     func startIfNeeded() async throws {
         killIfHanging()
         let starting = state.withLock { state in
@@ -157,9 +172,9 @@ package final class AppProcess: Sendable {
         }.run()
     }
 
-    /// As an `AppSender.Connection`.
+    /// Has the app build the messages for task calls. It serves as an `AppSender.Connection`.
     ///
-    /// - Parameter setting: The setting for the timeout, if there is one.
+    /// - Parameter setting: The name of the setting for the timeout, which the error mentions.
     package func build(_ calls: [CeleryValue], setting: String? = nil) async throws -> CeleryValue {
         do {
             return try await ask("build_all", ["calls": .array(calls)])
@@ -175,6 +190,8 @@ package final class AppProcess: Sendable {
         }
     }
 
+    /// Sends a request, and returns the value of its reply.
+    ///
     /// - Throws: `AppUnavailable` or `CeleryError.timedOut`.
     package func ask(_ operation: String, _ arguments: CeleryMap, timeout: Duration? = nil) async throws -> CeleryValue
     {
@@ -188,19 +205,21 @@ package final class AppProcess: Sendable {
             state.requests[state.lastNumber] = (.now, reply)
             return (child, state.lastNumber)
         }
+
         let frame: CeleryValue = [.int(number), .string(operation), .double(timeout.secondsValue), .map(arguments)]
         child.send(JSONWriter.bytes(frame))
-        let answer = try await withTimeout(timeout, "waiting for the Celery app", clock: clock) {
+        let response = try await withTimeout(timeout, "waiting for the Celery app", clock: clock) {
             try await replies.first { _ in true } ?? .null
         }
-        guard let value = answer["value"] else {
-            let error = AppUnavailable(answer["failed"]?.stringValue ?? "it has sent no reply")
+        guard let value = response["value"] else {
+            let error = AppUnavailable(response["failed"]?.stringValue ?? "it has sent no reply")
             celery.troubles.note("calling the Celery app", error, isBypassed: true)
             throw error
         }
         return value
     }
 
+    /// Lets the process exit, and starts no other.
     package func close() {
         let child = state.withLock { state in
             state.isClosed = true
@@ -209,6 +228,7 @@ package final class AppProcess: Sendable {
         child?.close()
     }
 
+    /// Records the end of the process, and fails its pending requests with the error that it returns.
     private func ended(_ end: FramedChild.End) -> AppUnavailable {
         let reason =
             switch end {

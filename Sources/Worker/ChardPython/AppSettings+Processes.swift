@@ -2,15 +2,16 @@ import ChardChildProcesses
 import ChardSettings
 
 extension AppSettings {
-    /// Starts the app for the gateway. Nil if no app is loaded.
+    /// The request that starts the app for the gateway. Nil if no app is loaded.
     ///
     /// - Parameter other: The name and the URLs of an environment that is not the gateway's own.
     package func gatewayRequest(in other: (name: String, broker: String?, results: String?)?) -> SpawnRequest? {
         guard var request = PythonApp.current?.program.request(.gateway) else { return nil }
         guard let other else { return request }
         request.environment[DeploymentEnvironment.variable] = other.name
-        // If the app's backend is not Redis, that URL names only Chard's own Redis.
-        for (variable, url) in zip(Self.urlVariables, [other.broker, backend.url == nil ? nil : other.results]) {
+        // If the app's backend is not Redis, the results URL names only Chard's own Redis, so the app does not get it.
+        let urls = [other.broker, backend.url == nil ? nil : other.results]
+        for (variable, url) in zip(Self.urlVariables, urls) {
             guard let url else { continue }
             request.environment[variable] = url
             request.environment[variable + ConfigKeys.fileSuffix] = nil

@@ -3,7 +3,7 @@ import Foundation
 
 /// Chooses the version that a worker reports for its app.
 package struct AppVersion: Sendable, Hashable {
-    /// What release tools and hosting platforms set, in the order of preference.
+    /// The variables that release tools and hosting platforms set, in the order of preference.
     private static let variables = [
         "SENTRY_RELEASE", "DD_VERSION", resourceAttributes, "APP_VERSION", "GIT_SHA", "GIT_COMMIT", "SOURCE_VERSION",
         "HEROKU_BUILD_COMMIT", "HEROKU_SLUG_COMMIT", "RENDER_GIT_COMMIT", "RAILWAY_GIT_COMMIT_SHA", "K_REVISION",
@@ -13,15 +13,16 @@ package struct AppVersion: Sendable, Hashable {
 
     /// The app's `chard_app_version`.
     private let setting: String?
-    /// Of the task modules.
+    /// A hash of the app's task modules.
     private let fingerprint: String?
 
-    /// - Parameter code: What `python/chard_worker/_launcher/code_version.py` reports; nil without a Python app.
+    /// - Parameter code: The report of `python/chard_worker/_launcher/code_version.py`, or nil without a Python app.
     package init(_ code: CeleryValue? = nil) {
         setting = code?["version"]?.stringValue
         fingerprint = code?["fingerprint"]?.stringValue
     }
 
+    /// The first version that is set: in the app's settings, in a variable, or else the fingerprint.
     package func resolved(in environment: [String: String]) -> String? {
         let releases = Self.variables.map { name in
             name == Self.resourceAttributes ? environment[name].flatMap(Self.serviceVersion) : environment[name]
@@ -30,17 +31,19 @@ package struct AppVersion: Sendable, Hashable {
         return candidates.compactMap { $0.flatMap(Self.cleaned) }.first
     }
 
-    /// One bounded line; nil for an empty one.
+    /// The text as one line of limited length, or nil if it is blank.
     private static func cleaned(_ text: String) -> String? {
-        let printable = String(String.UnicodeScalarView(text.unicodeScalars.map { $0.value < 0x20 ? " " : $0 }))
+        let scalars = text.unicodeScalars.map { $0.value < 0x20 ? " " : $0 }
+        let printable = String(String.UnicodeScalarView(scalars))
         let line = printable.split(separator: " ").joined(separator: " ")
         return line.isEmpty ? nil : String(String.UnicodeScalarView(line.unicodeScalars.prefix(maxLength)))
     }
 
-    /// From `key=value,key=value`, with percent-encoded values.
+    /// Reads `service.version` from attributes of the form `key=value,key=value`, with percent-encoded values.
     private static func serviceVersion(_ attributes: String) -> String? {
         let pairs = attributes.split(separator: ",").map { $0.split(separator: "=", maxSplits: 1) }
-        let value = pairs.last { $0.count == 2 && cleaned(String($0[0])) == "service.version" }?[1]
-        return value.map { $0.removingPercentEncoding ?? String($0) }
+        let pair = pairs.last { $0.count == 2 && cleaned(String($0[0])) == "service.version" }
+        guard let value = pair?[1] else { return nil }
+        return value.removingPercentEncoding ?? String(value)
     }
 }

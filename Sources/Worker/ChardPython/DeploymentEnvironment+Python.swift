@@ -10,13 +10,13 @@ extension DeploymentEnvironment {
         DeploymentEnvironment(reading: settingsBeforeImport(arguments: arguments, variables: variables))
     }
 
-    /// The file and the variables, without the app's settings.
+    /// Reads the settings from the file and the variables, without those of the app.
     static func settingsBeforeImport(arguments: [String], variables: [String: String]) -> SettingsReader {
         let folder = arguments.value(of: "--workdir") ?? "."
         // Before the command, --config is Celery's option and names a Python module.
         let named = arguments.values(of: "--config").last { FileManager.default.fileExists(atPath: $0) }
-        let path =
-            named ?? variables[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 } ?? "\(folder)/queues.yaml"
+        let fromVariable = variables[ConfigKeys.fileVariable].flatMap { $0.isEmpty ? nil : $0 }
+        let path = named ?? fromVariable ?? "\(folder)/queues.yaml"
         let context = SettingsContext(file: path, environment: variables, overrides: [:])
         let node = (try? SettingsFile.contents(of: path)).flatMap { YAMLDocument.compose($0, context: context) }
         return SettingsReader(node, path: "", line: nil, known: nil, context: context)

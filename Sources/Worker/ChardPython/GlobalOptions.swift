@@ -1,6 +1,7 @@
 /// A command line, split at its command as Celery splits it.
 package struct GlobalOptions {
-    private static let withValue: Set = [
+    /// The global options that take the next word as their value.
+    private static let optionsWithValue: Set = [
         "-A", "--app", "-b", "--broker", "--result-backend", "--loader", "--config", "--workdir", "--python",
         "--generate-completion-script",
     ]
@@ -13,7 +14,7 @@ package struct GlobalOptions {
     package init(_ arguments: [String]) {
         var rest = arguments[...]
         while let word = rest.first, word.hasPrefix("-"), word != "--" {
-            rest = rest.dropFirst(Self.withValue.contains(word) ? 2 : 1)
+            rest = rest.dropFirst(Self.optionsWithValue.contains(word) ? 2 : 1)
         }
         words = Array(arguments[..<rest.startIndex])
         self.rest = Array(rest)
@@ -24,12 +25,16 @@ package struct GlobalOptions {
     /// The value of `--python`.
     package var interpreter: String? { words.value(of: "--python") }
 
+    /// Whether the options before the command include `-A`.
     package var namesApp: Bool { PythonCommandLine(words) != nil }
 
     /// The whole command line without Chard's own global option.
     package var forCelery: [String] {
-        let kept = zip([""] + words, words).filter { $0 != "--python" && $1.prefix { $0 != "=" } != "--python" }
-        return kept.map(\.1) + rest
+        let kept = zip([""] + words, words).compactMap { previous, word -> String? in
+            let isInterpreter = previous == "--python" || word.prefix { $0 != "=" } == "--python"
+            return isInterpreter ? nil : word
+        }
+        return kept + rest
     }
 }
 
@@ -37,9 +42,12 @@ extension [String] {
     /// The last value of a long option before `--`.
     func value(of option: String) -> String? { values(of: option).last }
 
+    /// All values of a long option before `--`, in both forms: `--option value` and `--option=value`.
     func values(of option: String) -> [String] {
         zip([""] + self, prefix { $0 != "--" }).compactMap { previous, word in
-            previous == option ? word : word.hasPrefix(option + "=") ? String(word.dropFirst(option.count + 1)) : nil
+            if previous == option { return word }
+            guard word.hasPrefix(option + "=") else { return nil }
+            return String(word.dropFirst(option.count + 1))
         }
     }
 }

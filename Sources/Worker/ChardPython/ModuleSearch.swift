@@ -36,7 +36,7 @@ package struct ModuleSearch: Equatable {
         sys.exit(not spec)
         """
 
-    /// Blocks the thread.
+    /// Runs the interpreter, and blocks the thread until it has exited.
     package func run(interpreter: String?, directory: String = ".") -> Outcome {
         let python = PythonProgram(interpreter: interpreter, arguments: []).interpreter
         let request = SpawnRequest(

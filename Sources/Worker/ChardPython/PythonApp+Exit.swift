@@ -13,9 +13,10 @@ extension PythonApp {
         guard manifest.arguments.first != "worker" else { return }
         for process in AppProcess.running.withLock({ $0 }) { process.close() }
         if loader.stays { loader.server.close(sparingSubprocesses: true) }
-        let end = ContinuousClock.now + AppProcess.exitLimit
-        while loader.stays && !loader.exit.hasBegun || !AppProcess.running.withLock({ $0.isEmpty }) {
-            guard ContinuousClock.now < end, (try? await Task.sleep(for: .milliseconds(2))) != nil else {
+
+        let deadline = ContinuousClock.now + AppProcess.exitLimit
+        while (loader.stays && !loader.exit.hasBegun) || !AppProcess.running.withLock({ $0.isEmpty }) {
+            guard ContinuousClock.now < deadline, (try? await Task.sleep(for: .milliseconds(2))) != nil else {
                 let seconds = AppProcess.exitLimit.secondsText
                 return StandardError.write("note: the app's threads or exit handlers were stopped after \(seconds) s")
             }

@@ -18,7 +18,7 @@ package final class PythonApp: Sendable {
     package let loader: PythonLoader
     /// Whether the app's tasks replace Swift tasks of the same name.
     package let overridesSwiftTasks: Bool
-    /// Nil without `--reload`.
+    /// The watch on the app's files. Nil without `--reload`.
     package let sources: SourceWatch?
 
     package var manifest: PythonManifest { loader.manifest }
@@ -37,7 +37,8 @@ package final class PythonApp: Sendable {
     package static func resolve(_ arguments: [String], isWorkerProgram: Bool = false) throws -> [String] {
         guard let line = PythonCommandLine(arguments) else { return arguments }
         if line.asksForHelp { return line.withoutApp }
-        // Blocks on purpose. The main thread exits when `main` first suspends, and would then keep the old user.
+
+        // This blocks on purpose. The main thread exits when `main` first suspends, and would then keep the old user.
         let result = Mutex<Result<[String], any Error>>(.success([]))
         let isDone = DispatchSemaphore(value: 0)
         Task.detached {
@@ -53,6 +54,7 @@ package final class PythonApp: Sendable {
         return try result.withLock { $0 }.get()
     }
 
+    /// Imports the app, makes it `current`, and returns the arguments that are left for Chard's parser.
     private static func load(_ line: PythonCommandLine, isWorkerProgram: Bool) async throws -> [String] {
         let program = PythonProgram(
             interpreter: line.interpreter,
@@ -60,30 +62,40 @@ package final class PythonApp: Sendable {
         )
         // A child of the process pool needs only the settings.
         let isChild = PoolMembership.current != nil
+        let isWorker = !isChild && program.arguments.contains("worker")
         // An import may take long, and the worker's own signal handlers come later.
-        if !isChild, program.arguments.contains("worker") { OwnProcess.exitOnTermination() }
-        // Before the import, so that a change during it is noticed.
+        if isWorker { OwnProcess.exitOnTermination() }
+
+        // The files are watched before the import, so that a change during it is noticed.
         for variable in AppSettings.urlVariables {
             SecretFiles.watch(variable, in: ProcessInfo.processInfo.environment)
         }
-        let searchPath = ProcessInfo.processInfo.environment["PYTHONPATH"]
-        let sources =
-            !isChild && line.asksForReload && program.arguments.contains("worker")
-            ? SourceWatch(directory: line.workingDirectory ?? ".", searchPath: searchPath) : nil
+        var sources: SourceWatch?
+        if isWorker, line.asksForReload {
+            let searchPath = ProcessInfo.processInfo.environment["PYTHONPATH"]
+            sources = SourceWatch(directory: line.workingDirectory ?? ".", searchPath: searchPath)
+        }
+
         let loader = try await start(program, isChild ? .describe : .run, retryingAfter: sources)
         if loader.manifest.isForCelery {
             await loader.exit.wait()
             throw program.handOver()
         }
         if !isChild { try await prepareProcess(loader) }
+
         let app = PythonApp(program: program, loader: loader, overridesSwiftTasks: !isWorkerProgram, sources: sources)
         loaded.withLock { $0 = app }
         AppSettings.loaded.withLock { $0 = loader.manifest }
-        if !isChild { AppSender.connect.withLock { $0 = { app.connection(for: $0) } } }
+        if !isChild {
+            AppSender.connect.withLock { connect in
+                connect = { celery in app.connection(for: celery) }
+            }
+        }
         return Array(loader.manifest.arguments.dropFirst(isWorkerProgram ? 1 : 0))
     }
 
-    /// With `--reload`, an error in the app does not end the program.
+    /// Imports the app. With `--reload`, an error in the app does not end the program, and the import is repeated when
+    /// a file changes.
     private static func start(
         _ program: PythonProgram,
         _ mode: PythonProgram.Mode,
@@ -108,11 +120,8 @@ package final class PythonApp: Sendable {
 
     /// The app's settings for a queues.yaml, and what could not be carried over.
     package static func export(_ app: String, python: String?) async throws -> (settings: CeleryMap, notes: [String]) {
-        let manifest = try await PythonLoader.start(
-            PythonProgram(interpreter: python, arguments: ["-A", app]),
-            .export
-        )
-        .manifest
+        let program = PythonProgram(interpreter: python, arguments: ["-A", app])
+        let manifest = try await PythonLoader.start(program, .export).manifest
         return (manifest.settings, manifest.notes)
     }
 
@@ -120,14 +129,14 @@ package final class PythonApp: Sendable {
     ///
     /// - Parameter task: The task's name if it is known, because a task may have its own backend.
     package func result(_ id: String, of task: String, waiting time: Duration) async throws -> ResultMeta? {
-        // The first import may listen on a port that the second needs.
+        // The first import ends now, because it may listen on a port that the second needs.
         if loader.stays { await finishCommand() }
         let arguments = program.arguments + ["--", task, id, "\(time / .seconds(1))"]
-        return try await PythonLoader.start(.init(interpreter: program.interpreter, arguments: arguments), .result)
-            .result
+        let reader = PythonProgram(interpreter: program.interpreter, arguments: arguments)
+        return try await PythonLoader.start(reader, .result).result
     }
 
-    /// Returns only if the manifest's `replacement` cannot be started.
+    /// Replaces this process with the manifest's `replacement`. Returns only if that cannot be started.
     package static func becomeReplacement(_ loader: PythonLoader) async -> any Error {
         for note in loader.manifest.notes { StandardError.write("note: \(note)") }
         await loader.exit.wait()
@@ -143,7 +152,7 @@ package final class PythonApp: Sendable {
         if let path = manifest.pidFile { try PIDFile.create(path) }
         guard let path = manifest.logFile else { return }
         try OwnProcess.redirectErrors(to: path)
-        // Follows logrotate, as Python's handler does.
+        // The file is opened again each second to follow logrotate, as Python's handler does.
         Task {
             while (try? await Task.sleep(for: .seconds(1))) != nil { try? OwnProcess.redirectErrors(to: path) }
         }

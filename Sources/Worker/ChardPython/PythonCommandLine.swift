@@ -1,12 +1,12 @@
 /// A command line with `-A`. Only `-A` and `--python` are read here; Python parses the rest as Celery does.
 struct PythonCommandLine: Equatable {
-    /// `-A APP`.
+    /// The two words `-A APP`.
     private var app: [String] = []
     /// Everything but the app and the interpreter.
     private(set) var withoutApp: [String] = []
     private(set) var interpreter: String?
 
-    /// Nil if no app is named.
+    /// Returns nil if no app is named.
     init?(_ arguments: [String]) {
         var rest = arguments[...]
         while rest.first != "--", let word = rest.popFirst() {
@@ -22,8 +22,9 @@ struct PythonCommandLine: Equatable {
         if app.isEmpty { return nil }
     }
 
-    /// With the app first, where Celery expects it.
+    /// The arguments with the app first, where Celery expects it.
     var arguments: [String] { app + withoutApp }
+    /// The arguments of `celery worker`, for a worker program that has no subcommands.
     var asWorker: [String] { app + ["worker"] + withoutApp }
 
     var asksForReload: Bool { withoutApp.prefix { $0 != "--" }.contains("--reload") }
@@ -41,6 +42,7 @@ struct PythonCommandLine: Equatable {
         withoutApp.prefix { $0 != "--" }.contains { ["-h", "--help", "--version"].contains($0) }
     }
 
+    /// The value of `option` if `word` is that option. A separate value is removed from `rest`.
     private static func value(of option: String, _ word: String, _ rest: inout ArraySlice<String>) -> String? {
         if word == option { return rest.popFirst() }
         let prefix = option.hasPrefix("--") ? option + "=" : option

@@ -9,11 +9,13 @@ enum PythonContainer {
 
     private static let limits = (cpu: ControlGroup.own.cpuLimit, memory: ControlGroup.own.memoryLimit)
 
-    /// Nil without limits.
+    /// The value of the variable. Nil if there is nothing to pass.
     static var text: String? {
         let appSize = PythonApp.current?.manifest.container.appSize
         let fields = [
-            limits.cpu.map { "cpu=\($0)" }, limits.memory.map { "memory=\($0)" }, appSize.map { "app_size=\($0)" },
+            limits.cpu.map { "cpu=\($0)" },
+            limits.memory.map { "memory=\($0)" },
+            appSize.map { "app_size=\($0)" },
         ].compactMap(\.self)
         return fields.isEmpty ? nil : fields.joined(separator: " ")
     }

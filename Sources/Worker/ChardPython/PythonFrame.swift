@@ -17,13 +17,16 @@ package enum PythonFrame {
     }
 
     package enum Report: UInt8 {
-        /// The job is 1 if the process has OpenTelemetry's instrumentation of Celery, and otherwise 0.
+        /// The child can take jobs. The job's number is 1 if the process has OpenTelemetry's instrumentation of Celery,
+        /// and otherwise 0.
         case ready = 1
-        /// A ``PythonJobResult``, and then what the task has used, if it was measured.
+        /// A job has ended. The frame has a ``PythonJobResult``, and then the task's CPU time and memory if they were
+        /// measured.
         case end = 2
         /// A running task asks for one of Chard's features, in JSON. Any contents after that are its attachments.
         case call = 3
-        /// A child of the prefork pool has got a signal to end that the worker has not sent. The job is 0 if it is idle.
+        /// A child of the prefork pool has received a signal to end that the worker has not sent. The job's number is 0
+        /// if the child is idle.
         case signalled = 4
         /// A child has run the app's shutdown receivers, and is about to exit.
         case finished = 5
@@ -51,6 +54,7 @@ package enum PythonFrame {
         }
     }
 
+    /// The flags of a `run` order.
     package struct Flags: OptionSet {
         package let rawValue: UInt8
 
@@ -62,7 +66,7 @@ package enum PythonFrame {
         /// Monitors want the result's text, the task's log lines and its use of CPU and memory.
         package static let hasEvents = Flags(rawValue: 4)
         package static let ignoresResult = Flags(rawValue: 8)
-        /// See `FullServer`.
+        /// The result backend is on the broker's Redis server. See `FullServer`.
         package static let backendIsBroker = Flags(rawValue: 16)
         /// The task's time limits begin when the child calls `started`.
         package static let reportsStart = Flags(rawValue: 32)
@@ -72,9 +76,17 @@ package enum PythonFrame {
         package static let waitsInPlace = Flags(rawValue: 128)
     }
 
-    /// Where the job's number is in an order.
-    private static let numberOffset = 5
+    /// The positions of the fields in an order's header. Numbers have four bytes.
+    private enum Offset {
+        static let length = 0
+        static let kind = 4
+        static let job = 5
+        static let flags = 9
+        static let jsonLength = 10
+        static let json = 14
+    }
 
+    /// Encodes an order. `json` appends its JSON text to the frame.
     package static func order(
         _ kind: Order,
         job: UInt32,
@@ -82,20 +94,22 @@ package enum PythonFrame {
         body: ArraySlice<UInt8> = [],
         json: (inout [UInt8]) -> Void = { _ in }
     ) -> [UInt8] {
-        let header = 14
         var frame: [UInt8] = []
         frame.reserveCapacity(body.count + 1024)
-        frame.append(contentsOf: repeatElement(0, count: header))
+        frame.append(contentsOf: repeatElement(0, count: Offset.json))
         json(&frame)
-        set(frame.count - header, at: 10, in: &frame)
+        set(frame.count - Offset.json, at: Offset.jsonLength, in: &frame)
         frame.append(contentsOf: body)
-        set(frame.count - 4, at: 0, in: &frame)
-        frame[4] = kind.rawValue
-        set(Int(job), at: numberOffset, in: &frame)
-        frame[9] = flags
+
+        // The length counts everything after its own field.
+        set(frame.count - Offset.kind, at: Offset.length, in: &frame)
+        frame[Offset.kind] = kind.rawValue
+        set(Int(job), at: Offset.job, in: &frame)
+        frame[Offset.flags] = flags
         return frame
     }
 
+    /// Writes a number as four bytes in big-endian order.
     private static func set(_ number: Int, at offset: Int, in frame: inout [UInt8]) {
         for index in 0..<4 { frame[offset + index] = UInt8(truncatingIfNeeded: number >> (24 - 8 * index)) }
     }

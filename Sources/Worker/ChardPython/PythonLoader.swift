@@ -14,68 +14,72 @@ package final class PythonLoader: Sendable {
     package let processDefinitions: [CeleryValue]
     /// The state that the mode `result` has read. Nil if none is stored.
     let result: ResultMeta?
-    /// By task name, what the monitor's send form needs to know about the parameters.
+    /// What the monitor's send form needs to know about the parameters of each task, by its name.
     package let signatures: [String: CeleryMap]
-    /// The version of the code that it has imported.
+    /// The version of the code that the process has imported.
     package let appVersion: String?
     /// With `--reload`, the folders and files that the app's own code was imported from.
     package let sources: [String]
-    /// Outside a worker: whether the process stays until its socket is closed, and can build messages.
+    /// Whether the process of a command other than `worker` stays until its socket is closed, and can build messages.
     let stays: Bool
     /// Begins when the process has exited.
     package let exit: Shutdown
 
-    /// In the mode `reload`: the new code cannot start beside the old.
+    /// The new code cannot start beside the old. It is thrown only in the mode `reload`.
     package struct RestartNeeded: Error {
         package let reason: String
     }
 
-    private let end: End
+    private let exitRecord: ExitRecord
 
-    private final class End: Sendable {
+    /// Receives the process's exit status, which may arrive before the loader exists.
+    private final class ExitRecord: Sendable {
         let status = Mutex<ExitStatus?>(nil)
     }
 
-    private init(server: ForkServer, report: CeleryValue, exit: Shutdown, end: End) throws {
+    private init(server: ForkServer, report: CeleryValue, exit: Shutdown, exitRecord: ExitRecord) throws {
         self.server = server
-        // Not part of the manifest, because new code with an equal manifest needs no restart.
+        // These fields are not part of the manifest, because new code with an equal manifest needs no restart.
         var fields = report.mapValue ?? [:]
         appVersion = AppVersion(fields.removeValue(forKey: "code")).resolved(in: ProcessInfo.processInfo.environment)
         sources = fields.removeValue(forKey: "sources")?.arrayValue?.compactMap(\.stringValue) ?? []
         stays = fields.removeValue(forKey: "stays") == true
         manifest = try PythonManifest(.map(fields))
+
         processDefinitions = report["process_definitions"]?.arrayValue ?? []
         result = report["result"].flatMap { ResultMeta($0) }
         let tasks = report["tasks"]?.mapValue ?? [:]
         signatures = Dictionary(tasks.map { ($0.key, $0.value["signature"]?.mapValue ?? [:]) }) { $1 }
         self.exit = exit
-        self.end = end
+        self.exitRecord = exitRecord
     }
 
-    /// Nil until the process has exited.
-    package var exitStatus: ExitStatus? { end.status.withLock { $0 } }
+    /// The process's exit status. Nil until it has exited.
+    package var exitStatus: ExitStatus? { exitRecord.status.withLock { $0 } }
 
     /// Starts Python and waits until it has imported the app. Python prints its own errors.
     package static func start(_ program: PythonProgram, _ mode: PythonProgram.Mode) async throws -> PythonLoader {
         let exit = Shutdown()
-        let last = End()
+        let exitRecord = ExitRecord()
         let (reports, report) = AsyncStream<Result<[UInt8], CeleryError>>.makeStream()
         let callbacks = ForkServer.Callbacks(
             onFrame: { report.yield(.success($0)) },
             onEnd: { end in
-                if case .ended(let status) = end { last.status.withLock { $0 = status } }
+                if case .ended(let status) = end { exitRecord.status.withLock { $0 = status } }
                 exit.begin()
                 report.yield(.failure(failure(end, program)))
                 report.finish()
             }
         )
         let server = try ForkServer(program.request(mode), threadName: "chard-python", callbacks)
-        // Otherwise a container that is killed for starting too slowly leaves an empty log.
+
+        // Without this note, a container that is killed for starting too slowly leaves an empty log.
         let reminder = Task {
             try await Task.sleep(for: .seconds(30))
             StandardError.write("note: still importing the Celery app \(program.arguments[1]) after 30 s")
         }
         defer { reminder.cancel() }
+
         do {
             guard let first = await reports.first(where: { _ in true }) else { throw CancellationError() }
             let value = try JSONParser.parse(try first.get())
@@ -83,9 +87,9 @@ package final class PythonLoader: Sendable {
             if let reason = value["restart"]?.stringValue { throw RestartNeeded(reason: reason) }
             if value["exits"]?.boolValue == true {
                 await exit.wait()
-                throw PythonExit(last.status.withLock { $0 } ?? .code(1))
+                throw PythonExit(exitRecord.status.withLock { $0 } ?? .code(1))
             }
-            return try PythonLoader(server: server, report: value, exit: exit, end: last)
+            return try PythonLoader(server: server, report: value, exit: exit, exitRecord: exitRecord)
         } catch {
             server.kill()
             throw error

@@ -11,20 +11,15 @@ package struct PythonProgram: Sendable {
     /// - Parameter interpreter: The value of `--python`, if it was given.
     package init(interpreter: String?, arguments: [String]) {
         let environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
-        self.interpreter =
-            interpreter ?? environment[ConfigKeys.pythonVariable] ?? environment["VIRTUAL_ENV"].map {
-                "\($0)/bin/python"
-            }
-            ?? "python3"
+        let ofVirtualenv = environment["VIRTUAL_ENV"].map { "\($0)/bin/python" }
+        self.interpreter = interpreter ?? environment[ConfigKeys.pythonVariable] ?? ofVirtualenv ?? "python3"
         self.arguments = arguments
     }
 
     /// The value of `-A`.
     package var app: String { arguments[1] }
 
-    /// The value of `-A`.
-    package var appName: String { arguments[1] }
-
+    /// What the Python process is started for.
     package enum Mode: String {
         /// Report the app, and stay to fork children if the command is `worker`.
         case run
@@ -54,14 +49,16 @@ package struct PythonProgram: Sendable {
         var environment = GlobalOptions(arguments).command == "multi" ? own : request.environment
         environment[Self.programVariable] = ProcessImage.path
         environment["_CHARD_UNKNOWN_COMMAND"] = unknown
+
         for name in own.keys where environment[name] == nil { unsetenv(name) }
         for (name, value) in environment where own[name] != value { setenv(name, value, 1) }
         return .notRunning("\(OwnProcess.replace(with: request.arguments)); \(advice)")
     }
 
-    /// For `--detach` and `multi`, which start this executable again.
+    /// The variable with the path of this executable, which `--detach` and `multi` start again.
     private static let programVariable = "_CHARD_PROGRAM"
 
+    /// The request that starts Python in a mode, with the variables that pass Chard's settings to it.
     func request(_ mode: Mode) -> SpawnRequest {
         let start = Self.script.map { [$0] } ?? ["-m", "chard_worker"]
         var environment = ProcessInfo.processInfo.environment
@@ -72,12 +69,13 @@ package struct PythonProgram: Sendable {
         let settings = DeploymentEnvironment.settingsBeforeImport(arguments: arguments, variables: environment)
         environment[PythonTLS.variable] = mode == .export ? nil : PythonTLS.text(settings)
         environment[PythonContainer.variable] = PythonContainer.text
+
         var request = SpawnRequest(
             program: interpreter,
             arguments: [interpreter] + start + [mode.rawValue] + arguments,
             environment: environment
         )
-        // For `breakpoint()`. Other commands read their input themselves.
+        // A worker's app gets the standard input for `breakpoint()`. Other commands read their input themselves.
         request.inheritsInput = (mode == .run || mode == .reload) && arguments.contains("worker")
         return request
     }
@@ -88,9 +86,9 @@ package struct PythonProgram: Sendable {
         guard let program = ProcessImage.path else { return nil }
         let folder = URL(fileURLWithPath: program).deletingLastPathComponent().path
         let parents = (0...5).map { String(repeating: "../", count: $0) + "python/chard_worker" }
-        return (["../../chard_worker", "../share/chard/python/chard_worker"] + parents)
-            .map { URL(fileURLWithPath: "\(folder)/\($0)/__main__.py").standardized.path }
-            .first { FileManager.default.fileExists(atPath: $0) }
+        let packages = ["../../chard_worker", "../share/chard/python/chard_worker"] + parents
+        let scripts = packages.map { URL(fileURLWithPath: "\(folder)/\($0)/__main__.py").standardized.path }
+        return scripts.first { FileManager.default.fileExists(atPath: $0) }
     }()
 
     /// How to fix a failed start.

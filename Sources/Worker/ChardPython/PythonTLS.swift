@@ -6,7 +6,7 @@ import ChardSettings
 enum PythonTLS {
     static let variable = "CHARD_APP_TLS"
 
-    /// JSON, or nil if nothing is set. Problems are reported when the full settings load.
+    /// The value of the variable as JSON, or nil if nothing is set. Problems are reported when the full settings load.
     static func text(_ root: SettingsReader) -> String? {
         let shared = TLSBlock(shared: root)
         var map = CeleryMap()
@@ -23,8 +23,10 @@ enum PythonTLS {
 
     private static func value(_ tls: TLSSettings) -> CeleryValue {
         [
-            "ca": file(tls.authorityPath), "certificate": file(tls.certificatePath),
-            "key": file(tls.keyPath), "verify": .bool(tls.verifiesPeer),
+            "ca": file(tls.authorityPath),
+            "certificate": file(tls.certificatePath),
+            "key": file(tls.keyPath),
+            "verify": .bool(tls.verifiesPeer),
             "verify_hostname": .bool(tls.verifiesPeer && tls.verifiesHostname),
             "min_version": .string(tls.minimumVersion.rawValue),
         ]

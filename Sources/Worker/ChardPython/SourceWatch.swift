@@ -12,19 +12,23 @@ package final class SourceWatch: Sendable {
     private struct State {
         var roots: [String] = []
         var files: Files = [:]
+        /// Whether the note about too many files has been printed.
         var hasWarned = false
     }
 
     private static let interval = Duration.milliseconds(300)
     /// Changes count when no more follow for this long, so that saving several files is one change.
     private static let quietTime = Duration.milliseconds(100)
+    /// After this many changes, the reload no longer waits for a quiet time.
+    private static let maxPendingChanges = 20
+    /// How many files and folders one scan reads at most.
     private static let maxEntries = 50_000
     private static let ignored: Set<String> = ["__pycache__", "node_modules", "site-packages", "dist-packages"]
 
     private let directory: String
     private let state = Mutex(State())
 
-    /// Create it before the app is imported, so that a change during the import is found.
+    /// Starts watching. Create it before the app is imported, so that a change during the import is found.
     ///
     /// - Parameter searchPath: The value of `PYTHONPATH`.
     init(directory: String, searchPath: String?) {
@@ -52,9 +56,11 @@ package final class SourceWatch: Sendable {
             let start = ContinuousClock.now
             let new = update()
             // A file that never stops changing must not hold up the reload.
-            if !changed.isEmpty, new.isEmpty || changed.count > 20 { return announce(changed + new) }
+            if !changed.isEmpty, new.isEmpty || changed.count > Self.maxPendingChanges {
+                return announce(changed + new)
+            }
             changed += new
-            // A large or slow folder takes at most a tenth of the time.
+            // Scanning a large or slow folder takes at most a tenth of the time.
             pause = changed.isEmpty ? max(Self.interval, (ContinuousClock.now - start) * 10) : Self.quietTime
         }
         return nil
@@ -82,6 +88,7 @@ package final class SourceWatch: Sendable {
         }
     }
 
+    /// Removes the bytecode of the changed files, and describes the change for the log.
     private func announce(_ changed: [String]) -> String {
         let files = Set(changed)
         for file in files { Self.removeBytecode(of: file) }
@@ -90,7 +97,8 @@ package final class SourceWatch: Sendable {
         return "\(name)\(others) changed"
     }
 
-    /// Python would take it for current if the file has the same size and was saved within the same second.
+    /// Removes a file's cached bytecode. Python would take that for current if the file has the same size and was saved
+    /// within the same second.
     private static func removeBytecode(of path: String) {
         let file = URL(fileURLWithPath: path)
         let cache = file.deletingLastPathComponent().path + "/__pycache__"
@@ -100,12 +108,14 @@ package final class SourceWatch: Sendable {
         }
     }
 
+    /// Finds the Python files under the roots. Hidden folders, libraries and virtual environments are skipped.
     private static func scan(_ roots: [String]) -> (files: Files, isComplete: Bool) {
         var files: Files = [:]
         var folders = roots
         var seen = Set<String>()
         var count = 0
         for root in roots { files[root] = FileStamp(root) }
+
         // The app's own packages were added last, and are scanned first.
         while let folder = folders.popLast() {
             guard seen.insert(folder).inserted else { continue }
@@ -126,7 +136,7 @@ package final class SourceWatch: Sendable {
         return (files, true)
     }
 
-    /// Links are not followed, because they may form a cycle.
+    /// Whether to descend into a path. Links are not followed, because they may form a cycle.
     private static func isFolder(_ path: String) -> Bool {
         FileStamp(path) == nil && (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) == nil
     }

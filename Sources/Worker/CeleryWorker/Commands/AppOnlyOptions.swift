@@ -41,11 +41,12 @@ package struct DaemonOptions: ParsableArguments {
 }
 
 extension ParsableArguments {
+    /// Rejects options that need `-A`.
+    ///
     /// - Throws: A usage error if one of the options has a value.
     package func rejectWithoutApp(_ options: KeyValuePairs<String, String?>) throws {
         guard let name = options.first(where: { $0.value != nil })?.key else { return }
-        throw ValidationError(
-            name == "-A" ? "-A cannot be combined with other letters" : "\(name) needs a Python app; name it with -A"
-        )
+        if name == "-A" { throw ValidationError("-A cannot be combined with other letters") }
+        throw ValidationError("\(name) needs a Python app; name it with -A")
     }
 }

@@ -2,7 +2,8 @@ import ChardChildProcesses
 import Synchronization
 
 extension Celery {
-    /// Closes the connections and restarts the program. Returns only if that fails, or a shutdown was requested meanwhile.
+    /// Closes the connections and restarts the program. Returns only if that fails, or a shutdown was requested
+    /// meanwhile.
     package func restartProgram() async {
         close()
         guard !ShutdownRequest.isMade else { return }
@@ -11,7 +12,7 @@ extension Celery {
     }
 }
 
-/// Whether a shutdown was requested, which takes precedence over a restart.
+/// Records for the whole process whether a shutdown was requested, which takes precedence over a restart.
 package enum ShutdownRequest {
     private static let state = Atomic<Bool>(false)
 

@@ -2,12 +2,13 @@ import ChardIO
 
 /// Decides when a worker listens to the other workers' heartbeats.
 ///
-/// If every worker received every heartbeat, the broker's deliveries would grow with the square of the fleet. In a large
-/// fleet, a worker therefore listens for only part of the time, and receives as many heartbeats on average as in a small one.
+/// If every worker received every heartbeat, the broker's deliveries would grow with the square of the fleet. In a
+/// large fleet, a worker therefore listens for only part of the time, and receives as many heartbeats on average as in
+/// a small one.
 struct HeartbeatSampling {
     /// A worker listens all the time to this many neighbours or fewer.
     static let smallFleet = 10
-    /// Long enough to notice two missed heartbeats at the default interval.
+    /// How long a worker listens at a time. It is long enough to notice two missed heartbeats at the default interval.
     static let window = Duration.seconds(5)
 
     private(set) var isListening = true

@@ -18,14 +18,16 @@ extension WorkerCore {
     /// How long the check waits for the first connection.
     private static let timeout = Duration.seconds(5)
 
-    /// On Redis, Celery's workers may share a name. Partitions are assigned by name, so their workers may not.
+    /// Whether another worker may have the same name. On Redis, Celery allows that. Partitions are assigned by name, so
+    /// their workers may not.
     var mayShareName: Bool {
         !celery.broker.capabilities.contains(.celeryConsumers) && !configuration.consumesPartitions
     }
 
     /// Throws if a running worker has the same name, as Celery does. Call it before anything is consumed.
     ///
-    /// The broker keeps a dead worker's mailbox for a few heartbeats. That worker does not reply, so its successor can start.
+    /// The broker keeps a dead worker's mailbox for a few heartbeats. That worker does not reply, so its successor can
+    /// start.
     func ensureNameIsFree() async throws {
         guard configuration.worker.remoteControl else { return }
         await changes.wait(atMost: Self.timeout) {

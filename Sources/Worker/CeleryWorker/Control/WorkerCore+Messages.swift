@@ -2,22 +2,30 @@ import CeleryProtocol
 import ChardIO
 import OrderedCollections
 
-/// The waiting messages, as `inspect` shows them.
+/// Lists the waiting messages for `inspect`.
 extension WorkerCore {
+    /// A task with a future ETA, and its description in a reply.
+    struct ScheduledTask {
+        let id: String
+        let eta: Timestamp
+        let info: CeleryValue
+    }
+
     var infos: TaskInfo { TaskInfo(context: context) }
 
-    /// How many waiting messages a reply lists at most; a prefetch without limit may have fetched millions.
-    private static let mostListed = 10_000
+    /// How many waiting messages a reply lists at most. A queue without a prefetch limit may have fetched millions.
+    private static let maxListed = 10_000
 
     /// The messages that wait for a slot, split by whether their ETA has passed. Undecodable ones are left out.
     var waitingMessages: (reserved: [TaskMessage], early: [TaskMessage]) {
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
         let all = allWaitingMessages
-        return (all.filter { $0.eta.map { $0 <= now } ?? true }, all.filter { $0.eta.map { $0 > now } ?? false })
+        func isEarly(_ message: TaskMessage) -> Bool { message.eta.map { $0 > now } ?? false }
+        return (reserved: all.filter { !isEarly($0) }, early: all.filter(isEarly))
     }
 
     private var allWaitingMessages: [TaskMessage] {
-        pool.runners.waitingEntries(limit: Self.mostListed).compactMap { entry, lane in
+        pool.runners.waitingEntries(limit: Self.maxListed).compactMap { entry, lane in
             try? context.decode(Delivery(entry, lane: pool.lanes[lane]))
         }
     }
@@ -27,22 +35,23 @@ extension WorkerCore {
 
     /// The tasks with a future ETA that this worker holds or has delayed, the earliest first.
     ///
-    /// - Parameter withListed: Whether to include those that `DelayedTaskListing` has.
-    func scheduledTasks(
-        early: [TaskMessage],
-        withListed: Bool = true
-    ) -> [(id: String, eta: Timestamp, info: CeleryValue)] {
-        let waiting = zip(early, infos.all(early.map { ($0, nil) })).compactMap { message, info in
-            message.eta.map { (message.id, $0, info) }
+    /// - Parameters:
+    ///   - early: The waiting messages whose ETA has not come.
+    ///   - withListed: Whether to include the tasks that `DelayedTaskListing` has.
+    func scheduledTasks(early: [TaskMessage], withListed: Bool = true) -> [ScheduledTask] {
+        var tasks: [ScheduledTask] = []
+        for (message, info) in zip(early, infos.all(early.map { ($0, nil) })) {
+            guard let eta = message.eta else { continue }
+            tasks.append(ScheduledTask(id: message.id, eta: eta, info: info))
         }
-        let entries = postponement.held.all().filter { withListed || !$0.isListed }
-        let held = entries.map { entry -> (id: String, eta: Timestamp, info: CeleryValue) in
-            let eta = entry.eta
-            switch entry.content {
-            case .held(let message): return (entry.id, eta, infos.one(message))
-            case .putOff(let info, _): return (entry.id, eta, info)
-            }
+        for entry in postponement.held.all() where withListed || !entry.isListed {
+            let info =
+                switch entry.content {
+                case .held(let message): infos.one(message)
+                case .putOff(let info, _): info
+                }
+            tasks.append(ScheduledTask(id: entry.id, eta: entry.eta, info: info))
         }
-        return (waiting + held).sorted { $0.1 < $1.1 }
+        return tasks.sorted { $0.eta < $1.eta }
     }
 }

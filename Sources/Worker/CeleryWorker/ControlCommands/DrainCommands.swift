@@ -5,6 +5,7 @@ import OrderedCollections
 struct DrainCommand: ControlCommand {
     static let names = ["drain"]
 
+    /// How long the drain lasts. The default is an hour.
     var seconds: Double?
 
     func run(on core: WorkerCore) throws -> CeleryValue? {

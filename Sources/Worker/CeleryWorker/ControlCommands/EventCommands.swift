@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// `enable_events`: begin to send task events.
+/// `enable_events`: starts sending task events.
 struct EnableEventsCommand: ControlCommand {
     static let names = ["enable_events"]
     static let ignoresUnknownArguments = false
@@ -13,7 +13,7 @@ struct EnableEventsCommand: ControlCommand {
     }
 }
 
-/// `disable_events`: send no more task events. Those of a worker that was started with `-E` cannot be disabled.
+/// `disable_events`: stops sending task events. The events of a worker that was started with `-E` cannot be disabled.
 struct DisableEventsCommand: ControlCommand {
     static let names = ["disable_events"]
     static let ignoresUnknownArguments = false
@@ -31,8 +31,10 @@ struct HeartbeatCommand: ControlCommand {
     static let ignoresUnknownArguments = false
 
     func run(on core: WorkerCore) -> CeleryValue? {
-        let fields = (["freq": 5] as CeleryMap).merging(core.appFields) { $1 }
-        core.control.send(.event("worker-heartbeat", fields.merging(SoftwareInfo.fields) { $1 }))
+        var fields: CeleryMap = ["freq": 5]
+        fields.merge(core.appFields) { _, new in new }
+        fields.merge(SoftwareInfo.fields) { _, new in new }
+        core.control.send(.event("worker-heartbeat", fields))
         return .null
     }
 }

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardChildProcesses
 import OrderedCollections
 
-/// `memsample`: the memory that the worker uses now, remembered for `memdump`.
+/// `memsample`: reports the memory that the worker uses now, and remembers it for `memdump`.
 struct MemorySample: ControlCommand {
     static let names = ["memsample"]
 
@@ -12,39 +12,41 @@ struct MemorySample: ControlCommand {
         return .string(sample)
     }
 
-    /// As `celery/utils/debug.py` prints it: five digits and a unit.
+    /// The worker's memory as `celery/utils/debug.py` prints it, with five significant digits and a unit.
     static func text() -> String? { ProcessUsage.residentBytes.map(text(ofBytes:)) }
 
     static func text(ofBytes bytes: Int) -> String {
-        let units = [(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "KB")]
-        guard let (size, unit) = units.first(where: { bytes >= $0.0 }) else { return "\(bytes)b" }
-        let value = Double(bytes) / Double(size)
-        guard value != value.rounded() else { return "\(Int(value))\(unit)" }
-        let whole = String(Int(value)).count
-        let scale = (0..<max(0, 5 - whole)).reduce(1.0) { factor, _ in factor * 10 }
+        let units: [(size: Int, name: String)] = [(1 << 40, "TB"), (1 << 30, "GB"), (1 << 20, "MB"), (1 << 10, "KB")]
+        guard let unit = units.first(where: { bytes >= $0.size }) else { return "\(bytes)b" }
+        let value = Double(bytes) / Double(unit.size)
+        guard value != value.rounded() else { return "\(Int(value))\(unit.name)" }
+
+        let decimals = max(0, 5 - String(Int(value)).count)
+        let scale = (0..<decimals).reduce(1.0) { factor, _ in factor * 10 }
         let rounded = (value * scale).rounded() / scale
-        return "\(rounded == rounded.rounded() ? "\(Int(rounded)).0" : "\(rounded)")\(unit)"
+        let number = rounded == rounded.rounded() ? "\(Int(rounded)).0" : "\(rounded)"
+        return number + unit.name
     }
 }
 
-/// `memdump`: what `memsample` has gathered, and the memory used now (`celery/utils/debug.py`, `memdump`).
+/// `memdump`: reports the samples of `memsample`, and the memory used now (`celery/utils/debug.py`, `memdump`).
 struct MemoryDump: ControlCommand {
     static let names = ["memdump"]
 
-    /// How many samples to show; evenly chosen where there are more.
+    /// How many samples to show. If there are more, they are chosen at even intervals.
     var samples: Int?
 
     func run(on core: WorkerCore) -> CeleryValue? {
         let all = core.control.state.takeSamples()
-        let most = max(1, samples ?? 10)
-        let shown = all.count <= most ? all : (0..<most).map { all[$0 * (all.count / most)] }
+        let limit = max(1, samples ?? 10)
+        let shown = all.count <= limit ? all : (0..<limit).map { all[$0 * (all.count / limit)] }
         var text = shown.isEmpty ? "" : "- rss (sample):\n"
         for sample in shown { text += "-    > \(sample),\n" }
         return .string(text + "- rss (end): \(MemorySample.text() ?? "unknown").\n")
     }
 }
 
-/// `objgraph`: draws the references between Python objects. A worker without Python answers as one without the library.
+/// `objgraph`: draws the references between Python objects. A worker without Python replies as one without the library.
 struct ObjectGraph: ControlCommand {
     static let names = ["objgraph"]
 

@@ -5,6 +5,7 @@ import OrderedCollections
 struct PoolGrow: ControlCommand {
     static let names = ["pool_grow"]
 
+    /// How many slots to add. The default is one.
     var n: Int?
 
     func run(on core: WorkerCore) throws -> CeleryValue? {
@@ -21,6 +22,7 @@ struct PoolGrow: ControlCommand {
 struct PoolShrink: ControlCommand {
     static let names = ["pool_shrink"]
 
+    /// How many slots to remove. The default is one.
     var n: Int?
 
     func run(on core: WorkerCore) throws -> CeleryValue? {
@@ -37,6 +39,7 @@ struct PoolShrink: ControlCommand {
 struct PoolRestart: ControlCommand {
     static let names = ["pool_restart"]
 
+    // Celery's arguments are accepted and ignored.
     var modules: CeleryValue?
     var reload: CeleryValue?
     var reloader: CeleryValue?
@@ -63,7 +66,7 @@ struct AutoscaleCommand: ControlCommand {
             throw ExceptionRecord.valueError("Autoscale not enabled")
         }
         try set(core, (max, min))
-        guard let now = core.control.actions.autoscaler(core) else { return .unavailable("autoscale") }
-        return .ok("autoscale now max=\(now.maximum) min=\(now.minimum)")
+        guard let range = core.control.actions.autoscaler(core) else { return .unavailable("autoscale") }
+        return .ok("autoscale now max=\(range.maximum) min=\(range.minimum)")
     }
 }

@@ -2,11 +2,28 @@ import CeleryProtocol
 import ChardPython
 import OrderedCollections
 
-/// The reply to `registered(describe=True)`. The monitor's `TaskDescription` reads it.
+/// Describes tasks for the reply to `registered(describe=True)`, which the monitor's `TaskDescription` reads.
 extension WorkerCore {
     func description(of task: RegisteredTask) -> CeleryValue {
         let (queue, rules) = rules(of: task)
         let defaults = task.python?.defaults ?? [:]
+        let description: CeleryMap = [
+            "parameters": .strings(task.parameterNames),
+            "variadic": .bool(task.python?.isVariadic ?? task.parameterNames.isEmpty),
+            "other_arguments": .bool(task.python?.acceptsOtherArguments ?? task.parameterNames.isEmpty),
+            "optional": .strings(Array(defaults.keys)),
+            // String defaults are left out, because they may come from the environment and be secrets.
+            "defaults": .map(defaults.filter { $0.value.stringValue == nil }),
+            "queue": .string(task.options.queue ?? queue.name),
+            "options": .map(options(of: task, rules)),
+            "flow": .map(rules.flow?.longForm ?? [:]),
+        ]
+        let signature = task.python == nil ? nil : python?.pool.app.loader.signatures[task.name]
+        return .map(description.merging(signature ?? [:]) { $1 })
+    }
+
+    /// The options that are set for a task, under Celery's names.
+    private func options(of task: RegisteredTask, _ rules: TaskRules) -> CeleryMap {
         var options: CeleryMap = [
             "time_limit": rules.hardTimeLimit.map { .seconds($0) } ?? .null,
             "soft_time_limit": rules.softTimeLimit.map { .seconds($0) } ?? .null,
@@ -19,26 +36,15 @@ extension WorkerCore {
         if let python = task.python {
             options["async"] = .bool(python.asyncConcurrency != nil)
         } else {
-            // A Python task counts its own retries.
+            // This is only for Swift tasks, because a Python task counts its own retries.
             options["max_retries"] = rules.retry.maxRetries.map { .int($0) } ?? .null
         }
-        let description: CeleryMap = [
-            "parameters": .strings(task.parameterNames),
-            "variadic": .bool(task.python?.isVariadic ?? task.parameterNames.isEmpty),
-            "other_arguments": .bool(task.python?.acceptsOtherArguments ?? task.parameterNames.isEmpty),
-            "optional": .strings(Array(defaults.keys)),
-            // A string may come from the environment, and be a secret.
-            "defaults": .map(defaults.filter { $0.value.stringValue == nil }),
-            "queue": .string(task.options.queue ?? queue.name),
-            "options": .map(options.filter { !$0.value.isNull }),
-            "flow": .map(rules.flow?.longForm ?? [:]),
-        ]
-        let signature = task.python == nil ? nil : python?.pool.app.loader.signatures[task.name]
-        return .map(description.merging(signature ?? [:]) { $1 })
+        return options.filter { !$0.value.isNull }
     }
 }
 
 extension FlowRules {
+    /// The rules as they are written in queues.yaml, without shorthands.
     fileprivate var longForm: CeleryMap {
         var map: CeleryMap = [:]
         if let concurrency {
@@ -53,11 +59,12 @@ extension FlowRules {
             if let name = throttle.cost.argument { form["cost"] = .string(name) }
             map["throttle"] = .map(form)
         }
-        // The weights name customers.
+        // The weights are left out, because they name customers.
         if let fair { map["fair"] = ["key": .strings(fair.key)] }
         if let unique {
             map["unique"] = [
-                "key": .strings(unique.key), "while": .string(unique.stage.rawValue),
+                "key": .strings(unique.key),
+                "while": .string(unique.stage.rawValue),
                 "for": .seconds(unique.time),
             ]
         }

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// `active`: the tasks that run now.
+/// `active`: lists the tasks that are running.
 struct ActiveTasks: ControlCommand {
     static let names = ["active", "dump_active"]
 
@@ -13,23 +13,25 @@ struct ActiveTasks: ControlCommand {
     }
 }
 
-/// `reserved`: the messages that are here and wait for a slot, and some that this worker has parked.
+/// `reserved`: lists the messages that wait for a slot in this worker, and some that it has parked.
 struct ReservedTasks: ControlCommand {
     static let names = ["reserved", "dump_reserved"]
 
     func run(on core: WorkerCore) -> CeleryValue? {
-        .array(core.infos.all(core.waitingMessages.reserved.map { ($0, nil) }) + core.flow.parked.all.map(\.info))
+        let waiting = core.infos.all(core.waitingMessages.reserved.map { ($0, nil) })
+        return .array(waiting + core.flow.parked.all.map(\.info))
     }
 }
 
-/// `scheduled`: the tasks with a future ETA.
+/// `scheduled`: lists the tasks with a future ETA.
 struct ScheduledTasks: WaitingControlCommand {
     static let names = ["scheduled", "dump_schedule"]
 
     /// The priority of kombu's timer for tasks with an ETA (`celery/worker/strategy.py`).
     private static let priority = 6
 
-    /// Whether to list only those that this worker holds or has delayed, for a caller that asks each worker separately.
+    /// Whether to list only the tasks that this worker holds or has delayed, for a caller that asks each worker
+    /// separately.
     var own: CeleryValue?
 
     func run(on core: WorkerCore) -> CeleryValue? { reply(adding: nil, on: core) }
@@ -43,21 +45,22 @@ struct ScheduledTasks: WaitingControlCommand {
         [info["id"] ?? .null, .string(eta.iso)]
     }
 
+    /// Merges this worker's tasks with those of the shared listing, if that was read.
     private func reply(adding listed: [DelayedTaskListing.Entry]?, on core: WorkerCore) -> CeleryValue {
-        let here = core.scheduledTasks(early: core.waitingMessages.early, withListed: listed == nil)
+        let local = core.scheduledTasks(early: core.waitingMessages.early, withListed: listed == nil)
         // A task that is being moved, or was delayed again, may have two descriptions.
-        var seen = Set(here.map { Self.identity(eta: $0.eta, info: $0.info) })
+        var seen = Set(local.map { Self.identity(eta: $0.eta, info: $0.info) })
         let others = (listed ?? []).filter { seen.insert(Self.identity(eta: $0.eta, info: $0.info)).inserted }
-        let all = here.map { DelayedTaskListing.Entry(eta: $0.eta, info: $0.info) } + others
-        return .array(
-            all.sorted { $0.eta < $1.eta }.map {
-                ["eta": .string($0.eta.iso), "priority": .int(Self.priority), "request": $0.info]
-            }
-        )
+        let all = local.map { DelayedTaskListing.Entry(eta: $0.eta, info: $0.info) } + others
+
+        let entries = all.sorted { $0.eta < $1.eta }.map { entry -> CeleryValue in
+            ["eta": .string(entry.eta.iso), "priority": .int(Self.priority), "request": entry.info]
+        }
+        return .array(entries)
     }
 }
 
-/// `revoked`: the ids of revoked tasks, oldest first.
+/// `revoked`: lists the IDs of revoked tasks, oldest first.
 struct RevokedTasks: ControlCommand {
     static let names = ["revoked", "dump_revoked"]
 
@@ -66,7 +69,7 @@ struct RevokedTasks: ControlCommand {
     }
 }
 
-/// `query_task`: what this worker has of the given ids; those that it does not know are left out.
+/// `query_task`: reports the state of the tasks with these IDs. Tasks that this worker does not have are left out.
 struct QueryTask: ControlCommand {
     static let names = ["query_task"]
 
@@ -75,22 +78,24 @@ struct QueryTask: ControlCommand {
     func run(on core: WorkerCore) -> CeleryValue? {
         let wanted = Set(ids.asList.compactMap(AgentID.text))
         guard !wanted.isEmpty else { return [:] }
-        var found: CeleryMap = [:]
+
+        var states: CeleryMap = [:]
         for run in core.runs.running.all where wanted.contains(run.message.id) {
-            found[run.message.id] = ["active", core.infos.all([(run.message, run)])[0]]
+            states[run.message.id] = ["active", core.infos.all([(run.message, run)])[0]]
         }
-        guard found.count < wanted.count else { return .map(found) }
+        guard states.count < wanted.count else { return .map(states) }
+
         let waiting = core.waitingMessages
-        for message in waiting.reserved where wanted.contains(message.id) && found[message.id] == nil {
-            found[message.id] = ["reserved", core.infos.all([(message, nil)])[0]]
+        func isMissing(_ id: String) -> Bool { wanted.contains(id) && states[id] == nil }
+        for message in waiting.reserved where isMissing(message.id) {
+            states[message.id] = ["reserved", core.infos.all([(message, nil)])[0]]
         }
-        for (id, info) in core.flow.parked.all where wanted.contains(id) && found[id] == nil {
-            found[id] = ["reserved", info]
+        for (id, info) in core.flow.parked.all where isMissing(id) {
+            states[id] = ["reserved", info]
         }
-        for entry in core.scheduledTasks(early: waiting.early) where wanted.contains(entry.id) && found[entry.id] == nil
-        {
-            found[entry.id] = ["scheduled", entry.info]
+        for entry in core.scheduledTasks(early: waiting.early) where isMissing(entry.id) {
+            states[entry.id] = ["scheduled", entry.info]
         }
-        return .map(found)
+        return .map(states)
     }
 }

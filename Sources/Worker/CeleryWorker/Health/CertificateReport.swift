@@ -12,17 +12,21 @@ package struct CertificateReport: Sendable {
         self.isDetailed = isDetailed
     }
 
-    /// Only an expired certificate fails `/ready`. All replicas tend to reach the warning at once, and they still work.
+    /// The verdict for the health checks, or nil without certificates. Only an expired certificate fails `/ready`,
+    /// because all replicas tend to reach the warning at once, and they still work.
     var verdict: ProcessHealth.Verdict? {
-        statuses.isEmpty ? nil : text { $0 == .expired }.map { .impaired($0) } ?? .fine
+        guard !statuses.isEmpty else { return nil }
+        guard let expired = text(where: { $0 == .expired }) else { return .fine }
+        return .impaired(expired)
     }
 
+    /// Describes the certificates that need attention. Nil if all are fine.
     var warning: String? { text { $0 != .ok } }
 
     private func text(where matches: (CertificateStatus.Level) -> Bool) -> String? {
-        let found = statuses.filter { matches($0.level) }
-        guard let first = found.first else { return nil }
-        return isDetailed ? found.map(\.text).joined(separator: "; ") : "a certificate is \(first.level.rawValue)"
+        let matching = statuses.filter { matches($0.level) }
+        guard let first = matching.first else { return nil }
+        return isDetailed ? matching.map(\.text).joined(separator: "; ") : "a certificate is \(first.level.rawValue)"
     }
 
     package var metrics: [HealthMetric] {
@@ -48,11 +52,14 @@ package struct CertificateReport: Sendable {
         ]
     }
 
+    /// The entries for `inspect stats`, or nil without certificates.
     package var stats: CeleryValue? {
         let entries = statuses.map { status in
             CeleryValue.map([
-                "file": .string(status.file.path), "state": .string(status.level.rawValue),
-                "expires": status.expiry.map { .double($0) } ?? .null, "text": .string(status.text),
+                "file": .string(status.file.path),
+                "state": .string(status.level.rawValue),
+                "expires": status.expiry.map { .double($0) } ?? .null,
+                "text": .string(status.text),
             ])
         }
         return entries.isEmpty ? nil : .array(entries)
@@ -60,7 +67,7 @@ package struct CertificateReport: Sendable {
 }
 
 extension WorkerConfiguration {
-    /// The certificate files of a program that answers health checks on `health.port`.
+    /// The certificate files of a program that serves health checks on `health.port`.
     package func certificateFiles(of kind: String) -> [CertificateFile] {
         certificateFiles(of: kind, servers: health.port == nil ? [:] : ["health": health.tls])
     }

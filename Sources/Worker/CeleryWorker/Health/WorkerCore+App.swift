@@ -9,10 +9,10 @@ extension WorkerCore {
     private static let combinedMemory = CombinedMemory()
     private static let versionWithoutPython = AppVersion().resolved(in: ProcessInfo.processInfo.environment)
 
-    /// Nil if nothing names or identifies the code.
+    /// The version of the app's code. Nil if nothing names or identifies it.
     var appVersion: String? { python.map { $0.pool.appVersion } ?? Self.versionWithoutPython }
 
-    /// For heartbeats and `stats`.
+    /// The fields that identify the app in heartbeats and in `stats`.
     var appFields: CeleryMap {
         var fields: CeleryMap = [:]
         fields["app"] = python.map { .string($0.pool.app.program.app) }
@@ -24,8 +24,8 @@ extension WorkerCore {
     var totalMemory: Int? {
         let mains = python?.pool.mainProcesses ?? []
         let children = control.actions.childProcesses(self)
-        return mains.isEmpty && children.isEmpty
-            ? ProcessUsage.residentBytes : Self.combinedMemory.bytes(of: [celery.processID] + mains, children: children)
+        if mains.isEmpty, children.isEmpty { return ProcessUsage.residentBytes }
+        return Self.combinedMemory.bytes(of: [celery.processID] + mains, children: children)
     }
 
     var appMetrics: [HealthMetric] {

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import ChardState
 
-/// A worker reports session metrics only after one of its tasks has used a session.
+/// Reports the use of sessions, but only after one of the worker's tasks has used one.
 extension WorkerCore {
     private var sessionCounts: (counts: SessionHost.Counts, cached: Int, bytes: Int)? {
         guard let counts = celery.sessionHost.counts else { return nil }
@@ -9,15 +9,20 @@ extension WorkerCore {
         return (counts, size?.sessions ?? 0, size?.bytes ?? 0)
     }
 
-    /// For heartbeats.
+    /// The number of cached sessions, for heartbeats.
     var cachedSessions: CeleryValue? { sessionCounts.map { .int($0.cached) } }
 
-    /// For `inspect stats`.
+    /// The counters for `inspect stats`.
     var sessionStats: CeleryValue? {
         guard let (counts, cached, bytes) = sessionCounts else { return nil }
         return [
-            "cached": .int(cached), "bytes": .int(bytes), "hits": .int(counts.hits), "misses": .int(counts.misses),
-            "writes": .int(counts.writes), "duplicates": .int(counts.duplicates), "stale": .int(counts.stale),
+            "cached": .int(cached),
+            "bytes": .int(bytes),
+            "hits": .int(counts.hits),
+            "misses": .int(counts.misses),
+            "writes": .int(counts.writes),
+            "duplicates": .int(counts.duplicates),
+            "stale": .int(counts.stale),
         ]
     }
 

@@ -2,8 +2,10 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// Checks that a worker can run tasks before it takes any, so that a broken version fails no task and stops its rollout.
+/// Checks that a worker can run tasks before it takes any, so that a broken version fails no task and stops its
+/// rollout.
 extension WorkerCore {
+    /// Whether the startup must show that a child of the process pool can start.
     private var needsPoolChild: Bool {
         guard configuration.kubernetes.pod != nil || configuration.health.startupTask != nil else { return false }
         return pool.hasProcessTasks
@@ -20,9 +22,10 @@ extension WorkerCore {
         suspend(for: .startup)
     }
 
-    /// Repeats the checks until they pass. False if a shutdown begins first.
+    /// Repeats the checks until they pass. Returns false if a shutdown begins first.
     func passStartupChecks() async -> Bool {
         guard isSuspended(for: .startup) else { return true }
+
         if needsPoolChild {
             note(startupProblem: "waiting for a child process to start")
             while await !pool.processes.startChild(unless: { shutdown.hasBegun }) {
@@ -31,12 +34,14 @@ extension WorkerCore {
             }
         }
         if let task = configuration.health.startupTask, await !runUntilSuccess(task) { return false }
+
         resume(after: .startup)
         note(startupProblem: nil)
         return true
     }
 
-    /// Sends the task through the broker, to a queue that only this worker consumes.
+    /// Runs the startup task until it succeeds, through a queue that only this worker consumes. Returns false if a
+    /// shutdown begins first.
     private func runUntilSuccess(_ task: String) async -> Bool {
         let queue = QueueSettings.forStartup()
         note(startupProblem: "waiting for the startup task \(task)")
@@ -61,28 +66,30 @@ extension WorkerCore {
         return false
     }
 
-    /// Whether it succeeded; nil if a shutdown begins first. No other task runs, so the totals show its outcome.
+    /// Sends the task once, and returns whether it succeeded, or nil if a shutdown begins first. No other task runs, so
+    /// the worker's totals show its outcome.
     private func runOnce(_ task: String, in queue: String) async throws -> Bool? {
         let totals = runs.totals
-        let ended = {
+        let endedCount = {
             totals.finished + totals.turnedAway.load(ordering: .relaxed) + totals.revoked.load(ordering: .relaxed)
         }
-        let before = ended()
-        let limit = ContinuousClock.now + .seconds(60)
+
+        let initialCount = endedCount()
+        let deadline = ContinuousClock.now + .seconds(60)
         try await celery.send(task, SendOptions(queue: queue))
-        while ended() == before {
+        while endedCount() == initialCount {
             guard await pause(.milliseconds(20)) else { return nil }
-            // The message was lost, for example with the broker.
-            if ContinuousClock.now > limit, runs.running.count == 0 { break }
+            // If nothing is running after a minute, the message was lost, for example with the broker.
+            if ContinuousClock.now > deadline, runs.running.count == 0 { break }
         }
         return totals.succeeded.load(ordering: .relaxed) > 0
     }
 
-    /// False if a shutdown has begun.
+    /// Sleeps, and returns false as soon as a shutdown begins.
     private func pause(_ duration: Duration) async -> Bool {
-        let end = ContinuousClock.now + duration
+        let deadline = ContinuousClock.now + duration
         while !shutdown.hasBegun, (try? await Task.sleep(for: .milliseconds(20))) != nil {
-            if ContinuousClock.now >= end { return true }
+            if ContinuousClock.now >= deadline { return true }
         }
         return false
     }

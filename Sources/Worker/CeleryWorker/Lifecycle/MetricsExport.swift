@@ -6,28 +6,34 @@ import CoreMetrics
 struct MetricsExport {
     private struct Series: Hashable {
         let name: String
+        /// The names and values of the labels, alternating.
         let labels: [String]
     }
 
     private let factory: any MetricsFactory
+    /// Each counter, with the total that it has been raised to.
     private var counters: [Series: (counter: FloatingPointCounter, total: Double)] = [:]
     private var gauges: [Series: Gauge] = [:]
 
-    /// Exports each second, and once more when it is cancelled. Nil if the program has no backend.
+    /// Starts a task that exports each second, and once more when it is cancelled. Returns nil if the program has no
+    /// backend.
     static func start(for core: WorkerCore) -> Task<Void, Never>? {
         guard let factory = core.celery.metricsFactory else { return nil }
         return Task {
             var export = MetricsExport(factory: factory)
-            repeat { export.copy(core.metrics()) } while (try? await Task.sleep(for: .seconds(1))) != nil
+            repeat {
+                export.copy(core.metrics())
+            } while (try? await Task.sleep(for: .seconds(1))) != nil
             export.copy(core.metrics())
         }
     }
 
+    /// Updates the backend's series, and removes the gauges that no longer exist.
     private mutating func copy(_ metrics: [HealthMetric]) {
         var stale = gauges
         for metric in metrics {
             for (labels, value) in metric.samples {
-                let series = Series(name: metric.name, labels: labels.flatMap { [$0.0, $0.1] })
+                let series = Series(name: metric.name, labels: labels.flatMap { name, value in [name, value] })
                 if metric.isCounter {
                     count(series, labels, upTo: value)
                 } else {
@@ -45,9 +51,9 @@ struct MetricsExport {
     }
 
     private mutating func count(_ series: Series, _ labels: [(String, String)], upTo total: Double) {
-        let known =
+        let entry =
             counters[series] ?? (FloatingPointCounter(label: series.name, dimensions: labels, factory: factory), 0)
-        if total > known.total { known.counter.increment(by: total - known.total) }
-        counters[series] = (known.counter, total)
+        if total > entry.total { entry.counter.increment(by: total - entry.total) }
+        counters[series] = (entry.counter, total)
     }
 }

@@ -3,16 +3,18 @@ import Logging
 import ServiceLifecycle
 import Synchronization
 
-/// The services of a worker program, such as its connection pools.
+/// Runs the services of a worker program, such as its connection pools, around the worker.
 ///
-/// A service that ends by itself shuts the worker down gracefully, and the others keep running until its last task has ended.
+/// A service that ends by itself shuts the worker down gracefully, and the others keep running until its last task has
+/// ended.
 final class ProgramServices: Sendable {
-    /// Each service has a group of its own, so that one that must be cancelled does not take the others with it.
+    /// A service that has started. Each has a group of its own, so that cancelling one does not cancel the others.
     private struct Running {
         let group: ServiceGroup
         let task: Task<Void, Never>
     }
 
+    /// Wraps a service, so that its group never sees an error.
     private struct Member: Service {
         let body: @Sendable () async -> Void
 
@@ -34,16 +36,23 @@ final class ProgramServices: Sendable {
     func run(_ body: () async throws -> Void) async throws {
         var started: [Running] = []
         for service in services { started.append(await start(service)) }
-        var own: (any Error)?
-        do { try await body() } catch { own = error }
+
+        var bodyError: (any Error)?
+        do {
+            try await body()
+        } catch {
+            bodyError = error
+        }
+
         for running in started.reversed() {
             await running.group.triggerGracefulShutdown()
             core.coldShutdown.onBegin { running.task.cancel() }
             await running.task.value
         }
-        if let error = own ?? failure.withLock({ $0 }) { throw error }
+        if let error = bodyError ?? failure.withLock({ $0 }) { throw error }
     }
 
+    /// Starts a service, and returns when its group is running it.
     private func start(_ service: any Service) async -> Running {
         let (starts, start) = AsyncStream.makeStream(of: Never.self)
         let member = Member {
@@ -56,12 +65,13 @@ final class ProgramServices: Sendable {
         )
         configuration.maximumGracefulShutdownDuration = core.configuration.worker.gracePeriod
         let group = ServiceGroup(configuration: configuration)
-        // Detached, or it would shut down together with the app's group. The member records its own errors.
+        // The task is detached, or it would shut down together with the app's group. The member records its own errors.
         let task = Task.detached { _ = try? await group.run() }
         for await _ in starts {}
         return Running(group: group, task: task)
     }
 
+    /// Runs a service, and stops the worker if the service fails or ends early.
     private func serve(_ service: any Service) async {
         let name = "the service \(type(of: service))"
         do {
@@ -73,6 +83,7 @@ final class ProgramServices: Sendable {
             let isStopped = error is CancellationError && (Task.isCancelled || Task.isShuttingDownGracefully)
             if !isStopped { fail("\(name) failed: \(error)") }
         }
+
         guard Task.isCancelled, !core.coldShutdown.hasBegun else { return }
         core.logger.warning(
             """

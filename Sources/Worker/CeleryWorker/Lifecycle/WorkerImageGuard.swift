@@ -5,13 +5,15 @@ import Logging
 
 /// Keeps a Swarm service that has run a user's image from starting with Chard's, which would dead-letter their tasks.
 ///
-/// swarm-stack.yml and deploy/own-workers.yml set the variables. Redis keeps the record, so it outlasts `docker stack rm`.
+/// swarm-stack.yml and deploy/own-workers.yml set the variables. Redis keeps the record, so it outlasts
+/// `docker stack rm`.
 struct WorkerImageGuard: Sendable {
     private enum Image {
+        /// The user's own image.
         case own
-        /// Chard's, named in WORKER_IMAGE.
+        /// Chard's image, which WORKER_IMAGE names.
         case chosenDefault
-        /// Chard's, because the deployment named no other.
+        /// Chard's image, because the deployment names no other.
         case implicitDefault
     }
 
@@ -21,11 +23,12 @@ struct WorkerImageGuard: Sendable {
     private let key: String
     private let troubles: FailureTracker
 
-    /// Nil outside the stack.
+    /// Returns nil unless the worker runs in the Swarm stack and has Redis.
     init?(_ celery: Celery, isChard: Bool) {
         let variables = ProcessInfo.processInfo.environment
         guard let service = variables["SWARM_SERVICE"], let redis = celery.resultClient else { return nil }
         let chosen = variables["WORKER_IMAGE"]
+
         if !isChard || celery.configuration.python != nil {
             image = .own
         } else if let chosen {
@@ -33,6 +36,7 @@ struct WorkerImageGuard: Sendable {
         } else {
             image = .implicitDefault
         }
+
         self.service = service
         self.redis = redis
         let prefix = RedisNamespace(keyPrefix: celery.configuration.resultBackend.keyPrefix).resultPrefix
@@ -40,7 +44,8 @@ struct WorkerImageGuard: Sendable {
         troubles = celery.troubles
     }
 
-    /// Waits for Redis, because unknown is not absent.
+    /// Checks that the deployment has not fallen back to Chard's image. It waits for Redis, because it cannot decide
+    /// without the record.
     ///
     /// - Returns: False if a shutdown begins first.
     /// - Throws: `CeleryError` if the deployment has forgotten the user's image.
@@ -61,14 +66,15 @@ struct WorkerImageGuard: Sendable {
         return true
     }
 
-    /// An image that never becomes ready leaves no record, so that Swarm can roll back to the previous one.
+    /// Records the image when the worker is ready. An image that never becomes ready leaves no record, so that Swarm
+    /// can roll back to the previous one.
     func record(whenReady core: WorkerCore) async {
         for await _ in core.readiness.stream {}
         guard image != .implicitDefault, !Task.isCancelled else { return }
         _ = await send(image == .own ? RedisCommand("SET", key, "1") : RedisCommand("DEL", key))
     }
 
-    /// Repeats the command until it succeeds. Nil if the task is cancelled.
+    /// Repeats the command until it succeeds. Returns nil if the task is cancelled.
     private func send(_ command: RedisCommand) async -> RedisValue? {
         repeat {
             do {

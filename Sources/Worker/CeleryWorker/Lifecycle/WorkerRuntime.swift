@@ -15,7 +15,8 @@ package final class WorkerRuntime: Sendable {
         self.companion = companion
     }
 
-    /// Call it when the tasks are registered. In a child of `pool: .processes`, it runs them and never returns.
+    /// Prepares the program once its tasks are registered. In a child of `pool: .processes`, it runs them and never
+    /// returns.
     package static func prepare(_ celery: Celery, companion: (any ProcessCompanion)?) async throws {
         try await PoolServer.serveIfChild(celery)
         await companion?.prepare()
@@ -25,7 +26,7 @@ package final class WorkerRuntime: Sendable {
     /// Runs until the worker has shut down. It leaves the client's connections open.
     ///
     /// - Parameters:
-    ///   - services: They start before the first task, and stop after the last.
+    ///   - services: The services that start before the first task, and stop after the last.
     ///   - isChard: Whether the program is `chard` itself, which has no Swift tasks of a user.
     func run(services: [any Service], isChard: Bool = false) async throws {
         do {
@@ -47,15 +48,16 @@ package final class WorkerRuntime: Sendable {
     ///
     /// - Throws: `CeleryError` after a graceful shutdown, if the program must be restarted to read changed settings.
     package func runAsService(services: [any Service]) async throws {
-        // Shutting down calls servers, which a cancelled task cannot do.
-        let life = Task { try await runUntilRestart(services: services) }
+        // The worker runs in a task of its own, because shutting down calls servers, which a cancelled task cannot do.
+        let workerTask = Task { try await runUntilRestart(services: services) }
         try await withTaskCancellationOrGracefulShutdownHandler {
-            try await life.value
+            try await workerTask.value
         } onCancelOrGracefulShutdown: { [worker] in
             worker.stop()
         }
     }
 
+    /// Runs the worker, and stops it when its settings or a secret have changed.
     private func runUntilRestart(services: [any Service]) async throws {
         let restart = Task { [worker] in
             let isNeeded = await worker.core.needsRestart()
@@ -69,19 +71,20 @@ package final class WorkerRuntime: Sendable {
         throw CeleryError.notRunning("the worker has stopped, because its settings or a secret changed; restart it")
     }
 
+    /// Runs the worker, with the embedded beat if there is one.
     private func consume() async throws {
-        let beating = Task {
+        let beatTask = Task {
             await celery.recordCeleryBeat()
             await beat?.run()
         }
-        let watching = Task { await beat?.watchForOtherBeats() }
+        let beatWatch = Task { await beat?.watchForOtherBeats() }
         defer {
             beat?.stop()
-            watching.cancel()
+            beatWatch.cancel()
         }
         try await worker.run()
         beat?.stop()
-        await beating.value
+        await beatTask.value
     }
 
     private func finish() async {

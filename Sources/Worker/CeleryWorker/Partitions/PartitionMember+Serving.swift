@@ -1,7 +1,7 @@
 import CeleryProtocol
 import Synchronization
 
-/// Which partitions a worker consumes.
+/// Starts and hands over the partitions that a worker consumes.
 extension PartitionMember {
     /// The partitions that are consumed here or not handed over yet.
     var servedPartitions: Set<Int> {

@@ -4,9 +4,10 @@ import Synchronization
 
 /// Writes a ``Receipt`` beside each result, and removes it when the broker has handled the acknowledgement.
 ///
-/// Receipts are separate batches, so that a Redis that rejects them still stores results. A missing one costs a second run at most.
+/// Receipts are separate batches, so that a Redis that rejects them still stores results. A missing one costs a second
+/// run at most.
 extension ConsumerLoop {
-    /// No batch of results has this token.
+    /// The token of batches whose reply is ignored. No batch of results has this token.
     private static let ignoredToken: UInt64 = 0
 
     var isConfirming: Bool { !removing.isEmpty || acknowledgements.isConfirming }
@@ -19,7 +20,8 @@ extension ConsumerLoop {
         redis.append(batch.commands, replies: batch.replies, token: Self.ignoredToken)
     }
 
-    /// Call it after acknowledgements were sent. Returns when it wants to be called again.
+    /// Asks the broker to confirm the acknowledgements that were sent, and removes the confirmed receipts. Returns when
+    /// it should be called again.
     func confirmAcknowledgements(_ now: MonotonicTime) -> MonotonicTime {
         defer { removeReceipts() }
         do throws(BrokerError) {
@@ -30,7 +32,8 @@ extension ConsumerLoop {
         }
     }
 
-    /// Handles Redis's reply if it is to a removal. A receipt that stayed could hide a later message.
+    /// Handles a reply from Redis if it is to a removal. A failed removal is repeated, because a receipt that stayed
+    /// could hide a later message.
     func removedReceipts(_ reply: RedisBatchReply) {
         guard let receipts = removing.removeValue(forKey: reply.token), reply.outcome != .answered else { return }
         acknowledgements.confirmedReceipts += receipts

@@ -5,16 +5,17 @@ import Synchronization
 
 /// Republishes messages before a quorum queue's delivery limit drops them.
 ///
-/// The limit is 20 by default since RabbitMQ 4.0. It also counts messages that were only prefetched by a worker that exited, and up
-/// to 4.2 every requeue. A copy at the end of the queue starts from zero. It is marked as a redelivery, so that `RedeliveryGate`
-/// still counts its starts.
+/// The limit is 20 by default since RabbitMQ 4.0. It also counts messages that were only prefetched by a worker that
+/// exited, and up to 4.2 every requeue. A copy at the end of the queue starts from zero. It is marked as a redelivery,
+/// so that `RedeliveryGate` still counts its starts.
 struct DeliveryLimitGuard: WorkerComponent {
     let context: WorkerContext
     let outbox: Outbox
 
-    /// A quarter of the broker's limit, which leaves room for failed attempts to republish.
+    /// The delivery count at which a message is republished. It is a quarter of the broker's limit, which leaves room
+    /// for failed attempts.
     private static let maxDeliveries = 5
-    /// Higher for partitions, because republishing changes their order.
+    /// The count is higher for partitions, because republishing changes their order.
     private static let maxPartitionDeliveries = 15
     private static let timeout = Duration.seconds(5)
     private static let countHeader = Array("x-delivery-count".utf8)
@@ -24,7 +25,7 @@ struct DeliveryLimitGuard: WorkerComponent {
         var nearLimit: Set<Int> = []
         for (index, delivery) in batch.deliveries.enumerated() where delivery.redelivered {
             guard let lane = Lane.index(ofChannel: delivery.channel), lane < lanes.count,
-                let count = Self.returns(of: batch.bytes[delivery.properties])
+                let count = Self.deliveryCount(of: batch.bytes[delivery.properties])
             else { continue }
             if count >= (lanes[lane].isPartition ? Self.maxPartitionDeliveries : Self.maxDeliveries) {
                 nearLimit.insert(index)
@@ -33,8 +34,9 @@ struct DeliveryLimitGuard: WorkerComponent {
         return nearLimit
     }
 
-    /// A quorum queue's delivery count; nil for other queues.
-    private static func returns(of properties: ArraySlice<UInt8>) -> Int? {
+    /// A quorum queue's delivery count, or nil for other queues. The header's name is searched first, which is cheaper
+    /// than decoding.
+    private static func deliveryCount(of properties: ArraySlice<UInt8>) -> Int? {
         guard properties.firstRange(of: countHeader) != nil,
             case .int(let count)? = try? BasicProperties(decoding: Array(properties)).headers?["x-delivery-count"]
         else { return nil }
@@ -55,6 +57,7 @@ struct DeliveryLimitGuard: WorkerComponent {
             warn(nearLimit.count, error)
             return []
         }
+
         logger.debug(
             "moved \(renewed.count.counted("message")) to the end of the queue after \(Self.maxDeliveries) or more redeliveries"
         )
@@ -69,6 +72,8 @@ struct DeliveryLimitGuard: WorkerComponent {
 }
 
 extension ConsumerLoop {
+    /// Republishes the messages that are near the limit in the background. The rest of the batch waits until that is
+    /// done.
     func renew(_ nearLimit: Set<Int>, of batch: DeliveryBatch, _ lanes: [Lane]) {
         let epochs = lanes.map { $0.epoch.load(ordering: .relaxed) }
         var deliveries: [Int: Delivery] = [:]
@@ -77,23 +82,28 @@ extension ConsumerLoop {
             let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epochs[lane])
             deliveries[index] = Delivery(entry, lane: lanes[lane])
         }
+
         Task { [limitGuard = parts.worn, broker = parts.broker, deliveries] in
             let renewed = await limitGuard.renew(deliveries)
             broker.submit(.start(RepublishedBatch(batch: batch, renewed: renewed, epochs: epochs)))
         }
     }
 
+    /// Starts the messages of a batch that were not republished, or requeues them during a shutdown.
     func start(_ renewed: RepublishedBatch) {
         let lanes = parts.pool.lanes.all
         // The broker redelivers the messages of a closed connection.
-        let gone = renewed.epochs.indices.filter { lanes[$0].epoch.load(ordering: .relaxed) != renewed.epochs[$0] }
+        let closedQueues = renewed.epochs.indices.filter {
+            lanes[$0].epoch.load(ordering: .relaxed) != renewed.epochs[$0]
+        }
         guard isDraining else {
-            let skipped = releases.skipped.union(gone)
+            let skipped = releases.skipped.union(closedQueues)
             parts.intake.receive(renewed.batch, lanes: lanes, without: skipped, except: renewed.renewed)
             return giveBackOfFullLanes(lanes)
         }
+
         for (index, delivery) in renewed.batch.deliveries.enumerated() where !renewed.renewed.contains(index) {
-            guard let lane = Lane.index(ofChannel: delivery.channel), !gone.contains(lane) else { continue }
+            guard let lane = Lane.index(ofChannel: delivery.channel), !closedQueues.contains(lane) else { continue }
             giveBack(delivery.deliveryTag, channel: delivery.channel)
         }
     }

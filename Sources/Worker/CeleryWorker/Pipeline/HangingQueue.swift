@@ -5,33 +5,38 @@ import Synchronization
 /// With Khepri, the default from RabbitMQ 4.2 on, the broker takes a minute to admit that a classic queue's node is
 /// down. Such a queue is therefore tried on a connection of its own, so that the worker keeps serving the others.
 final class HangingQueue: Sendable {
-    private enum State { case silent, probing, responds }
+    private enum State {
+        /// The last declaration got no response.
+        case silent
+        case probing
+        case responds
+    }
 
     private let state = Mutex(State.silent)
 
-    /// Whether the broker has responded since. If not, starts a probe unless one is running.
+    /// Whether the broker has responded to a probe of the queue. If not, it starts a probe unless one is running.
     func responds(_ queue: QueueSettings, _ broker: any Broker) -> Bool {
-        let before = state.withLock { state in
+        let previous = state.withLock { state in
             defer { if state == .silent { state = .probing } }
             return state
         }
-        if before == .silent {
+        if previous == .silent {
             Task {
                 let responds = await Self.probe(queue, broker)
                 state.withLock { $0 = responds ? .responds : .silent }
             }
         }
-        return before == .responds
+        return previous == .responds
     }
 
     private static func probe(_ queue: QueueSettings, _ broker: any Broker) async -> Bool {
-        let calls = broker.silentClient(name: "chard probe")
-        defer { calls.stop() }
+        let client = broker.silentClient(name: "chard probe")
+        defer { client.stop() }
         do throws(BrokerError) {
-            try await calls.perform { (queues) throws(BrokerError) in try queues.declare(queue) }
+            try await client.perform { (queues) throws(BrokerError) in try queues.declare(queue) }
             return true
         } catch {
-            // A prompt refusal is a response too, and the consumer reports it.
+            // A prompt rejection is a response too, and the consumer reports it.
             return !error.endsConnection
         }
     }

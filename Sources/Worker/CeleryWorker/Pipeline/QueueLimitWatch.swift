@@ -5,7 +5,7 @@ import Logging
 /// Learns which limits the broker applies to the consumed queues. AMQP reveals neither policies nor the arguments of a
 /// queue that exists already.
 struct QueueLimitWatch: WorkerComponent {
-    /// Nil if the queue does not exist.
+    /// Reads a queue from the management API. It returns nil if the queue does not exist.
     typealias Lookup = @Sendable (_ name: String) async throws -> RabbitMQManagement.Queue?
 
     let context: WorkerContext
@@ -31,11 +31,11 @@ struct QueueLimitWatch: WorkerComponent {
         }
     }
 
-    /// After a failure, the last known limits stay in force.
+    /// Updates the limits of all shared queues. After a failure, the last known limits stay in force.
     func look() async {
         let lanes = pool.consumed.filter(\.isShared)
         if configuration.broker.isRedis {
-            // This is the only such limit that a Redis broker applies.
+            // A maximum length with `reject-publish` is the only such limit that a Redis broker applies.
             for lane in lanes {
                 let arguments = lane.queue.arguments
                 let rejects = arguments["x-overflow"] == .string("reject-publish")
@@ -53,13 +53,15 @@ struct QueueLimitWatch: WorkerComponent {
 
     private func look(at lane: Lane, _ lookup: Lookup) async throws {
         let name = lane.queue.name
-        guard let found = try await lookup(name) else { return }
-        let isRestricted = found.isRestricted || lane.queue.isRestricted
+        guard let queue = try await lookup(name) else { return }
+        let isRestricted = queue.isRestricted || lane.queue.isRestricted
         if lane.setRestricted(isRestricted), isRestricted {
             logger.info("queue \(name) has a TTL, a maximum length or a single active consumer, so no task is parked")
         }
-        var timeout = found.consumerTimeout
-        // A policy that covers Chard's queues too needs no argument, which would keep it from being raised.
+
+        var timeout = queue.consumerTimeout
+        // If a policy covers Chard's queues too, they get no timeout argument, which would keep the policy from raising
+        // it.
         if timeout != nil, try await lookup(ParkedMessage.turns(of: name))?.policyTimeout == timeout { timeout = nil }
         celery.consumerTimeouts.set(timeout, of: name)
     }

@@ -3,19 +3,21 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// The threads of a child process. One reads the worker's frames and runs each body itself, because waking another thread costs
-/// more than most bodies. If a body runs for long, a new thread takes over the reading.
+/// The threads of a child process. One reads the worker's frames and runs each body itself, because waking another
+/// thread costs more than most bodies. If a body runs for long, a new thread takes over the reading.
 final class ChildThreads: TaskExecutor {
     private struct State {
         /// The number of the thread that reads.
         var reader = 0
         /// Whether that thread is running a body.
         var isRunning = false
+        /// Counts the bodies that have started, so that the watchdog can see progress.
         var jobCount = 0
         /// Whether the watchdog thread is awake.
         var isWatched = false
     }
 
+    /// The closures that were passed to `start`.
     private struct Calls: Sendable {
         var next: @Sendable () -> [UInt8]?
         var obey: @Sendable ([UInt8]) -> Void
@@ -28,12 +30,15 @@ final class ChildThreads: TaskExecutor {
     private let state = Mutex(State())
     /// Wakes the watchdog.
     private let wakeUp = DispatchSemaphore(value: 0)
-    /// The thread that is about to make a job's task, and that task.
-    private let maker = Atomic<pthread_t>(0)
-    private let made = Mutex<UnownedJob?>(nil)
+    /// The thread that is creating a job's task in `run`, or 0.
+    private let creatingThread = Atomic<pthread_t>(0)
+    /// The first job of that task, which `enqueue` passes back to `run`.
+    private let createdJob = Mutex<UnownedJob?>(nil)
 
+    /// Starts the reading thread and the watchdog.
+    ///
     /// - Parameters:
-    ///   - next: Reads a frame; nil at the end.
+    ///   - next: Reads a frame. It returns nil at the end of the input.
     ///   - obey: Handles a frame.
     ///   - end: Ends the process.
     func start(
@@ -58,18 +63,18 @@ final class ChildThreads: TaskExecutor {
                 calls.obey(frame)
             }
         }
-        // Messages are decoded here; what is nested deeply needs its stack.
+        // Messages are decoded on this thread, and deeply nested ones need a large stack.
         thread.stackSize = 64 << 20
         thread.start()
     }
 
     /// Starts a new reader when a body blocks the current one.
     private func watch(_ calls: Calls) {
-        var seen = 0
+        var lastJobCount = 0
         while true {
             let (isIdle, successor) = state.withLock { state -> (Bool, Int?) in
-                defer { seen = state.jobCount }
-                guard state.jobCount == seen else { return (false, nil) }
+                defer { lastJobCount = state.jobCount }
+                guard state.jobCount == lastJobCount else { return (false, nil) }
                 guard state.isRunning else {
                     state.isWatched = false
                     return (true, nil)
@@ -79,18 +84,23 @@ final class ChildThreads: TaskExecutor {
                 return (false, state.reader)
             }
             if let successor { startThread(successor, calls) }
-            if isIdle { wakeUp.wait() } else { Thread.sleep(forTimeInterval: Self.interval) }
+            if isIdle {
+                wakeUp.wait()
+            } else {
+                Thread.sleep(forTimeInterval: Self.interval)
+            }
         }
     }
 
     // MARK: Jobs
 
-    /// Runs the task that `make` makes on this thread, until it first suspends. Its handle is known before it begins.
+    /// Runs the task that `make` creates on this thread, until it first suspends. Its handle is known before it begins.
     func run(_ make: () -> Void) {
-        maker.store(pthread_self(), ordering: .relaxed)
+        creatingThread.store(pthread_self(), ordering: .relaxed)
         make()
-        maker.store(0, ordering: .relaxed)
-        guard let job = made.withLock({ $0.take() }) else { return }
+        creatingThread.store(0, ordering: .relaxed)
+        guard let job = createdJob.withLock({ $0.take() }) else { return }
+
         let (reader, wasAsleep) = state.withLock { state in
             state.jobCount += 1
             state.isRunning = true
@@ -99,13 +109,18 @@ final class ChildThreads: TaskExecutor {
         }
         if wasAsleep { wakeUp.signal() }
         job.runSynchronously(on: asUnownedTaskExecutor())
-        state.withLock { if $0.reader == reader { $0.isRunning = false } }
+        // If the watchdog has replaced the reader meanwhile, the flag belongs to the new reader.
+        state.withLock { state in
+            if state.reader == reader { state.isRunning = false }
+        }
     }
 
     /// Continuations, and tasks that a body starts, run on Swift's global executor.
     func enqueue(_ job: consuming ExecutorJob) {
-        guard maker.load(ordering: .relaxed) == pthread_self() else { return globalConcurrentExecutor.enqueue(job) }
+        guard creatingThread.load(ordering: .relaxed) == pthread_self() else {
+            return globalConcurrentExecutor.enqueue(job)
+        }
         let job = UnownedJob(job)
-        made.withLock { $0 = job }
+        createdJob.withLock { $0 = job }
     }
 }

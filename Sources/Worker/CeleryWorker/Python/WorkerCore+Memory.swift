@@ -6,7 +6,7 @@ import Logging
 
 /// Keeps a Python app below its container's memory limit, as the ``MemoryPolicy`` decides.
 extension WorkerCore {
-    /// Runs until it is cancelled. Returns at once if the limit is left to the kernel.
+    /// Samples the container's memory until it is cancelled. Returns at once if the limit is left to the kernel.
     func guardMemory() async {
         guard let python = python?.pool else { return }
         let group = ControlGroup.own
@@ -14,25 +14,27 @@ extension WorkerCore {
             guard let limit = group.memoryLimit else { return }
             return logger.notice("the memory guard is off for the limit of \(limit >> 20) MiB, because \(reason)")
         }
+
         var policy = MemoryPolicy(limit: .max)
-        var nextLimit = MonotonicTime.now
+        var nextLimitCheck = MonotonicTime.now
         var nextReport = MonotonicTime.now
         while (try? await Tick.sleep(atMost: policy.interval)) != nil {
-            if MonotonicTime.now >= nextLimit {
+            if MonotonicTime.now >= nextLimitCheck {
                 // A running container can be resized.
                 policy.limit = group.memoryLimit ?? .max
-                nextLimit = MonotonicTime.now.advanced(by: .milliseconds(500))
+                nextLimitCheck = MonotonicTime.now.advanced(by: .milliseconds(500))
             }
             let used = group.memoryUsage ?? 0
-            guard policy.isAboutToRunOut(used: used, at: .now), !killChild(of: python, policy),
-                MonotonicTime.now >= nextReport
-            else { continue }
+            guard policy.isAboutToRunOut(used: used, at: .now) else { continue }
+            if killChild(of: python, policy) { continue }
+
+            guard MonotonicTime.now >= nextReport else { continue }
             reportMemory(outside: python, used: used, limit: policy.limit)
             nextReport = MonotonicTime.now.advanced(by: .seconds(60))
         }
     }
 
-    /// Returns false if no child has the memory.
+    /// Kills the child that the policy chooses. Returns false if no child has grown enough for that to help.
     private func killChild(of python: PythonPool, _ policy: MemoryPolicy) -> Bool {
         while let victim = policy.victim(among: python.measureChildren()) {
             if python.killForMemory(victim, limit: policy.limit) { return true }
@@ -40,6 +42,7 @@ extension WorkerCore {
         return false
     }
 
+    /// Logs what holds the memory, when it is not the pool's children.
     private func reportMemory(outside python: PythonPool, used: Int, limit: Int) {
         let group = ControlGroup.own
         let others = group.processes(outside: python.mainProcesses + python.processes)

@@ -6,35 +6,40 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// The Python app's part in the worker's life: startup, shutdown, health and remote control.
+/// Involves the Python app in the worker's startup, shutdown, health checks and remote control.
 extension WorkerCore {
     /// Starts the app's bootsteps and children. Returns when the children can take tasks or a shutdown has begun.
     func startPython() async {
         guard let pool = python?.pool else { return }
         logger.notice("\(pool.app.manifest.summary)\(versionNote)")
-        // queues.yaml may have replaced the default.
+        // The note explains the default concurrency, which queues.yaml may have replaced.
         let container = pool.app.manifest.container
         if let note = container.note, container.concurrency == self.pool.size { logger.notice("\(note)") }
+
         suspend(for: .appStartup)
         let host = PythonPool.Host { [self] isCold in
             if isCold { coldShutdown.begin() }
             shutdown.begin()
-        } answer: { [self] in
-            answerPython($0, $1)
+        } answer: { [self] name, arguments in
+            answerPython(name, arguments)
         }
         await pool.start(host)
         _ = await waitDuringStartup { pool.hasChildren }
     }
 
-    /// Waits for mingle, the consumer's bootsteps and `worker_ready`, and then consumes. False after a shutdown began.
+    /// Waits for mingle, the consumer's bootsteps and `worker_ready`, and then consumes. Returns false if a shutdown
+    /// has begun.
     func finishPythonStartup() async -> Bool {
         guard let pool = python?.pool else { return true }
         if configuration.worker.mingle, configuration.worker.remoteControl {
-            // The broker may deny mingle's queue.
-            let end = ContinuousClock.now + .seconds(5)
-            _ = await waitDuringStartup { control.hasMingled.load(ordering: .relaxed) || ContinuousClock.now > end }
+            // The wait is limited, because the broker may deny mingle's queue.
+            let deadline = ContinuousClock.now + .seconds(5)
+            _ = await waitDuringStartup {
+                control.hasMingled.load(ordering: .relaxed) || ContinuousClock.now > deadline
+            }
         }
         guard !shutdown.hasBegun else { return false }
+
         pool.connected()
         let reminder = Task { [logger] in
             // The app may take any time, but systemd would kill the worker after 90 s.
@@ -45,6 +50,7 @@ extension WorkerCore {
         }
         defer { reminder.cancel() }
         guard await waitDuringStartup(until: { pool.isReady }) else { return false }
+
         resume(after: .appStartup)
         let isConsuming = Shutdown()
         broker.submit(.answer { isConsuming.begin() })
@@ -53,6 +59,7 @@ extension WorkerCore {
 
     var versionNote: String { appVersion.map { "; app version \($0)" } ?? "" }
 
+    /// Polls `isDone`. Returns false if a shutdown begins first.
     func waitDuringStartup(until isDone: () -> Bool) async -> Bool {
         while !shutdown.hasBegun, !isDone() {
             guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return false }
@@ -70,15 +77,17 @@ extension WorkerCore {
             }
         }
         defer { pings.cancel() }
-        var known = broker.connectionNumber ?? -1
-        while await broker.connectionChanges.wait(until: { broker.connectionNumber ?? 0 != known }),
+
+        // Connection numbers start at 1, so 0 means disconnected. The initial -1 matches no number.
+        var lastNumber = broker.connectionNumber ?? -1
+        while await broker.connectionChanges.wait(until: { broker.connectionNumber ?? 0 != lastNumber }),
             !shutdown.hasBegun
         {
             let number = broker.connectionNumber ?? 0
-            guard number != known else { continue }
-            if known != 0 { python.pool.disconnected() }
+            guard number != lastNumber else { continue }
+            if lastNumber != 0 { python.pool.disconnected() }
             if number != 0 { python.pool.connected() }
-            known = number
+            lastNumber = number
         }
     }
 
@@ -89,23 +98,27 @@ extension WorkerCore {
 
     /// Waits for the app's cleanup, within the grace period of a shutdown that began at `start`.
     func stopPython(since start: ContinuousClock.Instant) async {
-        let end = start + configuration.worker.gracePeriod
+        let deadline = start + configuration.worker.gracePeriod
         let limitsThreads = restartsBesideThreads.load(ordering: .relaxed) && !ShutdownRequest.isMade
-        await python?.pool.stop(limitsThreads: limitsThreads) { coldShutdown.hasBegun || ContinuousClock.now >= end }
+        await python?.pool.stop(limitsThreads: limitsThreads) {
+            coldShutdown.hasBegun || ContinuousClock.now >= deadline
+        }
     }
 
-    /// As under Celery, the prefork pool's tasks take their time to handle the signal of a cold shutdown.
-    func waitForSignalledPythonTasks(until end: ContinuousClock.Instant) async {
-        guard let pool = python?.pool, pool.busyChildCount > 0, .now < end else { return }
+    /// Waits while the prefork pool's tasks handle the signal of a cold shutdown, as Celery does. Tasks that do not
+    /// respond are ended after three seconds.
+    func waitForSignalledPythonTasks(until deadline: ContinuousClock.Instant) async {
+        guard let pool = python?.pool, pool.busyChildCount > 0, .now < deadline else { return }
         logger.warning(
             """
             waiting for \(pool.busyChildCount.counted("task")) to handle the signal; send INT or QUIT again to exit \
             at once
             """
         )
-        let lastChance = ContinuousClock.now + .seconds(3)
-        while pool.busyChildCount > 0, .now < end, (try? await Task.sleep(for: .milliseconds(20))) != nil {
-            for run in runs.running.all where .now > lastChance && pool.isUnresponsive(run) {
+
+        let responseDeadline = ContinuousClock.now + .seconds(3)
+        while pool.busyChildCount > 0, .now < deadline, (try? await Task.sleep(for: .milliseconds(20))) != nil {
+            for run in runs.running.all where .now > responseDeadline && pool.isUnresponsive(run) {
                 settlement.end(run, .shutdown, as: .interrupted)
             }
         }
@@ -120,7 +133,8 @@ extension WorkerCore {
 
     var pythonVerdict: ProcessHealth.Verdict? {
         guard let pool = python?.pool else { return nil }
-        return pool.problem.map { pool.isProblemMinor ? .impaired($0) : .failing($0) } ?? .fine
+        guard let problem = pool.problem else { return .fine }
+        return pool.isProblemMinor ? .impaired(problem) : .failing(problem)
     }
 
     // MARK: Remote control
@@ -131,8 +145,9 @@ extension WorkerCore {
         let running = Set(runs.running.all.map(\.message.id))
         let waiting = ids.filter { !running.contains($0) }.map(CeleryValue.string)
         Task {
-            for start in stride(from: 0, to: waiting.count, by: 100) {
-                await python.notify("mark_revoked", ["ids": .array(Array(waiting[start...].prefix(100)))])
+            let batchSize = 100
+            for start in stride(from: 0, to: waiting.count, by: batchSize) {
+                await python.notify("mark_revoked", ["ids": .array(Array(waiting[start...].prefix(batchSize)))])
             }
         }
     }
@@ -149,28 +164,42 @@ extension WorkerCore {
         let message = PythonMessage(command, DeliveryInfo(exchange: "", routingKey: "", redelivered: false))
         Task { [self] in
             do {
-                let properties = ControlRequest("").properties(expires: 0)
-                let body = JSONWriter.bytes(try await python.value("decode_command", about: message))
-                let request = try ControlRequest(
-                    properties: properties.indices,
-                    body: properties.count..<properties.count + body.count,
-                    in: properties + body,
-                    accept: .json
-                )
+                let request = try await Self.decodeRequest(message, with: python)
                 guard try request.isMeant(for: nodename) else { return }
                 let denial = denial(of: request)
                 if denial == nil, needsPython(request) {
                     return await python.notify("run_command", ["signed": .bool(isSigned)], about: message)
                 }
-                let waiting = denial == nil ? ControlCommands.waiting(for: request, on: self) : nil
-                let known = await waiting?.answer(to: request, on: self) ?? denial
-                guard let answer = known ?? ControlCommands.run(request, on: self), request.replyTo != nil else {
-                    return
-                }
-                await python.notify("reply", ["answer": answer, "signed": .bool(isSigned)], about: message)
+
+                let reply = if let denial { denial } else { await runOwnCommand(request) }
+                guard let reply, request.replyTo != nil else { return }
+                await python.notify("reply", ["answer": reply, "signed": .bool(isSigned)], about: message)
             } catch {
                 logger.error("Control command error: \(error)")
             }
         }
+    }
+
+    /// Has Python convert a request from the app's serializer to JSON, and decodes that.
+    private static func decodeRequest(
+        _ message: PythonMessage,
+        with python: PythonHelper
+    ) async throws -> ControlRequest {
+        let properties = ControlRequest("").properties(expires: 0)
+        let body = JSONWriter.bytes(try await python.value("decode_command", about: message))
+        return try ControlRequest(
+            properties: properties.indices,
+            body: properties.count..<properties.count + body.count,
+            in: properties + body,
+            accept: .json
+        )
+    }
+
+    /// Runs a command that the Swift worker implements, and returns its reply.
+    private func runOwnCommand(_ request: ControlRequest) async -> CeleryValue? {
+        if let command = ControlCommands.waiting(for: request, on: self) {
+            return await command.answer(to: request, on: self)
+        }
+        return ControlCommands.run(request, on: self)
     }
 }

@@ -2,14 +2,16 @@ import CeleryProtocol
 import OrderedCollections
 import Synchronization
 
-/// Answers the calls of the app's main process (`python/chard_worker/_main/worker_state.py` and `stand_ins.py`).
+/// Handles the calls of the app's main process (`python/chard_worker/_main/worker_state.py` and `stand_ins.py`).
 extension WorkerCore {
+    /// Handles one call, and returns the value of its reply if it has one.
     func answerPython(_ name: String, _ arguments: CeleryMap) -> CeleryValue? {
         let ids = arguments["ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
         switch name {
         case "signal":
             guard let number = arguments["number"]?.intValue.flatMap(Int32.init(exactly:)) else { break }
-            onPythonSignal.withLock { $0 }?(number)
+            let handler = onPythonSignal.withLock { $0 }
+            handler?(number)
         case "command":
             guard let method = arguments["method"]?.stringValue else { break }
             let request = ControlRequest(method, arguments: arguments["arguments"]?.mapValue ?? [:])

@@ -1,16 +1,20 @@
 import CeleryProtocol
 
-/// Finds out whether a Celery worker consumes a lane's queue too.
+/// Finds out whether a Celery worker consumes a queue too.
 struct CeleryConsumerCheck: WorkerComponent {
     let context: WorkerContext
 
-    /// For a broker that counts Celery's consumers. Only Chard's consume the turn queue. Nil if there is none.
-    /// A quorum queue also counts Chard's cancelled consumers while they hold messages.
+    /// Whether one of a queue's `count` consumers is a Celery worker, on a broker that counts Celery's consumers.
+    ///
+    /// Only Chard's workers consume the turn queue, so the two counts are compared. A quorum queue also counts Chard's
+    /// cancelled consumers while they hold messages.
+    ///
+    /// - Returns: Nil if the queue has no turn queue.
     func isAmong(_ count: Int, of lane: Lane) async throws(BrokerError) -> Bool? {
-        guard let chard = try await consumers(of: ParkedMessage.turns(of: lane.queue.name)) else { return nil }
-        guard chard < count else { return false }
-        // A worker may have yielded in between.
-        return try await chard < consumers(of: lane.queue.name) ?? 0
+        guard let chardConsumers = try await consumers(of: ParkedMessage.turns(of: lane.queue.name)) else { return nil }
+        guard chardConsumers < count else { return false }
+        // The queue is counted again, because a worker may have yielded between the two counts.
+        return try await chardConsumers < consumers(of: lane.queue.name) ?? 0
     }
 
     func consumers(of queue: String) async throws(BrokerError) -> Int? { try await status(of: queue)?.consumers }
@@ -19,15 +23,21 @@ struct CeleryConsumerCheck: WorkerComponent {
         try await celery.publisher.status(of: queue, timeout: .seconds(3))
     }
 
-    /// False unless one of them replies.
+    /// Asks the workers by remote control. Returns true only if a Celery worker of the queue replies.
     func askWorkers(_ lane: Lane) async throws -> Bool {
         guard configuration.worker.remoteControl else { return false }
-        let nodes = try await celery.control.broadcast("active_queues", .init(timeout: .seconds(1)))
-            .filter { $0.value.arrayValue?.contains { $0["name"]?.stringValue == lane.queue.name } == true }
-        // Redis counts only Chard's consumers.
-        let known = celery.broker.capabilities.contains(.celeryConsumers) ? 1 : try await consumers(of: lane.queue.name)
-        guard nodes.count > known ?? 0 else { return false }
-        return try await celery.control.broadcast("stats", .init(to: nodes.map(\.node), timeout: .seconds(1)))
-            .contains { $0.value["chard"] == nil }
+        let replies = try await celery.control.broadcast("active_queues", .init(timeout: .seconds(1)))
+        let nodes = replies.filter { reply in
+            let queues = reply.value.arrayValue ?? []
+            return queues.contains { $0["name"]?.stringValue == lane.queue.name }
+        }
+
+        // Redis counts only Chard's consumers. On other brokers, only this worker is known to be Chard's.
+        let countsCelery = celery.broker.capabilities.contains(.celeryConsumers)
+        let chardCount = countsCelery ? 1 : try await consumers(of: lane.queue.name)
+        guard nodes.count > chardCount ?? 0 else { return false }
+
+        let stats = try await celery.control.broadcast("stats", .init(to: nodes.map(\.node), timeout: .seconds(1)))
+        return stats.contains { $0.value["chard"] == nil }
     }
 }

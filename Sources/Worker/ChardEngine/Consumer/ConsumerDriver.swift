@@ -12,7 +12,7 @@ package final class ConsumerDriver {
     private let acknowledgements: Acknowledgements
     private let intake: Intake
     private let flow: FlowSupervisor
-    /// By lane.
+    /// The machine of each queue, by the queue's index.
     private var machines: [Int: ConsumerMachine] = [:]
 
     package init(
@@ -35,7 +35,9 @@ package final class ConsumerDriver {
 
     // MARK: Requests
 
-    /// - Parameter connection: Nil while there is none. The next one starts from the facts of that time.
+    /// Carries out one request of the engine.
+    ///
+    /// - Parameter connection: Nil while there is no connection. The next one starts from the facts of that time.
     package func carryOut(_ request: ConsumerHandle.Request, on connection: (any BrokerConnection)?) throws(BrokerError)
     {
         switch request {
@@ -62,12 +64,17 @@ package final class ConsumerDriver {
             try connection.fetch(from: queue, id: id, channel: lane.channel)
         case .answer(let body): body()
         case .afterCancellations(let done):
-            if let connection { connection.afterCancellations(done) } else { done() }
+            if let connection {
+                connection.afterCancellations(done)
+            } else {
+                done()
+            }
         // `ConsumerLoop` submits and handles these itself.
         case .release, .store, .start: break
         }
     }
 
+    /// What a queue's consumer should be now.
     package func goal(of lane: Lane) -> ConsumerGoal {
         // A queue that was added just now may have been paused before.
         if machines[lane.index]?.isServed != true, lane.isConsumed.load(ordering: .relaxed) {
@@ -78,7 +85,8 @@ package final class ConsumerDriver {
         return facts.goal
     }
 
-    /// Follows a change while the worker runs. A queue that cannot be added is logged, and is no longer consumed.
+    /// Brings a queue to a new goal while the worker runs. A queue that cannot be added is logged, and is no longer
+    /// consumed.
     package func adjust(_ lane: Lane, to goal: ConsumerGoal, on connection: any BrokerConnection) throws(BrokerError) {
         let wasServed = machines[lane.index]?.isServed == true
         let isAdded = goal.isServed && !wasServed
@@ -112,7 +120,7 @@ package final class ConsumerDriver {
         if isDraining { broker.returnedCount.add(1, ordering: .relaxed) }
     }
 
-    /// Requeues the messages that have not started, of one lane or of all. Returns their number.
+    /// Requeues the messages that have not started, of one queue or of all. Returns their number.
     @discardableResult
     package func requeueWaiting(lane: Int?, on connection: (any BrokerConnection)?) throws(BrokerError) -> Int {
         let deliveries = intake.removeWaiting(lane: lane).filter(\.isCurrent)
@@ -124,14 +132,14 @@ package final class ConsumerDriver {
 
     // MARK: Channels
 
-    /// Closes a lane's channel, so that the broker requeues its deliveries.
+    /// Closes a queue's channel, so that the broker requeues its deliveries.
     package func close(_ lane: Lane, on connection: any BrokerConnection) {
         connection.closeChannel(lane.channel)
         forgetChannel(of: lane)
         _ = intake.removeWaiting(lane: lane.index)
     }
 
-    /// Call it when the channel has closed. Its deliveries can no longer be answered.
+    /// Forgets the deliveries and consumers of a channel that has closed. Its deliveries can no longer be acknowledged.
     package func forgetChannel(of lane: Lane) {
         _ = machines[lane.index]?.handle(.channelClosed)
         lane.epoch.add(1, ordering: .relaxed)
@@ -139,7 +147,7 @@ package final class ConsumerDriver {
         broker.fetches.abandon(lane: lane.index)
     }
 
-    /// Call it when the connection has ended.
+    /// Forgets all channels when the connection has ended.
     package func forgetChannels() {
         for lane in pool.lanes.all { forgetChannel(of: lane) }
     }
@@ -151,22 +159,23 @@ package final class ConsumerDriver {
 
     // MARK: Actions
 
-    /// Returns the number of messages that it has requeued.
+    /// Passes an event to a queue's machine, and performs its actions. Returns how many messages were requeued.
     @discardableResult
     private func handle(
         _ event: ConsumerMachine.Event,
         _ lane: Lane,
         _ connection: any BrokerConnection
     ) throws(BrokerError) -> Int {
-        let before = machines[lane.index]
+        let previousMachine = machines[lane.index]
         var requeued = 0
         for action in machines[lane.index, default: ConsumerMachine()].handle(event) {
             do throws(BrokerError) {
                 requeued += try perform(action, lane, connection)
             } catch {
                 if action == .declareQueue {
-                    // It comes first, and does not use the lane's channel.
-                    machines[lane.index] = before
+                    // The declaration is the first action, and does not use the queue's channel, so nothing has
+                    // changed.
+                    machines[lane.index] = previousMachine
                 } else if !error.endsConnection, isOpen(lane.index) {
                     close(lane, on: connection)
                 }
@@ -176,7 +185,7 @@ package final class ConsumerDriver {
         return requeued
     }
 
-    /// Returns the number of messages that it has requeued.
+    /// Performs one action of a queue's machine. Returns how many messages were requeued.
     private func perform(
         _ action: ConsumerMachine.Action,
         _ lane: Lane,
@@ -197,7 +206,7 @@ package final class ConsumerDriver {
             do throws(BrokerError) {
                 try channel.consume(.turns, prefetch: prefetch, waits: waits)
             } catch  where error.kind == .denied {
-                // That has closed the lane's channel. The next connection does without the turn queue.
+                // The denial has closed the queue's channel. The next connection does without the turn queue.
                 try handle(.turnQueueDenied, lane, connection)
                 throw BrokerError(kind: .unavailable, attempt: error.attempt, reason: error.reason)
             }

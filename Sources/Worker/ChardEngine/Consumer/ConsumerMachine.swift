@@ -1,9 +1,10 @@
 /// Turns a queue's ``ConsumerGoal`` into commands for the broker. It has no lock, clock or connection.
 ///
-/// A consumer's prefetch cannot be changed, so a new consumer takes its place. That happens while tasks run, when a slow
-/// broker must not cost the connection. So a command *waits* for the broker's reply only if the broker may reject it, or
-/// if messages are requeued after it.
+/// A consumer's prefetch cannot be changed, so a new consumer takes its place. That happens while tasks run, when a
+/// slow broker must not cost the connection. So a command *waits* for the broker's reply only if the broker may reject
+/// it, or if messages are requeued after it.
 struct ConsumerMachine {
+    /// The broker's queues that belong to one consumed queue: itself, its turn queue and its delay queue.
     enum Source {
         case queue
         case turns
@@ -12,11 +13,11 @@ struct ConsumerMachine {
 
     enum Event {
         case wanted(ConsumerGoal)
-        /// The result of `declareTurnQueue`.
+        /// The result of `declareTurnQueue`, which is whether the turn queue exists.
         case declaredTurnQueue(Bool)
-        /// The result of `consumeDelays`.
+        /// The result of `consumeDelays`, which is whether a consumer has started.
         case consumedDelays(Bool)
-        /// The broker's user may not read the turn queue. This outlasts the channel.
+        /// The broker's user may not read the turn queue. The machine remembers this after the channel has closed.
         case turnQueueDenied
         case channelClosed
     }
@@ -42,11 +43,12 @@ struct ConsumerMachine {
         case missing
     }
 
+    /// Whether the queue has an open channel.
     private(set) var isOpen = false
     /// Whether the queue was declared, and has been served since.
     private(set) var isServed = false
     private var mayHaveExpired = false
-    /// Whether the next consumer continues the work of an earlier one.
+    /// Whether the next consumer replaces an earlier one on this channel, so that the broker will not reject it.
     private var isWarm = false
     private var consumer: ConsumerGoal.Consumer?
     private var consumesTurns = false
@@ -79,15 +81,17 @@ struct ConsumerMachine {
         return []
     }
 
+    /// Declares the queue and opens its channel, as far as the goal needs them.
     private mutating func open(for goal: ConsumerGoal) -> [Action] {
         let wasServed = exchange(&isServed, with: goal.isServed)
         guard goal.isServed else { return [] }
         var actions: [Action] = []
-        if !wasServed || mayHaveExpired && goal.consumer != nil {
+        if !wasServed || (mayHaveExpired && goal.consumer != nil) {
             actions.append(.declareQueue)
             mayHaveExpired = false
         }
         if goal.mayExpire { mayHaveExpired = true }
+
         if !isOpen { actions.append(.openChannel) }
         // The limit must be set before the channel's first delivery, which may be a fetched message.
         if !isOpen || goal.consumer != nil { actions.append(.sharePrefetch) }
@@ -95,11 +99,13 @@ struct ConsumerMachine {
         return actions
     }
 
+    /// Starts the wanted consumer, and cancels the current one if its window or generation differs.
     private mutating func start(_ wanted: ConsumerGoal.Consumer) -> [Action] {
         if consumer?.window == wanted.window, consumer?.generation == wanted.generation {
             consumer = wanted
             return consumeDue(waits: true)
         }
+
         let waits = !isWarm
         let cancelling = cancel(waits: false)
         consumer = wanted

@@ -1,6 +1,6 @@
 import Logging
 
-/// The broker's commands for the consumers of one lane.
+/// Sends the broker the commands that start and cancel the consumers of one queue.
 struct LaneChannel {
     let lane: Lane
     let connection: any BrokerConnection
@@ -14,7 +14,7 @@ struct LaneChannel {
         }
     }
 
-    /// Returns whether that has started a consumer.
+    /// Consumes the queue's delay queue, and returns whether a consumer has started.
     func consumeDelays(waits: Bool) throws(BrokerError) -> Bool {
         var hasStarted = false
         try send(waits: waits) { () throws(BrokerError) in
@@ -33,8 +33,8 @@ struct LaneChannel {
         }
     }
 
-    /// Returns whether it exists. Without it, due messages go to the end of their queue. Delaying and parking report a
-    /// missing permission.
+    /// Declares the turn queue, and returns whether it exists. Without it, due messages go to the end of their queue. A
+    /// missing permission is only logged at debug level, because delaying and parking report it.
     func declareTurnQueue() throws(BrokerError) -> Bool {
         let queue = ParkedMessage.turns(of: lane.queue.name)
         let model = context.celery.consumerTimeouts.applied(to: lane.queue)

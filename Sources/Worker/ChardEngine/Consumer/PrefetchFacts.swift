@@ -1,19 +1,19 @@
 /// Everything that decides how many messages a queue prefetches. A prefetch of 0 means no limit.
 struct PrefetchFacts: Equatable {
-    /// The queue's setting.
+    /// The prefetch in the queue's settings.
     var configured: Int
     var slots: Int
     /// Whether all tasks of the queue have leases.
     var isLeased = false
-    /// The places of async tasks, which run beside the slots.
+    /// How many async tasks may run in addition to the slots.
     var asyncPlaces = 0
-    /// Messages that stay in the worker for long, and must not keep others out.
+    /// How many messages stay in the worker for long. They must not keep other messages out.
     var kept = 0
-    /// The window that ``YieldPolicy`` has chosen; 0 for none.
+    /// The window that ``YieldPolicy`` has chosen, or 0 if it has chosen none.
     var narrowWindow = 0
 
-    /// Never less than the slots, or some of them would stay empty. Leased tasks need no more either, because their
-    /// messages are acknowledged when they start.
+    /// The queue's full prefetch. It is never less than the slots, or some of them would stay empty. Leased tasks need
+    /// no more than that, because their messages are acknowledged when they start.
     var prefetch: UInt16 {
         if isLeased { return UInt16(clamping: slots) }
         guard configured != 0 else { return 0 }
@@ -25,7 +25,8 @@ struct PrefetchFacts: Equatable {
         narrowWindow == 0 ? prefetch : UInt16(clamping: narrowWindow + Self.places(for: kept))
     }
 
-    /// Rounds up to a power of two, because each change needs a new consumer.
+    /// The extra prefetch for `kept` messages. It is rounded up to a power of two, because each change needs a new
+    /// consumer.
     static func places(for kept: Int) -> Int {
         kept <= 0 ? 0 : 1 << (Int.bitWidth - (kept - 1).leadingZeroBitCount)
     }

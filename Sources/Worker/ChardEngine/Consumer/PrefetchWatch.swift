@@ -3,15 +3,15 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// Runs a ``YieldPolicy`` for each lane that may yield: reports the lane's load to it, and carries out its actions.
+/// Runs a ``YieldPolicy`` for each queue that may yield: reports the queue's load to it, and carries out its actions.
 package final class PrefetchWatch: WorkerComponent {
     package let context: WorkerContext
     private let pool: WorkerPool
     private let broker: ConsumerHandle
     private let intake: Intake
-    /// By lane.
+    /// The policy of each queue, by the queue's index.
     private let policies = Mutex<[Int: YieldPolicy]>([:])
-    private let nextLook = Atomic<Int64>(.min)
+    private let nextCheck = Atomic<Int64>(.min)
     private let isAnyYielding = Atomic(false)
 
     init(_ pool: WorkerPool, _ broker: ConsumerHandle, _ intake: Intake) {
@@ -21,35 +21,39 @@ package final class PrefetchWatch: WorkerComponent {
         self.intake = intake
     }
 
-    /// Whether a lane that shares its prefetch has yielded. The others would then fetch past its more urgent messages.
+    /// Whether a queue that shares its prefetch has yielded. The others would then fetch past its more urgent messages.
     package var isSharedLaneYielding: Bool {
         isAnyYielding.load(ordering: .relaxed)
             && pool.consumed.contains { $0.isYielding.load(ordering: .relaxed) && pool.sharesPrefetch($0) }
     }
 
-    /// Call it after any change of the slots, and while tasks run. Returns when it wants to be called again.
+    /// Checks the load of each queue. Call it after any change of the slots, and while tasks run. Returns when it
+    /// should be called again.
     package func look() -> MonotonicTime {
         let now = clock.now
-        guard now.nanoseconds >= nextLook.load(ordering: .relaxed) || isAnyYielding.load(ordering: .relaxed) else {
-            return MonotonicTime(nanoseconds: nextLook.load(ordering: .relaxed))
+        guard now.nanoseconds >= nextCheck.load(ordering: .relaxed) || isAnyYielding.load(ordering: .relaxed) else {
+            return MonotonicTime(nanoseconds: nextCheck.load(ordering: .relaxed))
         }
         guard !broker.isDraining.load(ordering: .relaxed) else { return .distantFuture }
+
         var next = MonotonicTime.distantFuture
-        var yields = false
+        var isYieldingNow = false
         for lane in pool.consumed where lane.mayYield {
             let (request, deadline) = handle(.looked, lane, now)
             if let request { clock.spawn { await self.run(request, lane) } }
             next = min(next, deadline)
-            yields = yields || lane.isYielding.load(ordering: .relaxed)
+            isYieldingNow = isYieldingNow || lane.isYielding.load(ordering: .relaxed)
         }
-        isAnyYielding.store(yields, ordering: .relaxed)
+
+        isAnyYielding.store(isYieldingNow, ordering: .relaxed)
         if next != .distantFuture {
-            nextLook.store(now.advanced(by: YieldPolicy.interval).nanoseconds, ordering: .relaxed)
+            nextCheck.store(now.advanced(by: YieldPolicy.interval).nanoseconds, ordering: .relaxed)
         }
         return next
     }
 
-    /// Changes the lane's facts as the policy says, and returns the rest of its decision.
+    /// Passes an event to a queue's policy, and applies the changes to its consumer. Returns the policy's request for
+    /// the broker and its next deadline.
     private func handle(
         _ event: YieldPolicy.Event,
         _ lane: Lane,
@@ -93,6 +97,7 @@ package final class PrefetchWatch: WorkerComponent {
 
     // MARK: Requests
 
+    /// Performs a request, and those that the policy makes in response.
     private func run(_ first: YieldPolicy.Request, _ lane: Lane) async {
         var next: YieldPolicy.Request? = first
         while let request = next {
@@ -105,7 +110,7 @@ package final class PrefetchWatch: WorkerComponent {
             }
             next = handle(event, lane, clock.now).request
         }
-        nextLook.store(.min, ordering: .relaxed)
+        nextCheck.store(.min, ordering: .relaxed)
         broker.waker.wake()
     }
 
@@ -132,6 +137,7 @@ package final class PrefetchWatch: WorkerComponent {
         }
     }
 
+    /// Moves the messages that `remove` returns to the end of their queue.
     private func move(
         from lane: Lane,
         _ remove: () -> [PriorityDispatch.Entry]
@@ -144,7 +150,8 @@ package final class PrefetchWatch: WorkerComponent {
         return .moved(entries.count)
     }
 
-    /// A message that is being moved cannot start. So first see that the broker accepts messages, and from this user.
+    /// Publishes a message that no queue receives, to check that the broker accepts messages from this user. A message
+    /// that is being moved cannot start, so a move must not begin if it would hang.
     private func checkBrokerAccepts() async throws(BrokerError) {
         guard !celery.broker.capabilities.contains(.deduplication) else { return }
         let probe = BrokerMessage(

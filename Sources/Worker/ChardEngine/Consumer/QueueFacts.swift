@@ -1,9 +1,9 @@
 /// Everything that decides whether and how a worker consumes one queue. ``goal`` is that decision.
 struct QueueFacts: Equatable {
     enum Kind: Equatable {
-        /// Other workers may consume it too.
+        /// Other workers may consume the queue too.
         case shared
-        /// Its messages keep their order. It is serial if its tasks do not overlap.
+        /// The queue's messages keep their order. The partition is serial if its tasks do not overlap.
         case partition(isSerial: Bool)
         /// This worker's own queue, which expires without a consumer.
         case broadcast
@@ -18,7 +18,8 @@ struct QueueFacts: Equatable {
     var isPaused = false
     /// Whether the worker takes no new tasks.
     var isSuspended = false
-    /// Whether tasks with leases have all slots. Their messages are acknowledged, so the prefetch does not hold back others.
+    /// Whether tasks with leases have all slots. Their messages are acknowledged, so the prefetch does not hold back
+    /// others.
     var isFullOfLeases = false
     /// Whether prefetching is disabled, and every Python child has a task.
     var areChildrenBusy = false
@@ -28,10 +29,11 @@ struct QueueFacts: Equatable {
     var readsAhead = false
     /// Whether ``MixedFleetWatch`` is returning the prefetched messages.
     var isReturning = false
-    /// See ``YieldPolicy``.
+    /// Whether ``YieldPolicy`` has cancelled the consumer, so that other workers get the messages.
     var isYielding = false
     /// Changes when the queue needs a new, empty window, even one of the same size.
     var generation = 0
+    /// Whether the queue's turn queue is consumed too.
     var takesTurns = false
     /// Whether this worker has put one of the queue's messages into a delay queue.
     var hasDelays = false
@@ -40,7 +42,7 @@ struct QueueFacts: Equatable {
     var isHeldUp: Bool {
         if isPaused || hasResultBacklog { return true }
         return switch kind {
-        case .shared, .broadcast: isSuspended || (isFullOfLeases || areChildrenBusy) && !readsAhead
+        case .shared, .broadcast: isSuspended || ((isFullOfLeases || areChildrenBusy) && !readsAhead)
         case .startup: isFullOfLeases || areChildrenBusy
         // No other worker could start these messages sooner. A suspended worker hands its partitions over instead.
         case .partition: isFullOfLeases
@@ -69,8 +71,8 @@ struct QueueFacts: Equatable {
 
     private var isPartition: Bool { if case .partition = kind { true } else { false } }
 
-    /// Requeueing in order waits for the running task. That is pointless if tasks overlap, and a task with a lease may
-    /// outlast the broker's consumer timeout.
+    /// Whether a held-up queue requeues its messages in order, which waits for the running task. That is pointless if
+    /// tasks overlap, and a task with a lease may outlast the broker's consumer timeout.
     private var keepsOrder: Bool { kind == .partition(isSerial: true) && (isPaused || !isFullOfLeases) }
 }
 

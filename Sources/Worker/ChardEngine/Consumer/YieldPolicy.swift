@@ -1,35 +1,39 @@
 import ChardIO
 
-/// Keeps a queue's prefetched messages from waiting in this worker while another one is idle. It has no lock, task or clock.
+/// Keeps a queue's prefetched messages from waiting in this worker while another one is idle. It has no lock, task or
+/// clock.
 ///
-/// A lane is *stalled* if none of its slots has become free for a while. If its queue is empty then, and has another
-/// consumer, the lane *yields*: it cancels its consumer, and moves its messages back. While the queue has messages, every
-/// worker is busy, and nothing moves. A lane that has been stalled for long then only cancels its consumer, so that due
-/// messages go to others.
+/// A consumer is *stalled* if none of its slots has become free for a while. If its queue is empty then, and has
+/// another consumer, it *yields*: it is cancelled, and its messages are moved back to the queue. While the queue has
+/// messages, every worker is busy, and nothing moves. A consumer that has been stalled for long is then only cancelled,
+/// so that due messages go to others.
 ///
-/// After yielding, its window is *narrow*: it takes only what it can start, until its tasks are quick again or a backlog
-/// forms. That lasts for at least as many starts as it has moved messages, so a task is moved only a few times.
+/// After yielding, the prefetch window is *narrow*: the worker takes only what it can start, until its tasks are quick
+/// again or a backlog forms. That lasts for at least as many starts as it has moved messages, so a task is moved only a
+/// few times.
 ///
-/// Each worker has rate limits of its own. So the tasks that wait for one are shared with each consumer that the queue gains.
+/// Each worker has rate limits of its own, so the tasks that wait for one are shared with each consumer that the queue
+/// gains.
 struct YieldPolicy {
-    /// The state of the lane when an event occurs.
+    /// The state of the queue in this worker when an event occurs.
     struct Load {
         var slots: Int
         var prefetch: Int
         var running = 0
         var freeSlots = 0
-        /// Messages that wait for a slot, and when the first of them was received.
+        /// How many messages wait for a slot.
         var waiting = 0
+        /// When the first of those messages was received.
         var oldest: MonotonicTime?
-        /// Messages that wait in the window for their rate limit.
+        /// How many messages wait in the window for their rate limit.
         var rateLimited = 0
         var starts = 0
-        /// Changes whenever a slot that the lane could use is taken.
+        /// A counter that changes whenever a slot that the queue could use is taken.
         var progress = 0
         var isHeldUp = false
         var hasEarlyAcknowledgements = false
 
-        /// A new consumer would get a new window, and take more of such a backlog.
+        /// Whether rate-limited messages fill the window. A new consumer would get a new window, and take more of them.
         var isFullOfRateLimited: Bool { prefetch > 0 && rateLimited >= prefetch }
     }
 
@@ -53,13 +57,18 @@ struct YieldPolicy {
 
     /// Work for the broker. Each request ends with one event, and only one is under way at a time.
     enum Request: Equatable {
+        /// Count the queue's messages and consumers.
         case count
-        /// A Celery worker takes messages while its slots are busy, and never returns them.
+        /// Check whether a Celery worker consumes the queue. It takes messages while its slots are busy, and never
+        /// returns them.
         case checkForCelery(consumers: Int)
+        /// Move the messages that wait for a slot back to the queue.
         case giveAway
+        /// Move the rate-limited messages back to the queue, except for the fraction `keeping`.
         case shareRateLimited(keeping: Double)
     }
 
+    /// The request that is under way, with what is needed to handle its result.
     private enum Phase {
         case idle
         case counting(isStalled: Bool)
@@ -69,11 +78,12 @@ struct YieldPolicy {
         case sharing
     }
 
-    /// The shortest time between two looks, and how long a slot of a narrow window may be idle.
+    /// The shortest time between two checks of the load, and how long a slot of a narrow window may be idle.
     static let interval = Duration.milliseconds(25)
+    /// How long no slot must become free for the consumer to be stalled, and to be stalled for long.
     private static let stall = Duration.milliseconds(100)
     private static let longStall = Duration.seconds(1)
-    /// A lane that makes progress yields when a message has waited for `slowWait`, but only once in `slowPause`.
+    /// A consumer that makes progress yields when a message has waited for `slowWait`, but only once in `slowPause`.
     private static let slowWait = Duration.seconds(2)
     private static let slowPause = Duration.seconds(10)
     /// The time until the next count, after one that has changed nothing, has failed, or was denied.
@@ -83,34 +93,40 @@ struct YieldPolicy {
     /// This many starts without a stall, besides two for each running task, end a narrow window.
     private static let quickStarts = 8
 
-    /// When it needs the event `looked` at the latest. Also send that after the last request has ended.
+    /// The latest time at which the policy needs the event `looked`. Send that event also after the last request has
+    /// ended.
     private(set) var deadline = MonotonicTime.distantFuture
     private(set) var isYielding = false
     private var phase = Phase.idle
 
-    /// `Load.progress` at the last look, and since when it has had that value without a free slot.
+    /// The value of `Load.progress` at the last check of the load.
     private var progress = 0
+    /// Since when `progress` has not changed and no slot has been free.
     private var busySince = MonotonicTime.distantFuture
     /// When the queue was last counted during this stall.
     private var lastCheck: MonotonicTime?
     private var nextCheck = MonotonicTime(nanoseconds: 0)
     private var nextSlowYield = MonotonicTime(nanoseconds: 0)
 
-    /// 0 while the window is wide.
+    /// The size of the narrow window, or 0 while the window is wide.
     private var narrowWindow = 0
+    /// The value of `Load.starts` at the last stall.
     private var startsAtStall = 0
+    /// The value of `Load.starts` when the narrow window was last renewed to fill free slots.
     private var startsAtSubscription = 0
+    /// Since when a full narrow window has left a slot idle.
     private var idleSince: MonotonicTime?
     /// The number of starts from which the window may be wide again.
     private var widensAt = 0
 
-    /// The queue's consumers at the last count, while several tasks wait for their rate limit.
+    /// The number of the queue's consumers at the last count. Nil unless several tasks wait for their rate limit.
     private var knownConsumers: Int?
     private var nextCount = MonotonicTime(nanoseconds: 0)
 
+    /// Applies an event, and returns the actions that the caller must carry out in order.
     mutating func handle(_ event: Event, _ load: Load, now: MonotonicTime) -> [Action] {
         switch (event, phase) {
-        case (.looked, _): return look(load, now)
+        case (.looked, _): return checkLoad(load, now)
         case (.counted(let messages, let consumers), .counting(let isStalled)):
             nextCount = now.advanced(by: Self.quietPause)
             // A backlog gives a new consumer its share anyway.
@@ -123,11 +139,13 @@ struct YieldPolicy {
             return stay(messages: messages, consumers: consumers, load, now)
         case (.checkedForCelery(isFound: false), .offeringSlots(let messages, _)):
             guard load.freeSlots == 0 else { return finish() }
-            // A short pause, for messages that were on their way, and for two workers that have yielded to each other.
+            // The pause is short. It is for messages that were on their way, and for two workers that have yielded to
+            // each other.
             let pause = Self.interval * 2
-            return yield() + (messages == 0 ? ask(.giveAway, .givingAway(pause: pause)) : finish(now, after: pause))
+            guard messages == 0 else { return yield() + finish(now, after: pause) }
+            return yield() + ask(.giveAway, .givingAway(pause: pause))
         case (.checkedForCelery(isFound: false), .offeringRateLimited(let part)):
-            // With a wide window, it would get most of them back.
+            // The consumer yields first, because with a wide window it would get most of the messages back.
             return yield() + ask(.shareRateLimited(keeping: part), .sharing)
         case (.moved(let count), .givingAway(let pause)):
             widensAt = max(widensAt, load.starts) + count
@@ -143,9 +161,10 @@ struct YieldPolicy {
         }
     }
 
-    // MARK: Looking
+    // MARK: Checking the load
 
-    private mutating func look(_ load: Load, _ now: MonotonicTime) -> [Action] {
+    /// Adjusts the window to the load, and counts the queue if that is due.
+    private mutating func checkLoad(_ load: Load, _ now: MonotonicTime) -> [Action] {
         deadline = .distantFuture
         if load.rateLimited <= 1 { knownConsumers = nil }
         let hasProgressed = exchange(&progress, with: load.progress) != load.progress
@@ -153,8 +172,9 @@ struct YieldPolicy {
             busySince = .distantFuture
             lastCheck = nil
         }
-        var actions = load.freeSlots > 0 ? lookAtFree(load, now) : lookAtBusy(load, now, hasProgressed: hasProgressed)
+        var actions = load.freeSlots > 0 ? checkFree(load, now) : checkBusy(load, now, hasProgressed: hasProgressed)
         guard case .idle = phase else { return actions }
+
         let check = timeOfCheck(load, now)
         let count = load.rateLimited > 1 ? nextCount : .distantFuture
         if now >= check {
@@ -169,7 +189,7 @@ struct YieldPolicy {
         return actions
     }
 
-    private mutating func lookAtBusy(_ load: Load, _ now: MonotonicTime, hasProgressed: Bool) -> [Action] {
+    private mutating func checkBusy(_ load: Load, _ now: MonotonicTime, hasProgressed: Bool) -> [Action] {
         let actions = hasProgressed ? resume() : []
         busySince = min(busySince, now)
         idleSince = nil
@@ -178,7 +198,7 @@ struct YieldPolicy {
         return actions
     }
 
-    private mutating func lookAtFree(_ load: Load, _ now: MonotonicTime) -> [Action] {
+    private mutating func checkFree(_ load: Load, _ now: MonotonicTime) -> [Action] {
         if isYielding {
             startsAtStall = load.starts
             return fillFreeSlots(load)
@@ -191,6 +211,7 @@ struct YieldPolicy {
             idleSince = nil
             return actions
         }
+
         let since = idleSince ?? now
         guard now < since.advanced(by: Self.interval) else { return fillFreeSlots(load) }
         idleSince = since
@@ -198,23 +219,29 @@ struct YieldPolicy {
         return actions
     }
 
-    /// When a lane without a free slot counts its queue, to see whether another worker is idle.
+    /// Whether a stall should be checked although nothing waits. Such a consumer would get the messages that others
+    /// return.
+    private func hasRoom(_ load: Load) -> Bool {
+        load.running > 0 && (load.hasEarlyAcknowledgements || load.prefetch > load.slots)
+    }
+
+    /// When a consumer without a free slot counts its queue, to see whether another worker is idle.
     private func timeOfCheck(_ load: Load, _ now: MonotonicTime) -> MonotonicTime {
         guard load.freeSlots == 0, !load.isHeldUp, load.running > 0 || load.waiting > 0 || isYielding else {
             return .distantFuture
         }
         let isSlow = now >= nextSlowYield && load.oldest.map { now >= $0.advanced(by: Self.slowWait) } == true
         let time = max(nextCheck, isSlow ? now : busySince.advanced(by: Self.stall))
-        // A stalled lane without messages yields too if it has room. Otherwise it would get those that others return.
-        let hasRoom = load.running > 0 && (load.hasEarlyAcknowledgements || load.prefetch > load.slots)
-        if load.waiting > 0 || isYielding || hasRoom && lastCheck == nil { return time }
-        // It may still get due messages.
+        if load.waiting > 0 || isYielding || (hasRoom(load) && lastCheck == nil) { return time }
+
+        // A consumer without room may still get due messages, so it is checked after each long stall.
         let last = lastCheck.flatMap { $0 >= busySince.advanced(by: Self.longStall) ? $0 : nil } ?? busySince
         return max(time, last.advanced(by: Self.longStall))
     }
 
     // MARK: Yielding
 
+    /// Decides from the count of a stalled consumer's queue whether to yield.
     private mutating func decide(messages: Int, consumers: Int, _ load: Load, _ now: MonotonicTime) -> [Action] {
         if isYielding {
             // A queue must keep a consumer, or it may expire, and monitors raise an alarm.
@@ -222,8 +249,9 @@ struct YieldPolicy {
             guard messages == 0, load.waiting > 0 else { return finish(now, after: Self.quietPause) }
             return ask(.giveAway, .givingAway(pause: Self.quietPause))
         }
+
         let isStalledForLong = busySince <= now.advanced(by: .zero - Self.longStall)
-        // Each return after a yield brings one more message, so a lane that is over its prefetch keeps its consumer.
+        // Each return after a yield brings one more message, so a worker that is over its prefetch keeps its consumer.
         let leavesDueTasks = isStalledForLong && (load.prefetch == 0 || load.waiting <= load.prefetch)
         guard consumers > 1, messages == 0 || leavesDueTasks else {
             return stay(messages: messages, consumers: consumers, load, now)
@@ -231,12 +259,13 @@ struct YieldPolicy {
         return ask(.checkForCelery(consumers: consumers), .offeringSlots(messages: messages, consumers: consumers))
     }
 
+    /// Keeps the consumer, and widens its window if the queue has a backlog.
     private mutating func stay(messages: Int, consumers: Int, _ load: Load, _ now: MonotonicTime) -> [Action] {
         let hasBacklog = load.prefetch > 0 && messages > load.prefetch * consumers
         return finish(now, after: Self.quietPause) + (hasBacklog ? widen(load) : [])
     }
 
-    /// The part of its rate-limited tasks that this worker keeps; nil unless the queue has gained consumers.
+    /// The fraction of its rate-limited tasks that this worker keeps. Nil unless the queue has gained consumers.
     private mutating func ownPart(among others: Int, _ load: Load) -> Double? {
         guard load.rateLimited > 1 else { return nil }
         // This worker counts even while it yields.
@@ -250,6 +279,7 @@ struct YieldPolicy {
         return [.cancelConsumer]
     }
 
+    /// Ends a yield, with a window of one message.
     private mutating func resume() -> [Action] { isYielding ? subscribe(window: 1) : [] }
 
     private mutating func ask(_ request: Request, _ next: Phase) -> [Action] {
@@ -262,6 +292,7 @@ struct YieldPolicy {
         return []
     }
 
+    /// Ends the current request, and delays the next check for a stall.
     private mutating func finish(_ now: MonotonicTime, after pause: Duration) -> [Action] {
         nextCheck = now.advanced(by: pause)
         return finish()
@@ -279,7 +310,8 @@ struct YieldPolicy {
         load.starts - startsAtStall > Self.quickStarts + 2 * load.running ? widen(load) : []
     }
 
-    /// A new consumer gets a whole window, so the messages of an earlier wide one must have started.
+    /// Ends the narrow window. A new consumer gets a whole window, so the messages of an earlier wide one must have
+    /// started.
     private mutating func widen(_ load: Load) -> [Action] {
         // `widensAt` does not include the messages that are being moved yet.
         if case .givingAway = phase { return [] }

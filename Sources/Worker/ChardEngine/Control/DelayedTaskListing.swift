@@ -3,8 +3,8 @@ import Logging
 
 /// Lists the delayed tasks of this worker's queues, whichever worker has delayed them.
 ///
-/// All workers of a queue get the same `inspect scheduled`. The first to ask for its ticket lists the queue, so each task
-/// appears once.
+/// All workers of a queue get the same `inspect scheduled`. The first to ask for its ticket lists the queue, so each
+/// task appears once.
 package struct DelayedTaskListing: EngineComponent {
     package typealias Entry = ScheduledTaskStore.Entry
 
@@ -14,10 +14,11 @@ package struct DelayedTaskListing: EngineComponent {
 
     init(_ resources: EngineResources) { self.resources = resources }
 
-    /// Nil if neither the broker nor a Redis can list them.
+    /// The delayed tasks of the queues that this worker lists for a request. Nil if neither the broker nor Redis can
+    /// list them.
     package func entries(ticket: String) async -> [Entry]? {
         let lanes = pool.lanes.all.filter { $0.queue.broadcast == nil }
-        // A client chooses the ticket, and it becomes a part of a key.
+        // The ticket is hashed, because a client chooses it and it becomes a part of a key.
         let ticket = MessageToken.name(from: ticket)
         do {
             if celery.broker.capabilities.contains(.exactDelays) { return try await entriesInBroker(lanes, ticket) }
@@ -43,21 +44,21 @@ package struct DelayedTaskListing: EngineComponent {
         return all
     }
 
-    /// In pages, so that large messages block neither Redis nor this worker's retries.
+    /// Reads a queue's delayed tasks in pages, so that large messages block neither Redis nor this worker's retries.
     private func entriesInBroker(of lane: Lane) async throws -> [Entry] {
-        var found: [Entry] = []
+        var listed: [Entry] = []
         var next: String? = ""
-        while let cursor = next, found.count < ScheduledTaskStore.limit {
+        while let cursor = next, listed.count < ScheduledTaskStore.limit {
             let page = try await celery.publisher.perform(timeout: Self.timeout) { (queues) throws(BrokerError) in
                 try (queues as? any DelayListing)?.delayed(of: lane.queue.name, after: cursor)
             }
-            if let page { found += entries(in: page.batch, of: lane) }
+            if let page { listed += entries(in: page.batch, of: lane) }
             next = page?.cursor
         }
-        return Array(found.prefix(ScheduledTaskStore.limit))
+        return Array(listed.prefix(ScheduledTaskStore.limit))
     }
 
-    /// Messages without an ETA wait for one of Chard's rules.
+    /// The tasks with an ETA in a page. The other messages wait for one of Chard's rules, and are not listed.
     private func entries(in batch: DeliveryBatch, of lane: Lane) -> [Entry] {
         let info = TaskInfo(context: context)
         return batch.deliveries.indices.compactMap { index in

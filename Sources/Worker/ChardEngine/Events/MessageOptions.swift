@@ -4,16 +4,17 @@ import Synchronization
 
 /// The options of a task's message that Celery's events omit. The monitor needs them to retry the task.
 package struct MessageOptions: Sendable, Hashable {
-    /// Not `task-…`, which Celery's monitors would take for a state.
+    /// The event's type. It is outside the group `task`, because Celery's monitors take any `task-…` event for a state.
     package static let eventType = "message-options"
 
     package var priority: UInt8 = 0
-    /// Seconds.
+    /// The hard time limit in seconds.
     package var timeLimit: Double?
+    /// The soft time limit in seconds.
     package var softTimeLimit: Double?
-    /// Nil for JSON, and for formats that only Python can write.
+    /// The format of the body. Nil for JSON, and for formats that only Python can write.
     package var serializer: ContentType?
-    /// What the task's writes are recorded under, if that is not its ID.
+    /// The name under which the task's writes are recorded, if that is not its ID.
     package var writer: String?
 
     init(_ message: TaskMessage) {
@@ -25,11 +26,16 @@ package struct MessageOptions: Sendable, Hashable {
         writer = message.header(TaskContext.writerHeader)?.stringValue ?? (original == message.id ? nil : original)
     }
 
-    /// Ignores invalid fields.
+    /// Reads the fields of an event, and ignores invalid ones.
     package init(_ fields: CeleryMap) {
-        func seconds(_ key: String) -> Double? { fields[key]?.doubleValue.flatMap { $0 > 0 && $0 < 1e9 ? $0 : nil } }
+        func seconds(_ key: String) -> Double? {
+            guard let value = fields[key]?.doubleValue, value > 0, value < 1e9 else { return nil }
+            return value
+        }
+
         priority = fields["priority"]?.intValue.flatMap { UInt8(exactly: $0) } ?? 0
-        (timeLimit, softTimeLimit) = (seconds("time_limit"), seconds("soft_time_limit"))
+        timeLimit = seconds("time_limit")
+        softTimeLimit = seconds("soft_time_limit")
         serializer = Self.writable(fields["serializer"]?.stringValue.flatMap { ContentType(serializer: $0) })
         writer = fields["writer"]?.stringValue
     }
@@ -38,7 +44,7 @@ package struct MessageOptions: Sendable, Hashable {
 
     package var json: String { String(decoding: JSONWriter.bytes(.map(fields)), as: UTF8.self) }
 
-    /// Only those that are set.
+    /// The fields of an event, for the options that are set.
     package var fields: CeleryMap {
         var fields: CeleryMap = priority == 0 ? [:] : ["priority": .int(Int(priority))]
         fields["time_limit"] = timeLimit.map(CeleryValue.double)
@@ -54,7 +60,8 @@ package struct MessageOptions: Sendable, Hashable {
 }
 
 extension EventSink {
-    /// Only for tasks that failed and for the monitor's retries, so that the others need no additional event.
+    /// Emits a message's options. Call it only for tasks that failed and for the monitor's retries, so that other tasks
+    /// need no additional event.
     func reportOptions(of message: TaskMessage, run: TaskRun?) {
         guard isEnabled else { return }
         var options = MessageOptions(message)

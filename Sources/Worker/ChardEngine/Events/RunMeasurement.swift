@@ -1,18 +1,21 @@
 import CeleryProtocol
 import ChardChildProcesses
 
-/// What one run of a Python task has used. A nil field is unknown.
+/// The CPU time and memory that one run of a Python task has used. A nil field is unknown.
 ///
-/// A class, so that the many runs without one carry only a pointer.
+/// It is a class, so that the many runs without a measurement carry only a pointer.
 final class RunMeasurement: Sendable {
-    /// Microseconds.
+    /// The CPU time in microseconds.
     let cpuTime: Int?
     /// The child's resident bytes after the run. For a child that died, its peak.
     let memory: Int?
+    /// How many bytes the child's memory has grown during the run.
     let growth: Int?
+    /// The most bytes that the child has had during the run.
     let peak: Int?
     let isOutOfMemory: Bool
 
+    /// The encoded names of the event's fields.
     private enum Key {
         static let cpuTime = Array(#", "cpu_time": "#.utf8)
         static let memory = Array(#", "memory": "#.utf8)
@@ -22,7 +25,8 @@ final class RunMeasurement: Sendable {
         static let isOutOfMemory = Array(#", "out_of_memory": true"#.utf8)
     }
 
-    /// Reads what follows the end of a job (`python/chard_worker/_child/usage.py`). Nil if the run was not measured.
+    /// Reads the measurement that follows a job's result (`python/chard_worker/_child/usage.py`). Returns nil if the
+    /// run was not measured.
     init?(_ frame: inout PoolFrameReader) {
         guard let microseconds = frame.int64() else { return nil }
         cpuTime = max(0, Int(microseconds))
@@ -32,7 +36,10 @@ final class RunMeasurement: Sendable {
         isOutOfMemory = false
     }
 
-    /// - Parameter isExclusive: Whether the process ran only this task, so that its memory says something about it.
+    /// The measurement of a run whose process has died.
+    ///
+    /// - Parameter isExclusive: Whether the process ran only this task, so that its memory says something about the
+    ///   task.
     init(_ death: ProcessDeath, isExclusive: Bool) {
         let bytes = death.isOfParent ? nil : death.peakMemory
         cpuTime = nil
@@ -42,7 +49,7 @@ final class RunMeasurement: Sendable {
         isOutOfMemory = death.isOutOfMemory
     }
 
-    /// For a run that is about to be killed.
+    /// The measurement of a run that is about to be killed.
     init(memory: Int) {
         self.memory = memory
         cpuTime = nil
@@ -58,6 +65,7 @@ final class RunMeasurement: Sendable {
             bytes.append(contentsOf: key)
             JSONWriter.write(.int(number), into: &bytes)
         }
+
         if let cpuTime {
             bytes.append(contentsOf: Key.cpuTime)
             JSONWriter.write(.double(Double(cpuTime) / 1e6), into: &bytes)

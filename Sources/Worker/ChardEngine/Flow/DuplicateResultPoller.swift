@@ -9,7 +9,7 @@ struct DuplicateResultPoller {
     /// A task is not due until it has been listed for a lease.
     static let idleInterval = HoldLimits.lease
 
-    /// Returns the time until more tasks may be due.
+    /// Checks the followed tasks of a queue that are due, and returns the time until more may be due.
     func run(_ lane: Lane) async throws -> Duration {
         guard let due = try await store.dueOriginals(in: lane.queue.name) else { return Self.idleInterval }
         var failure: (any Error)?
@@ -21,13 +21,15 @@ struct DuplicateResultPoller {
         return due.count == FollowedTask.page ? .zero : Self.interval
     }
 
+    /// Notifies a task's followers if it has a final state, or if it is overdue.
     private func check(_ original: FollowedTask, isOverdue: Bool, _ lane: Lane) async throws {
         guard try await !store.unwatchOriginal(original, in: lane.queue.name), let known = lane.tasks[original.task]
         else { return }
         let stored = try await followers.stored(original.id, known)
-        guard let ending = stored ?? (isOverdue ? DuplicateResults.FinalState(of: original.id, known) : nil) else {
-            return
+        if let finalState = stored {
+            try await followers.answerFollowers(with: finalState)
+        } else if isOverdue {
+            try await followers.answerFollowers(with: DuplicateResults.FinalState(of: original.id, known))
         }
-        try await followers.answerFollowers(with: ending)
     }
 }

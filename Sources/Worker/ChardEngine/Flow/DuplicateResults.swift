@@ -1,7 +1,10 @@
 import CeleryProtocol
 import ChardStores
 
-/// Gives a dropped duplicate, called a follower, the result of the task that ran.
+/// Gives a dropped duplicate the result of the task that ran.
+///
+/// The duplicate is called a *follower*, and the task that it follows is its *original*. The store lists the followers
+/// of each original, and they get a copy of its final state when it ends.
 final class DuplicateResults: WorkerComponent {
     /// The final state that followers get a copy of.
     enum FinalState: Sendable {
@@ -23,7 +26,8 @@ final class DuplicateResults: WorkerComponent {
             }
         }
 
-        /// - Parameter document: Nil if the task has no result. Its followers then end as REVOKED, with the reason.
+        /// - Parameter document: The task's state, or nil if it has no result. Its followers then end as REVOKED, with
+        ///   the reason.
         init(of id: String, _ known: KnownTask?, _ document: ResultDocument? = nil, succeeded: Bool = false) {
             if let known, known.rules.isPython {
                 self = .python(task: known.task.name, id: id, succeeded: succeeded)
@@ -50,15 +54,19 @@ final class DuplicateResults: WorkerComponent {
 
     // MARK: Dropping a duplicate
 
+    /// Drops a run as a follower of `original`, or gives it the result at once if the original has ended.
+    ///
     /// - Parameters:
     ///   - ignoringResult: Whether the original has `ignore_result`.
-    ///   - mayRun: Whether the duplicate runs if the original has ended without a result. The verdict is nil then.
+    ///   - mayRun: Whether the duplicate runs if the original has ended without a result.
+    /// - Returns: Nil if the duplicate should run after all.
     func follow(_ original: String, ignoringResult: Bool, _ run: TaskRun, mayRun: Bool) async throws -> Verdict? {
         guard original != run.message.id else { return dropped(run, for: original) }
         switch try await join(original, follower(run), run.holds?.rules) {
         case (let root, .added):
-            // Only a Python task has no result to share then.
-            try await watch(root, isSilent: ignoringResult && root == original && run.known.rules.isPython, for: run)
+            // With `ignore_result`, only a Python task has no result to share.
+            let isSilent = ignoringResult && root == original && run.known.rules.isPython
+            try await watch(root, isSilent: isSilent, for: run)
             await celery.noteDelegation(of: run.message)
             return dropped(run, for: root)
         case (let root, .ended(let end)): return try await copy(root, end, to: run, mayRun: mayRun)
@@ -66,9 +74,13 @@ final class DuplicateResults: WorkerComponent {
         }
     }
 
-    /// Follows the task at the end of a line of followers. That is `forwarded` only if it leads back to the follower.
-    private func join(_ original: String, _ follower: Follower, _ rules: FlowRules?) async throws -> (String, Following)
-    {
+    /// Adds a follower to the task at the end of a chain of followers, and returns that task's ID. The result is
+    /// `forwarded` only if the chain leads back to the follower.
+    private func join(
+        _ original: String,
+        _ follower: Follower,
+        _ rules: FlowRules?
+    ) async throws -> (root: String, following: Following) {
         var target = original
         var seen = Set([follower.id])
         while seen.insert(target).inserted, let store = flow.store {
@@ -91,34 +103,41 @@ final class DuplicateResults: WorkerComponent {
         )
     }
 
-    /// The members of a burst come back long after its end, while a duplicate has seen the claim a moment ago.
+    /// How long the store remembers followers and ended tasks. The members of a burst come back long after its end,
+    /// while the duplicate of a unique task has seen the claim a moment ago.
     static func memory(_ rules: FlowRules?) -> Duration {
         rules?.debounce.map { $0.wait * 2 + .seconds(3600) } ?? HoldLimits.lease * 3
     }
 
+    /// Gives a run the result of an original that has ended. Returns nil if the duplicate should run after all.
     func copy(_ original: String, _ end: FollowedEnd, to run: TaskRun, mayRun: Bool) async throws -> Verdict? {
-        // An id may be used again, so a state of the other kind is that of an earlier run.
-        if let ending = try await stored(original, run.known), ending.succeeded == end.succeeded {
-            return try await drop(run, with: ending)
+        // An ID may be used again, so a state that contradicts `end` is that of an earlier run.
+        if let finalState = try await stored(original, run.known), finalState.succeeded == end.succeeded {
+            return try await drop(run, with: finalState)
         }
+
         if !run.ignoresResult {
             // The result is stored shortly after the end.
-            if end.age < HoldLimits.lease { return .wait(.here(min(max(end.age, .milliseconds(20)), .seconds(1)))) }
+            if end.age < HoldLimits.lease {
+                let delay = min(max(end.age, .milliseconds(20)), .seconds(1))
+                return .wait(.here(delay))
+            }
             if mayRun { return nil }
         }
         return try await drop(run, with: FinalState(of: original, run.known))
     }
 
-    func drop(_ run: TaskRun, with ending: FinalState) async throws -> Verdict {
+    /// Drops a run, and gives it and its own followers a final state.
+    func drop(_ run: TaskRun, with finalState: FinalState) async throws -> Verdict {
         let id = run.message.id
         let rules = run.holds?.rules
-        guard ending.id != id else { return dropped(run, for: id) }
-        // Only the member of a burst is followed before it has a claim.
+        guard finalState.id != id else { return dropped(run, for: id) }
+        // Only the member of a burst can have followers before it has a claim.
         if rules?.debounce != nil {
-            try await flow.store?.close(id, succeeded: ending.succeeded, for: Self.memory(rules))
+            try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.memory(rules))
         }
-        try await answer([follower(run).text], with: ending)
-        return dropped(run, for: ending.id)
+        try await notify([follower(run).text], with: finalState)
+        return dropped(run, for: finalState.id)
     }
 
     private func follower(_ run: TaskRun) -> Follower { Follower(id: run.message.id, wantsResult: !run.ignoresResult) }
@@ -130,7 +149,7 @@ final class DuplicateResults: WorkerComponent {
 
     // MARK: Reading results
 
-    /// Nil if no final state is stored.
+    /// The final state of a task, or nil if none is stored.
     func stored(_ id: String, _ known: KnownTask?) async throws -> FinalState? {
         if let task = known?.task.python, let python {
             let state = try await python.finalState(of: id, task: task.name)
@@ -142,7 +161,7 @@ final class DuplicateResults: WorkerComponent {
         return .document(document)
     }
 
-    /// Whether this very message has succeeded, so that it will be discarded.
+    /// Whether a redelivered message has itself succeeded before, so that it will be discarded.
     func hasSucceeded(repeat run: TaskRun) async throws -> Bool {
         guard run.isRepeat, TaskID.isUnique(run.message.id) else { return false }
         if !run.message.isResent, try await results?.hasReceipt(of: run.identity) != true { return false }
@@ -151,33 +170,34 @@ final class DuplicateResults: WorkerComponent {
 
     // MARK: Notifying followers
 
-    /// A task has ended: its followers get the result, and later ones are not added.
-    func close(_ id: String, with ending: FinalState, _ rules: FlowRules?) async throws {
-        try await flow.store?.close(id, succeeded: ending.succeeded, for: Self.memory(rules))
+    /// Gives the followers of a task that has ended its result, and lets no later ones be added.
+    func close(_ id: String, with finalState: FinalState, _ rules: FlowRules?) async throws {
+        try await flow.store?.close(id, succeeded: finalState.succeeded, for: Self.memory(rules))
         var seen = Set([id])
-        try await answerFollowers(of: id, ending, &seen)
+        try await answerFollowers(of: id, finalState, &seen)
     }
 
-    /// Unlike `close`, it still lets later followers be added.
-    func answerFollowers(with ending: FinalState) async throws {
-        var seen = Set([ending.id])
-        try await answerFollowers(of: ending.id, ending, &seen)
+    /// Gives the followers of a task its result. Unlike `close`, it still lets later followers be added.
+    func answerFollowers(with finalState: FinalState) async throws {
+        var seen = Set([finalState.id])
+        try await answerFollowers(of: finalState.id, finalState, &seen)
     }
 
-    /// The followers of a task that will not run follow another one.
-    func handOver(from run: TaskRun, to heir: String) async throws {
+    /// Passes the followers of a task that will not run to another task.
+    func handOver(from run: TaskRun, to successor: String) async throws {
         let id = run.message.id
         let known = run.known
-        guard let store = flow.store, heir != id else { return }
+        guard let store = flow.store, successor != id else { return }
+
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
             var watched: String?
             for text in followers {
-                let (root, following) = try await join(heir, Follower(text: text), run.holds?.rules)
-                // If the heir was dropped for this task or for the follower, they share this task's end.
+                let (root, following) = try await join(successor, Follower(text: text), run.holds?.rules)
+                // If the successor was dropped for this task or for the follower, they share this task's final state.
                 if case .forwarded = following { return }
                 if root == id { return }
                 if case .ended = following {
-                    try await answer([text], with: try await stored(root, known) ?? FinalState(of: root, known))
+                    try await notify([text], with: try await stored(root, known) ?? FinalState(of: root, known))
                 } else if root != watched {
                     try await watch(root, isSilent: false, for: run)
                     watched = root
@@ -187,18 +207,20 @@ final class DuplicateResults: WorkerComponent {
         }
     }
 
-    private func answer(_ followers: [String], with ending: FinalState) async throws {
-        var seen = Set([ending.id])
-        try await answer(followers, ending, &seen)
+    private func notify(_ followers: [String], with finalState: FinalState) async throws {
+        var seen = Set([finalState.id])
+        try await notify(followers, finalState, &seen)
     }
 
-    /// - Parameter seen: Redeliveries can make two tasks follow each other.
-    private func answer(_ followers: [String], _ ending: FinalState, _ seen: inout Set<String>) async throws {
+    /// Copies a final state to followers, and to their followers in turn.
+    ///
+    /// - Parameter seen: The tasks that have the state already. Redeliveries can make two tasks follow each other.
+    private func notify(_ followers: [String], _ finalState: FinalState, _ seen: inout Set<String>) async throws {
         for follower in followers.map(Follower.init(text:)) {
             let id = follower.id
             guard seen.insert(id).inserted else { continue }
             if follower.wantsResult {
-                switch ending {
+                switch finalState {
                 case .document(var copy):
                     copy.taskID = id
                     copy.runBegan = nil
@@ -206,14 +228,14 @@ final class DuplicateResults: WorkerComponent {
                 case .python(let task, let source, _): try await python?.copyResult(of: task, from: source, to: id)
                 }
             }
-            try await answerFollowers(of: id, ending, &seen)
+            try await answerFollowers(of: id, finalState, &seen)
         }
     }
 
-    private func answerFollowers(of id: String, _ ending: FinalState, _ seen: inout Set<String>) async throws {
+    private func answerFollowers(of id: String, _ finalState: FinalState, _ seen: inout Set<String>) async throws {
         guard let store = flow.store else { return }
         while case let followers = try await store.followers(of: id), !followers.isEmpty {
-            try await answer(followers, ending, &seen)
+            try await notify(followers, finalState, &seen)
             guard try await store.answered(followers, of: id) else { return }
         }
     }

@@ -6,6 +6,7 @@ import Synchronization
 final class FlowKeys: WorkerComponent {
     let context: WorkerContext
     private let python: (any PythonHost)?
+    /// The pairs of a task and a rule for which a missing argument has been logged.
     private let warned = Mutex<Set<String>>([])
 
     init(_ context: WorkerContext, python: (any PythonHost)?) {
@@ -13,8 +14,10 @@ final class FlowKeys: WorkerComponent {
         self.python = python
     }
 
+    /// The key of the claim that a message's producer has taken, if it has taken one.
     static func producersClaim(of message: TaskMessage) -> String? { message.header(Claim.header)?.stringValue }
 
+    /// The arguments and headers that keys are made of. They are parsed once for each run.
     func arguments(of run: TaskRun) async throws -> FlowArguments {
         if let known = run.holds?.current.arguments { return known }
         var arguments: FlowArguments
@@ -28,7 +31,7 @@ final class FlowKeys: WorkerComponent {
         return arguments
     }
 
-    /// Tasks without the key's arguments share one line.
+    /// The line of a task that has only a concurrency limit. Tasks without the key's arguments share one line.
     func line(of run: TaskRun, _ rule: ConcurrencyLimit) async throws -> FlowLine {
         guard !rule.key.isEmpty else { return .limit(task: run.message.task, key: "") }
         let arguments = try await arguments(of: run)
@@ -36,10 +39,14 @@ final class FlowKeys: WorkerComponent {
         return .limit(task: run.message.task, key: arguments.key(rule.key))
     }
 
-    /// - Parameter hasRateLimit: Whether the task has one now.
+    /// The line of a task with a throttle, fairness or a named limit.
+    ///
+    /// - Parameter hasRateLimit: Whether the task has a rate limit now.
     func keyedLine(of run: TaskRun, _ rules: FlowRules, hasRateLimit: Bool) async throws -> KeyedLine {
-        let (task, arguments) = (run.message.task, try await arguments(of: run))
+        let task = run.message.task
+        let arguments = try await arguments(of: run)
         var line = KeyedLine()
+
         if let rule = rules.concurrency {
             warnIfMissing(rule.key, arguments, run, rule: "concurrency", effect: "such tasks share one limit")
             let key = rule.name == nil ? arguments.key(rule.key) : arguments.sharedKey(rule.key)
@@ -50,11 +57,12 @@ final class FlowKeys: WorkerComponent {
             line.throttle = KeyedLine.Scope(name: rule.name ?? task, key: arguments.sharedKey(rule.key))
         }
         if let rule = rules.fair, try await isActive(rule, for: run) {
-            // A queue's rule is for tasks of all kinds.
+            // A queue's rule is for tasks of all kinds, so a missing argument is not worth a warning.
             let names = rule == run.delivery.lane.queue.fair ? [] : rule.key
             warnIfMissing(names, arguments, run, rule: "fair", effect: "such tasks count as one customer")
             line.fair = arguments.sharedKey(rule.key)
         }
+
         line.task = hasRateLimit || line.limit != nil || line.throttle != nil ? task : nil
         line.isDue = run.message.eta != nil
         line.rank = PriorityScale(run.delivery.lane.queue, configuration.broker)
@@ -62,7 +70,8 @@ final class FlowKeys: WorkerComponent {
         return line
     }
 
-    /// A queue's rule does nothing until a task has had its key, so that an app without tenants is not affected.
+    /// Whether a fairness rule applies to a run. A queue's rule does nothing until a task has had its key, so that an
+    /// app without tenants is not affected.
     func isActive(_ rule: Fairness, for run: TaskRun) async throws -> Bool {
         let lane = run.delivery.lane
         guard !lane.isFair.load(ordering: .relaxed), rule == lane.queue.fair else { return true }
@@ -70,32 +79,33 @@ final class FlowKeys: WorkerComponent {
         return rule.key.contains { arguments[$0] != nil }
     }
 
-    /// Nil for a task that is a duplicate of nothing.
+    /// The key of a unique task's claim, or nil if the task is not deduplicated.
     func claim(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.unique else { return nil }
         let arguments = try await arguments(of: run)
         guard try await isAlone(run, arguments) else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "unique", effect: "such tasks are not deduplicated")
-        return rule.claimKey(run.message.task, arguments).map(stored)
+        return rule.claimKey(run.message.task, arguments).map(storedKey)
     }
 
-    /// The key under which an earlier release may have stored the claim; nil if the task has no typed values.
+    /// The key under which an earlier release may have stored the claim. Nil if the task has no typed values.
     func formerClaim(of run: TaskRun) async throws -> String? {
-        try await run.holds?.rules.unique?.formerClaimKey(run.message.task, arguments(of: run)).map(stored)
+        try await run.holds?.rules.unique?.formerClaimKey(run.message.task, arguments(of: run)).map(storedKey)
     }
 
-    /// Nil for a task that is in no burst.
+    /// The key of a debounced task's burst, or nil if the task is not debounced.
     func burst(of run: TaskRun) async throws -> String? {
         guard let rule = run.holds?.rules.debounce else { return nil }
         let arguments = try await arguments(of: run)
         guard try await isAlone(run, arguments) else { return nil }
         warnIfMissing(rule.key, arguments, run, rule: "debounce", effect: "such tasks are not debounced")
-        return rule.burstKey(run.message.task, arguments).map(stored)
+        return rule.burstKey(run.message.task, arguments).map(storedKey)
     }
 
-    private func stored(_ key: String) -> String { configuration.encryption.keys?.hiding(claim: key) ?? key }
+    /// The form of a key in the store, which hides the arguments if encryption is on.
+    private func storedKey(_ key: String) -> String { configuration.encryption.keys?.hiding(claim: key) ?? key }
 
-    /// False for a step of a workflow, which is never dropped.
+    /// Whether a task is independent of any workflow. A step of a workflow is never dropped.
     private func isAlone(_ run: TaskRun, _ arguments: FlowArguments) async throws -> Bool {
         guard arguments.isAlone else { return false }
         if let known = run.holds?.current.isAlone { return known }
@@ -104,12 +114,14 @@ final class FlowKeys: WorkerComponent {
         return isAlone
     }
 
-    /// Whether it is the last task of a chain or the body of a chord, which have nothing to do afterwards.
+    /// Whether a message is the last task of a chain or the body of a chord, which carry no later steps that would show
+    /// it.
     ///
     /// Celery does not mark a chord's body. Its parent is a group member that did not send it as a child.
     private func isWorkflowStep(_ message: TaskMessage) async throws -> Bool {
         if message.header(FlowArguments.stepHeader) != nil { return true }
         guard let parent = message.parentID, let results = celery.resultStore else { return false }
+
         let meta: ResultMeta?
         do {
             meta = try await results.meta(of: parent)
@@ -118,6 +130,7 @@ final class FlowKeys: WorkerComponent {
             return false
         }
         guard let meta, meta.status == .success, meta.groupID != nil else { return false }
+
         func contains(_ tuple: ResultTuple) -> Bool {
             tuple.id == message.id || tuple.children?.contains(where: contains) == true
         }

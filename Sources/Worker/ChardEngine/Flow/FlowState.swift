@@ -9,16 +9,19 @@ import Synchronization
 final class FlowState: Sendable {
     private struct State {
         var overrides = FlowOverrides()
+        /// The store's entries from which `overrides` was parsed.
         var texts: [String: String] = [:]
         /// Queues that were registered in Redis. If one is missing later, Redis has lost its data.
         var known: Set<String> = []
-        var drained: Set<FlowLine> = []
-        /// Queues that are being opened.
+        /// The lines whose parked messages this worker is returning to their partition.
+        var draining: Set<FlowLine> = []
+        /// The registrations that are under way, by queue.
         var opening: [String: Task<Void, any Error>] = [:]
     }
 
-    /// Nil without Redis.
+    /// The store of limits, claims and lines. Nil without Redis.
     let store: (any HoldStore)?
+    /// The index of lines in the broker, which is used without Redis.
     let index: BrokerLineIndex
     var lines: any LineStore { store ?? index }
     let holdingQueues: BrokerHoldingQueues
@@ -38,9 +41,10 @@ final class FlowState: Sendable {
         logger = celery.logger
     }
 
+    /// Whether a rule or a pause may apply to a task.
     func concerns(_ known: KnownTask) -> Bool { known.hasFlowRules || hasOverrides.load(ordering: .relaxed) }
 
-    /// Nil if flow control does not apply to the message.
+    /// Creates the ``Holds`` of a message. Returns nil if flow control does not apply to it.
     @inline(__always)
     func holds(of delivery: Delivery, _ message: TaskMessage, _ known: KnownTask?) -> Holds? {
         if let known, !concerns(known), !delivery.isTurn { return nil }
@@ -48,8 +52,8 @@ final class FlowState: Sendable {
         let overrides = overrides
         let rules = overrides.rules(of: message.task, known?.rules.flow)
         let hasReservedSlot = delivery.isTurn && message.header(ParkedMessage.turnHeader)?.stringValue != nil
-        return rules.isEmpty && overrides.pauses.isEmpty && !hasReservedSlot
-            ? nil : Holds(delivery, message, rules: rules)
+        if rules.isEmpty, overrides.pauses.isEmpty, !hasReservedSlot { return nil }
+        return Holds(delivery, message, rules: rules)
     }
 
     var overrides: FlowOverrides { state.withLock(\.overrides) }
@@ -58,7 +62,10 @@ final class FlowState: Sendable {
     func refresh() async throws -> Bool {
         guard let texts = try await store?.entries(), texts != state.withLock(\.texts) else { return false }
         let overrides = FlowOverrides(texts)
-        state.withLock { ($0.texts, $0.overrides) = (texts, overrides) }
+        state.withLock { state in
+            state.texts = texts
+            state.overrides = overrides
+        }
         hasOverrides.store(!overrides.isEmpty, ordering: .relaxed)
         return true
     }
@@ -66,11 +73,12 @@ final class FlowState: Sendable {
     /// The registered queues. Read it before a request to Redis, whose reply may predate a registration.
     var known: Set<String> { state.withLock { $0.known } }
 
+    /// Records that a queue is registered.
     func learn(_ queue: String) { state.withLock { _ = $0.known.insert(queue) } }
 
     /// Registers queues that the store does not know, because they are new or the store has lost its data.
     ///
-    /// - Parameter known: `known`, from before the store was asked.
+    /// - Parameter known: The value of the property `known` before the store was asked.
     func open(_ queues: [String], known: Set<String>) async throws {
         guard !queues.isEmpty else { return }
         let client = holdingQueues.connection()
@@ -78,18 +86,19 @@ final class FlowState: Sendable {
         for queue in queues {
             let wasKnown = known.contains(queue)
             try await opening(queue, wasKnown: wasKnown) { [self] in
-                let found = try await holdingQueues.survey(queue, on: client)
-                if !found.filled.isEmpty {
+                let survey = try await holdingQueues.survey(queue, on: client)
+                if !survey.filled.isEmpty {
                     logger.warning("Redis lost its record of the parked tasks of queue \(queue); reading them again")
                 }
-                try await store?.open(queue, holdingQueues: found.count, filled: found.filled, hasLostData: wasKnown)
+                try await store?.open(queue, holdingQueues: survey.count, filled: survey.filled, hasLostData: wasKnown)
             }
         }
     }
 
-    /// Concurrent callers share one run of `work`.
+    /// Runs `work` to register a queue. Concurrent callers share one run.
     ///
-    /// - Parameter wasKnown: From before the request to Redis. A queue that was registered since then needs no work.
+    /// - Parameter wasKnown: Whether the queue was registered before the request to Redis. A queue that was registered
+    ///   since then needs no work.
     func opening(_ queue: String, wasKnown: Bool, _ work: @escaping @Sendable () async throws -> Void) async throws {
         let task = state.withLock { state -> Task<Void, any Error>? in
             if let task = state.opening[queue] { return task }
@@ -105,7 +114,8 @@ final class FlowState: Sendable {
         try await task?.value
     }
 
-    /// False if this worker is already requeuing the line.
-    func beginDraining(_ line: FlowLine) -> Bool { state.withLock { $0.drained.insert(line).inserted } }
-    func endDraining(_ line: FlowLine) { state.withLock { _ = $0.drained.remove(line) } }
+    /// Marks a line as being returned to its partition. Returns false if this worker is already returning it.
+    func beginDraining(_ line: FlowLine) -> Bool { state.withLock { $0.draining.insert(line).inserted } }
+
+    func endDraining(_ line: FlowLine) { state.withLock { _ = $0.draining.remove(line) } }
 }

@@ -9,10 +9,12 @@ package final class FlowSupervisor: EngineComponent {
     package let resources: EngineResources
     private let parts: FlowComponents
     private let runs: Runs
-    /// Since when leases have been renewed without a failure; before that, live runs may seem dead.
+    /// Since when holds have been renewed without a failure. Shortly after a failure, the runs of live workers may seem
+    /// dead.
     private let healthySince = Mutex<MonotonicTime?>(nil)
     private let finder: LineFinder
     private let partitionHeads: PartitionHeads
+    /// The indices of the queues that were last reported to the scheduler as having rules.
     private let lanesWithRules = Mutex<Set<Int>>([])
 
     init(_ runs: Runs, _ parts: FlowComponents, _ partitionHeads: PartitionHeads) {
@@ -25,7 +27,7 @@ package final class FlowSupervisor: EngineComponent {
 
     private var state: FlowState { parts.state }
 
-    /// Tells the scheduler in which lanes a message may have needs. Other lanes do not pay for that.
+    /// Reports to the scheduler in which queues a message may have needs. Only those queues pay for screening.
     ///
     /// - Parameter hasChanged: Whether a rule has changed, so that the known needs and waits are void.
     package func followRules(hasChanged: Bool = false) {
@@ -40,13 +42,13 @@ package final class FlowSupervisor: EngineComponent {
         }
     }
 
-    /// Changes a task's rate limit until the worker ends. Nil for no limit.
+    /// Changes a task's rate limit until the worker ends. Nil removes the limit.
     package func setRateLimit(_ limit: RateLimit?, of task: String) {
         parts.classifier.rates.set(task: task, rateLimit: limit)
         followRules(hasChanged: true)
     }
 
-    /// The task's own rate limit applies again.
+    /// Makes a task's own rate limit apply again.
     package func resetRateLimit(of task: String) {
         parts.classifier.rates.reset(task: task)
         followRules(hasChanged: true)
@@ -54,7 +56,7 @@ package final class FlowSupervisor: EngineComponent {
 
     package func close() { state.holdingQueues.close() }
 
-    /// The lane has a consumer again.
+    /// Resumes the lines of a queue that has a consumer again.
     package func didOpen(_ lane: Lane) {
         pool.runners.send(.laneOpened(lane.index))
         finder.lookSoon(at: lane)
@@ -74,27 +76,30 @@ package final class FlowSupervisor: EngineComponent {
         }
     }
 
-    /// Runs until it is cancelled.
+    /// Runs the periodic jobs until it is cancelled.
     package func run() async {
-        let stopsWork: @Sendable (any Error) -> Bool = { [self] in
-            ErrorKind($0).needsOperator && pool.lanes.all.contains(where: isControlled)
-        }
-        let lines = BackgroundLoop(
+        guard let store = state.store else { return await BackgroundLoop.run([linesLoop()]) }
+        await BackgroundLoop.run([linesLoop(), holdsLoop(store), duplicatesLoop(store), fairnessLoop()])
+    }
+
+    private func linesLoop() -> BackgroundLoop {
+        BackgroundLoop(
             "checking pauses and parked tasks",
             every: .seconds(1),
             for: celery,
             sharesWakeUps: true,
             stopsWork: stopsWork
-        ) {
-            [self] _ in
+        ) { [self] _ in
             await partitionHeads.look()
             try await followPauses()
             if !broker.isDraining.load(ordering: .relaxed) { try await finder.look() }
             try await reportExhaustedLimits()
             return nil
         }
-        guard let store = state.store else { return await BackgroundLoop.run([lines]) }
-        let holds = BackgroundLoop(
+    }
+
+    private func holdsLoop(_ store: any HoldStore) -> BackgroundLoop {
+        BackgroundLoop(
             "renewing slots and claims",
             every: .seconds(3),
             for: celery,
@@ -106,21 +111,26 @@ package final class FlowSupervisor: EngineComponent {
             try await notifyOrphans(store)
             return nil
         }
-        let check = DuplicateResultPoller(store: store, followers: parts.followers)
-        let duplicates = BackgroundLoop(
+    }
+
+    private func duplicatesLoop(_ store: any HoldStore) -> BackgroundLoop {
+        let poller = DuplicateResultPoller(store: store, followers: parts.followers)
+        return BackgroundLoop(
             "checking the results that duplicates wait for",
             every: DuplicateResultPoller.interval,
             for: celery
-        ) {
-            [self] _ in
-            var pause: Duration?
+        ) { [self] _ in
+            var delay: Duration?
             for lane in pool.consumed where isControlled(lane) && !broker.isDraining.load(ordering: .relaxed) {
-                pause = min(try await check.run(lane), pause ?? DuplicateResultPoller.idleInterval)
+                delay = min(try await poller.run(lane), delay ?? DuplicateResultPoller.idleInterval)
             }
-            return pause
+            return delay
         }
+    }
+
+    private func fairnessLoop() -> BackgroundLoop {
         let fleet = MixedFleetWatch(resources, state.holdingQueues)
-        let fairness = BackgroundLoop(
+        return BackgroundLoop(
             "checking who consumes fair queues",
             every: .seconds(1),
             for: celery,
@@ -129,12 +139,18 @@ package final class FlowSupervisor: EngineComponent {
             await fleet.look()
             return nil
         }
-        await BackgroundLoop.run([lines, holds, duplicates, fairness])
+    }
+
+    /// Whether an error of a periodic job keeps tasks from starting until an operator fixes it.
+    @Sendable
+    private func stopsWork(_ error: any Error) -> Bool {
+        ErrorKind(error).needsOperator && pool.lanes.all.contains(where: isControlled)
     }
 
     private func isControlled(_ lane: Lane) -> Bool { lane.hasFlowRules || !state.overrides.isEmpty }
 
-    /// Lets the monitor and the autoscaler tell a line that waits for a limit from one that waits for a worker.
+    /// Records the exhausted limits, so that the monitor and the autoscaler can distinguish a line that waits for a
+    /// limit from one that waits for a worker.
     private func reportExhaustedLimits() async throws {
         for name in pool.runners.read(\.exhaustedLimits).sorted(by: { $0.text < $1.text }) {
             try await state.store?.pauseThrottle(KeyedLine.refusals(of: name), for: ThrottleRequest.patience)
@@ -142,8 +158,8 @@ package final class FlowSupervisor: EngineComponent {
     }
 
     private func warnOfMissingFlow() {
-        let names = Set(pool.lanes.all.flatMap { $0.tasks.values.filter { $0.rules.flow != nil }.map(\.task.name) })
-            .sorted()
+        let tasks = pool.lanes.all.flatMap(\.tasks.values).filter { $0.rules.flow != nil }
+        let names = Set(tasks.map(\.task.name)).sorted()
         guard !names.isEmpty, celery.stores == nil else { return }
         logger.warning(
             """
@@ -167,6 +183,7 @@ package final class FlowSupervisor: EngineComponent {
 
     // MARK: Pauses
 
+    /// Reloads the pauses and runtime rules, and applies their changes.
     package func followPauses() async throws {
         let hasChanged = try await state.refresh()
         // A Python app may have registered more tasks.
@@ -178,7 +195,7 @@ package final class FlowSupervisor: EngineComponent {
         for lane in pool.lanes.all { followPause(of: lane) }
     }
 
-    /// Call it too before a new lane is consumed.
+    /// Pauses or resumes a queue according to the loaded pauses. Call it also before a new queue is consumed.
     package func followPause(of lane: Lane) {
         let isPaused = [lane.queue.title, lane.queue.partition?.exchange].compactMap(\.self)
             .contains { state.overrides.isPaused(queue: $0, at: clock.wallTime) }
@@ -194,6 +211,7 @@ package final class FlowSupervisor: EngineComponent {
 
     // MARK: Holds
 
+    /// Renews the slots and claims of all running tasks.
     private func renewHolds(_ store: any HoldStore) async throws {
         try await withThrowingTaskGroup { group in
             for run in runs.running.all {
@@ -201,7 +219,8 @@ package final class FlowSupervisor: EngineComponent {
                 group.addTask {
                     try await self.renew(holds, run.delivery.lane, store)
                     guard holds.isShared else { return }
-                    // While the task is here, its followers need no check, which could find the state of an earlier run.
+                    // While the task runs here, its followers need no check, which could find the state of an earlier
+                    // run.
                     let original = FollowedTask(task: run.message.task, id: run.message.id)
                     let queue = run.delivery.lane.queue
                     try await store.watchOriginal(original, in: queue.name, after: HoldLimits.lease, isSilent: false)
@@ -213,15 +232,16 @@ package final class FlowSupervisor: EngineComponent {
 
     private func renew(_ holds: Holds, _ lane: Lane, _ store: any HoldStore) async throws {
         let held = holds.current
-        // If the run has ended meanwhile, the renewal has brought back what was released.
+        // If the run has ended meanwhile, the renewal has restored what was released, so that is released again.
         defer {
-            // Another task may have the slot by now.
+            // Only a slot that was freed is released, because another task may have any other slot by now.
             if var slot = held.slot, slot.fate.isFreed.load(ordering: .acquiring) {
                 slot.taken = nil
                 parts.lines.permits.release(slot, in: lane)
             }
             if holds.current.watch == nil { runs.release.release(Holds.State(watch: held.watch), lane) }
         }
+
         if let slot = held.slot { try await store.keep(slot.token, slot.line) }
         if let watch = held.watch { try await store.watch(watch, in: lane.queue.name) }
         guard let held = held.claim else { return }
@@ -248,20 +268,18 @@ package final class FlowSupervisor: EngineComponent {
             guard clock.now < began.advanced(by: HoldLimits.lease / 4) else { return }
             guard let since, since.advanced(by: HoldLimits.lease / 2) < began else { continue }
             for text in lapsed {
-                if let run = WatchedRun(text) {
-                    let known = lane.tasks[run.task]
-                    let ending =
-                        try await parts.followers.stored(run.id, known)
-                        ?? DuplicateResults.FinalState(of: run.id, known)
-                    try await parts.followers.close(
-                        run.id,
-                        with: ending,
-                        state.overrides.rules(of: run.task, known?.rules.flow)
-                    )
-                }
+                if let run = WatchedRun(text) { try await notifyFollowers(of: run, in: lane) }
                 try await store.unwatch(text, in: lane.queue.name)
             }
         }
         healthySince.withLock { $0 = since ?? began }
+    }
+
+    private func notifyFollowers(of run: WatchedRun, in lane: Lane) async throws {
+        let known = lane.tasks[run.task]
+        let stored = try await parts.followers.stored(run.id, known)
+        let finalState = stored ?? DuplicateResults.FinalState(of: run.id, known)
+        let rules = state.overrides.rules(of: run.task, known?.rules.flow)
+        try await parts.followers.close(run.id, with: finalState, rules)
     }
 }

@@ -1,6 +1,8 @@
-/// Rejects at startup the throttles, fairness and named limits that cannot work. Options in Swift code pass no other check.
+/// Rejects at startup the throttles, fairness and named limits that cannot work. Options in Swift code pass no other
+/// check.
 enum SharedRuleCheck {
     static func check(_ tasks: [(name: String, rules: FlowRules)]) throws(CeleryError) {
+        // The first task with each named rule, which the others are compared with.
         var first: [String: (task: String, form: String)] = [:]
         for (task, rules) in tasks {
             if let problem = problem(of: rules) { throw .notRunning("task \(task): \(problem)") }
@@ -16,7 +18,7 @@ enum SharedRuleCheck {
         }
     }
 
-    /// What all tasks with a rule of this name must agree on.
+    /// Each named rule of a task, with the settings that all tasks with that rule must agree on.
     private static func sharedForms(of rules: FlowRules, task: String) -> [(rule: String, form: String)] {
         var forms: [(rule: String, form: String)] = []
         if let rule = rules.throttle {
@@ -29,10 +31,10 @@ enum SharedRuleCheck {
         return forms
     }
 
+    /// Why a task's rules are invalid, or nil if they are valid.
     private static func problem(of rules: FlowRules) -> String? {
-        if let name = [rules.throttle?.name, rules.concurrency?.name].compactMap(\.self).first(where: {
-            !FlowRules.isName($0)
-        }) {
+        let names = [rules.throttle?.name, rules.concurrency?.name].compactMap(\.self)
+        if let name = names.first(where: { !FlowRules.isName($0) }) {
             return "the name \"\(name)\" must be \(FlowRules.nameForm)"
         }
         if let rule = rules.throttle {
@@ -43,9 +45,12 @@ enum SharedRuleCheck {
                 return "its throttle's cost must be from 0 to the count of each rate, not \(cost)"
             }
         }
-        guard let rule = rules.fair else { return nil }
-        if rule.key.isEmpty { return "fair needs a key; name the argument that identifies a customer" }
-        return rule.weights.values.allSatisfy(Fairness.weightRange.contains)
-            ? nil : "fair needs weights from 0.001 to 1000"
+        if let rule = rules.fair {
+            if rule.key.isEmpty { return "fair needs a key; name the argument that identifies a customer" }
+            if !rule.weights.values.allSatisfy(Fairness.weightRange.contains) {
+                return "fair needs weights from 0.001 to 1000"
+            }
+        }
+        return nil
     }
 }

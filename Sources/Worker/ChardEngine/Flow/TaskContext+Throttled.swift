@@ -17,7 +17,7 @@ extension TaskContext {
 }
 
 extension TaskRun {
-    /// Nil unless the task has called `throttled(for:)`.
+    /// The longest delay that the task has passed to `throttled(for:)`. Nil if it has not called that.
     var requestedThrottle: Throttled? {
         guard let attachments = state.withLock({ $0.attachments }) else { return nil }
         return attachments.one(RequestedWait.init).delay.withLock { $0 }.map(Throttled.init)

@@ -23,6 +23,7 @@ extension FlowKeys {
             }
             cost = whole
         }
+
         guard let rate = rule.narrowest, cost > rate.count else { return .success(cost) }
         let text = "its cost of \(cost) exceeds its throttle's rate of \(rate)"
         return .failure(CostProblem(text: text, advice: "split the work, or raise the rate"))
@@ -30,6 +31,7 @@ extension FlowKeys {
 }
 
 extension Admission.Refusal {
+    /// The rejection of a task whose cost its throttle can never grant.
     static func impossibleCost(_ run: TaskRun, _ problem: CostProblem) -> Self {
         let text = "Task \(run.message.label) can never start: \(problem.text)"
         let exception = ExceptionRecord(type: "ValueError", message: [.string("\(text); \(problem.advice)")])
@@ -42,14 +44,17 @@ extension Admission.Refusal {
 }
 
 extension Throttled {
-    private static let (module, type) = ("chard_worker", "Throttled")
+    /// The Python exception that stands for `Throttled` in results and events.
+    private static let module = "chard_worker"
+    private static let type = "Throttled"
 
-    /// As a Python client sees it.
+    /// The retry that this error causes, with the exception that a Python client sees.
     func outcome(traceback: String = "") -> Outcome {
         let exception = ExceptionRecord(module: Self.module, type: Self.type, message: [.double(delay / .seconds(1))])
         return .retry(after: delay, exception, traceback: traceback)
     }
 
+    /// Returns nil unless the outcome is the retry of a throttled task.
     init?(_ outcome: Outcome) {
         guard case .retry(let delay, let exception?, _) = outcome, exception.module == Self.module,
             exception.type == Self.type

@@ -1,6 +1,6 @@
 import CeleryProtocol
 
-/// Expiry, revocation and ETA.
+/// Rejects a task that has expired or was revoked, and delays one whose ETA has not come.
 struct AdmissionGate: Gate {
     let revocations: Revocations
     let clock: any EngineClock

@@ -17,6 +17,7 @@ struct AttemptGate: Gate {
         let message = run.message
         let revoked = { Verdict.refuse(.revoked(message, by: .id, ignoresResult: run.ignoresResult)) }
         guard SendAttempt.guards(message.id), let attempt = SendAttempt(message) else {
+            // A later step of a workflow from the gateway is revoked if that workflow was cancelled.
             guard let id = message.gatewayTaskID else { return .pass }
             return try await SendAttempt.isCancelled(id, in: results) ? revoked() : .pass
         }

@@ -1,7 +1,7 @@
 import Synchronization
 
-/// Renews the throttle's charge of a redelivery, which may have waited for its twin since `LineGate`. An old charge would
-/// leave the throttle's window too early.
+/// Renews the throttle's charge of a redelivered message, which may have waited for its earlier delivery since
+/// `LineGate`. An old charge would leave the throttle's window too early.
 struct ChargeGate: Gate {
     let permits: Permits
     let classifier: Classifier
@@ -17,7 +17,7 @@ struct ChargeGate: Gate {
 
     func isCharged(_ run: TaskRun) -> Bool { run.state.withLock { $0.rare.permit?.budget != nil } }
 
-    /// Nil if the run has a fresh charge now.
+    /// Charges the throttle again. Returns the run's needs and the denial if that fails, and nil otherwise.
     func renew(_ run: TaskRun) async -> (Needs, Scheduler.Refusal)? {
         guard let needs = try? await classifier.needs(of: run).get(), let rules = run.holds?.rules,
             var permit = run.state.withLock({ $0.rare.permit.take() })

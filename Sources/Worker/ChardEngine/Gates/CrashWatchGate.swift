@@ -1,14 +1,14 @@
 import CeleryProtocol
 
-/// Registers a run that is acknowledged early and may have followers. If its worker dies, the broker does not deliver it
-/// again, so another worker notifies them.
+/// Registers a run that is acknowledged early and may have followers. If its worker dies, the broker does not deliver
+/// it again, so another worker notifies them.
 struct CrashWatchGate: Gate {
     let flow: FlowState
 
     /// `UniqueGate` registers its runs together with their claims.
     func applies(to run: TaskRun) -> Bool { run.holds?.isShared == true && run.holds?.current.watch == nil }
 
-    /// Nil for a run that needs none.
+    /// The entry to register for a run, or nil if the run needs none.
     static func watch(for run: TaskRun) -> String? {
         guard run.known.rules.delivery == .atMostOnce else { return nil }
         return WatchedRun(task: run.message.task, id: run.message.id, token: TaskID.make()).text
@@ -22,6 +22,7 @@ struct CrashWatchGate: Gate {
     }
 }
 
+/// A run that `CrashWatchGate` has registered, and its encoding in the store.
 struct WatchedRun {
     var task: String
     var id: String

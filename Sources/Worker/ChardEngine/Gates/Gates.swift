@@ -9,12 +9,13 @@ final class Gates: Sendable {
     private let rates: RateLimits
     private let token: TokenGate
     private let lastAttempt: LastAttemptGate
-    /// Before the task counts as running.
+    /// The gates that a message passes before its task counts as running.
     let entry: [any Gate]
-    /// After that, so that it can be terminated, and its twin can find it.
+    /// The gates that it passes after that, so that the task can be terminated, and a redelivery can find it.
     let start: [any Gate]
-    /// The first of the entry gates, if replays are checked, and those that need no slot.
+    /// The replay gate, or nothing if replays are not checked.
     let replay: [any Gate]
+    /// The entry gates that a message can pass before it has a slot.
     let withoutSlot: [any Gate]
 
     init(
@@ -52,13 +53,23 @@ final class Gates: Sendable {
         checksReplays = replay != nil
         lastAttempt = LastAttemptGate(services.runs)
         let server = ServerGate(celery: services.celery, clock: clock)
+
         self.replay = replay.map { [$0] } ?? []
         withoutSlot = self.replay + [admission, pause, debounce]
         entry =
             self.replay + [
-                attempt, admission, lastAttempt, server, pause, ThrottledGate(flow: state), debounce,
-                unique, LineGate(lines: flow.lines, classifier: flow.classifier), CrashWatchGate(flow: state),
+                attempt,
+                admission,
+                lastAttempt,
+                server,
+                pause,
+                ThrottledGate(flow: state),
+                debounce,
+                unique,
+                LineGate(lines: flow.lines, classifier: flow.classifier),
+                CrashWatchGate(flow: state),
             ]
+
         let charges = ChargeGate(
             permits: flow.lines.permits,
             classifier: flow.classifier,
@@ -73,12 +84,12 @@ final class Gates: Sendable {
                 lastAttempt: lastAttempt
             ),
             charges,
-            // Last, because it acknowledges the message.
+            // This gate comes last, because it acknowledges the message.
             LeaseGate(leases: leases, charges: charges),
         ]
     }
 
-    /// False for most tasks, which then skip all gates.
+    /// Whether any gate may apply to a run. It is false for most tasks, which then skip all gates.
     @inline(__always)
     func mayApply(to run: TaskRun) -> Bool {
         run.holds != nil || run.isRepeat || run.delivery.hold != nil || admission.applies(to: run)

@@ -2,24 +2,36 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// Keeps other tasks away from a task's last attempt, so that one task's crashes do not dead-letter another (G5).
+/// Isolates a task's last attempt, so that one task's crashes do not dead-letter another (G5 in `Tests/GUARANTEES.md`).
 ///
-/// It waits for the tasks that have been through a crash, and holds back their starts. If it shares its process, it does
-/// that for all other tasks too, but only briefly. Both are bounded, because tasks may be long or wait for each other.
+/// The attempt waits for the running tasks that have been through a crash, and no such task starts beside it. If the
+/// attempt shares its process with other tasks, the same applies to all of them, but only briefly. Both periods are
+/// limited, because tasks may be long or wait for each other.
 final class LastAttemptGate: Gate {
     private struct Attempt {
         let identity: MessageIdentity
-        let isAlone: Bool
+        /// Whether the attempt needs the worker to itself, because a crash of another task would end its process too.
+        let isExclusive: Bool
         let since: MonotonicTime
-        /// Set when it has started. Until then it waits outside of a slot, and must keep asking.
+        /// The attempt's run, once it has started. Until then the message waits without a slot, and is checked
+        /// repeatedly.
         var run: TaskRun?
-        var askedAt: MonotonicTime
+        var lastCheck: MonotonicTime
     }
 
-    private static let poll = Duration.milliseconds(200)
-    /// Counted from the attempt's arrival.
-    private static let forCrashed = (wait: Duration.seconds(30), hold: Duration.seconds(60))
-    private static let forAll = (wait: Duration.seconds(2), hold: Duration.seconds(5))
+    /// The periods of an isolation, counted from the attempt's arrival.
+    private struct Isolation {
+        /// How long the attempt waits for other tasks to end.
+        let wait: Duration
+        /// How long other tasks may not start.
+        let hold: Duration
+    }
+
+    private static let pollInterval = Duration.milliseconds(200)
+    /// A waiting attempt that has not been checked for this long was requeued or revoked.
+    private static let checkTimeout = Duration.seconds(5)
+    private static let fromCrashedTasks = Isolation(wait: .seconds(30), hold: .seconds(60))
+    private static let fromAllTasks = Isolation(wait: .seconds(2), hold: .seconds(5))
 
     private let runs: Runs
     private let attempt = Mutex<Attempt?>(nil)
@@ -30,22 +42,22 @@ final class LastAttemptGate: Gate {
     @inline(__always)
     func applies(to run: TaskRun) -> Bool { isActive.load(ordering: .relaxed) }
 
-    /// Before the start is counted.
+    /// Checks a run before its start is counted.
     func check(_ run: TaskRun) -> Verdict {
         let now = runs.clock.now
         return attempt.withLock { attempt in
             dropIfOver(&attempt, now)
             guard let current = attempt else { return .pass }
             guard current.run == nil, current.identity == run.identity else {
-                let holdsBack = current.isAlone && now < current.since.advanced(by: Self.forAll.hold)
-                return holdsBack ? .wait(.here(Self.poll)) : .pass
+                let holdsBack = current.isExclusive && now < current.since.advanced(by: Self.fromAllTasks.hold)
+                return holdsBack ? .wait(.here(Self.pollInterval)) : .pass
             }
-            attempt?.askedAt = now
-            return isDisturbed(current, besides: run, now) ? .wait(.here(Self.poll)) : .pass
+            attempt?.lastCheck = now
+            return mustWait(current, besides: run, now) ? .wait(.here(Self.pollInterval)) : .pass
         }
     }
 
-    /// After the start is counted. If the run has to wait, the caller takes the count back.
+    /// Checks a run after its start is counted. If the run has to wait, the caller subtracts that start again.
     func check(_ run: TaskRun, start: Int) -> Verdict {
         let isLast = start == run.known.rules.maxDeliveries
         let now = runs.clock.now
@@ -53,13 +65,16 @@ final class LastAttemptGate: Gate {
         return attempt.withLock { attempt in
             dropIfOver(&attempt, now)
             if attempt == nil, isLast {
-                attempt = Attempt(identity: run.identity, isAlone: sharesProcess(run), since: now, askedAt: now)
+                attempt = Attempt(identity: run.identity, isExclusive: sharesProcess(run), since: now, lastCheck: now)
                 isActive.store(true, ordering: .relaxed)
             }
+
             guard let current = attempt else { return .pass }
-            guard current.run == nil, current.identity == run.identity else { return .wait(.here(Self.poll * 5)) }
-            attempt?.askedAt = now
-            guard !isDisturbed(current, besides: run, now) else { return .wait(.here(Self.poll)) }
+            guard current.run == nil, current.identity == run.identity else {
+                return .wait(.here(Self.pollInterval * 5))
+            }
+            attempt?.lastCheck = now
+            guard !mustWait(current, besides: run, now) else { return .wait(.here(Self.pollInterval)) }
             attempt?.run = run
             return .pass
         }
@@ -67,21 +82,26 @@ final class LastAttemptGate: Gate {
 
     private func dropIfOver(_ attempt: inout Attempt?, _ now: MonotonicTime) {
         guard let current = attempt else { return }
-        // A message that has stopped asking was requeued or revoked.
-        let hasEnded =
-            current.run.map { !runs.running.contains($0) } ?? (now > current.askedAt.advanced(by: .seconds(5)))
-        guard hasEnded || now >= current.since.advanced(by: Self.forCrashed.hold) else { return }
+        let hasEnded: Bool
+        if let run = current.run {
+            hasEnded = !runs.running.contains(run)
+        } else {
+            hasEnded = now > current.lastCheck.advanced(by: Self.checkTimeout)
+        }
+        guard hasEnded || now >= current.since.advanced(by: Self.fromCrashedTasks.hold) else { return }
         attempt = nil
         isActive.store(false, ordering: .relaxed)
     }
 
-    private func isDisturbed(_ attempt: Attempt, besides run: TaskRun, _ now: MonotonicTime) -> Bool {
-        guard now < attempt.since.advanced(by: Self.forCrashed.wait) else { return false }
-        let waitsForAll = attempt.isAlone && now < attempt.since.advanced(by: Self.forAll.wait)
+    /// Whether a task that the attempt must wait for is running.
+    private func mustWait(_ attempt: Attempt, besides run: TaskRun, _ now: MonotonicTime) -> Bool {
+        guard now < attempt.since.advanced(by: Self.fromCrashedTasks.wait) else { return false }
+        let waitsForAll = attempt.isExclusive && now < attempt.since.advanced(by: Self.fromAllTasks.wait)
         return runs.running.all.contains { $0 !== run && (waitsForAll || Self.hasCrashed($0)) }
     }
 
-    /// The second start may be that of a message that was only prefetched.
+    /// Whether a run's message has been through a crash. A second start does not show that, because the message may
+    /// only have been prefetched the first time.
     private static func hasCrashed(_ run: TaskRun) -> Bool { run.state.withLock(\.starts) > 2 }
 
     private func sharesProcess(_ run: TaskRun) -> Bool {

@@ -14,11 +14,12 @@ struct LineGate: Gate {
         var needs = run.delivery.needs
         if needs?.line.isPause ?? true {
             switch try await classifier.needs(of: run) {
-            case .success(let found): needs = found
+            case .success(let classified): needs = classified
             case .failure(let problem): return .refuse(.impossibleCost(run, problem))
             }
         }
         guard let needs else { return .pass }
+
         var permit = Permit()
         var refusal: Scheduler.Refusal?
         if !lines.hasTurns {
@@ -32,6 +33,7 @@ struct LineGate: Gate {
         } else {
             return .wait(.inLine(needs))
         }
+
         let slot = permit.slot.take()
         run.holds?.update { $0.slot = slot }
         run.state.withLock { [permit] in $0.rare.permit = permit }
@@ -40,7 +42,8 @@ struct LineGate: Gate {
         return .pass
     }
 
-    /// A test's task runs alone and at once, but keeps to its concurrency limit.
+    /// Acquires a permit in an engine without turns. A test's task runs alone and at once, so only its concurrency
+    /// limit applies.
     private func acquireAlone(
         _ needs: Needs,
         _ permit: inout Permit,

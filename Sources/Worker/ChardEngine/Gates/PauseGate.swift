@@ -1,6 +1,6 @@
 import CeleryProtocol
 
-/// Pauses by task name or argument. A paused queue is not consumed at all.
+/// Holds the tasks that are paused by name or by argument. A paused queue needs no gate, because it is not consumed.
 struct PauseGate: Gate {
     let flow: FlowState
     let keys: FlowKeys

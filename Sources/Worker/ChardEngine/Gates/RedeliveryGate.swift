@@ -5,6 +5,11 @@ import Synchronization
 
 /// Checks a redelivered message, whose task may have run wholly or in part.
 struct RedeliveryGate: EngineComponent, Gate {
+    /// The count of a message whose task has stored its final state.
+    private static let finished = 0
+    /// The count of a message whose task has sent its retry.
+    private static let retried = -1
+
     let runs: Runs
     let revocations: Revocations
     let workflow: Workflow
@@ -12,70 +17,79 @@ struct RedeliveryGate: EngineComponent, Gate {
     var resources: EngineResources { runs.resources }
     private var starts: StartCounter { StartCounter(context: context) }
 
-    /// A lease counts starts itself. Broadcast tasks run under the same id on every worker.
+    /// Leases count their starts themselves. Broadcast tasks are skipped, because they run under one ID on every
+    /// worker.
     func applies(to run: TaskRun) -> Bool {
         run.isRepeat && run.delivery.hold == nil && run.delivery.lane.queue.broadcast == nil
     }
 
-    /// Counts the starts of redelivered messages, not their arrivals: a message that was only prefetched by a worker that died has
-    /// not caused the crash.
+    /// Counts the starts of redelivered messages, not their arrivals: a message that was only prefetched by a worker
+    /// that died has not caused the crash.
     func check(_ run: TaskRun) async -> Verdict {
         let isOrphan = await waitForTwin(of: run)
         guard let count = await countStart(run, isOrphan: isOrphan) else { return .abandon }
         run.state.withLock { $0.starts = count }
         starts.forgetAfterAcknowledgement(run)
+
         switch count {
-        case 0, -1:
+        case Self.finished, Self.retried:
             logger.info("Task \(run.message.label) was redelivered after it had finished; skipping it")
-            if count == 0, await !workflow.finishChord(run) { return .abandon }
+            if count == Self.finished, await !workflow.finishChord(run) { return .abandon }
             return .discard
         case ...run.known.rules.maxDeliveries:
-            // It may have been revoked while it waited here.
-            if let revocation = revocations.revocation(of: run.message) {
-                return .refuse(.revoked(run.message, by: revocation, ignoresResult: run.ignoresResult))
-            }
-            guard !run.state.withLock(\.isSettled) else { return .abandon }
-            // The connection was lost during the count, so the broker delivers it again.
-            guard run.delivery.isCurrent else {
-                await starts.uncount(run)
-                return .abandon
-            }
-            let verdict = lastAttempt.check(run, start: count)
-            if case .wait = verdict { await starts.uncount(run) }
-            return verdict
-        default: return .refuse(.tooManyDeliveries(run.message, starts: count))
+            return await verdict(forAllowedStart: count, of: run)
+        default:
+            return .refuse(.tooManyDeliveries(run.message, starts: count))
         }
+    }
+
+    /// Repeats the checks whose result may have changed while the start was counted.
+    private func verdict(forAllowedStart count: Int, of run: TaskRun) async -> Verdict {
+        if let revocation = revocations.revocation(of: run.message) {
+            return .refuse(.revoked(run.message, by: revocation, ignoresResult: run.ignoresResult))
+        }
+        guard !run.state.withLock(\.isSettled) else { return .abandon }
+        guard run.delivery.isCurrent else {
+            // The connection was lost during the count, so the broker delivers the message again.
+            await starts.uncount(run)
+            return .abandon
+        }
+
+        let verdict = lastAttempt.check(run, start: count)
+        if case .wait = verdict { await starts.uncount(run) }
+        return verdict
     }
 
     /// Waits for an earlier delivery of the message that is still running here after a lost connection.
     ///
-    /// - Returns: Whether it has ended here, and could not be acknowledged.
+    /// - Returns: Whether an earlier delivery has ended in this worker, and could not be acknowledged.
     private func waitForTwin(of run: TaskRun) async -> Bool {
         var hasWaited = false
         while let twin = runs.running.twin(of: run) {
             hasWaited = true
             while runs.running.contains(twin) {
-                // The copy itself may go back to the broker meanwhile, and the next one would take another slot.
+                // This delivery may be requeued meanwhile too, and the next one would take another slot.
                 guard run.delivery.isCurrent else { return false }
                 try? await clock.sleep(for: .milliseconds(20))
             }
         }
         let isOrphan = runs.running.takeOrphan(run)
-        // Its result may not be stored yet, and the count uses another connection than the results.
-        if hasWaited || isOrphan { await outboxSettled() }
+        // The earlier delivery's result may not be stored yet, and the count uses another connection than the results.
+        if hasWaited || isOrphan { await waitForOutbox() }
         return isOrphan
     }
 
-    /// A result under the task's ID may be that of another message. So the message is skipped only if its sender says that it
-    /// is a repeat, or if it has a ``Receipt``.
+    /// Counts a start in the store. A result under the task's ID may be that of another message, so the message counts
+    /// as finished only if its sender has marked it as resent, or if it has a ``Receipt``.
     private func countStart(_ run: TaskRun, in results: any ResultStore, isOrphan: Bool) async throws -> Int {
         let identity = run.identity
         let start = run.state.withLock(\.rare.startToken) ?? TaskID.make()
         run.state.withLock { $0.rare.startToken = start }
-        // Messages with a chosen ID are often identical, so only a tag tells their receipts apart.
+        // Messages with a chosen ID are often identical, so only a tag distinguishes their receipts.
         let isUnique = TaskID.isUnique(identity.taskID)
         let count = try await results.countStart(start, of: identity, unlessFinished: isUnique || identity.tag != 0)
         guard count <= 0, !(run.message.isResent && isUnique) else { return count }
+
         if try await takeReceipt(of: identity, in: results, isOrphan: isOrphan) {
             run.state.withLock { $0.hasTakenReceipt = true }
             return count
@@ -84,26 +98,27 @@ struct RedeliveryGate: EngineComponent, Gate {
         return try await results.countStart(start, of: identity, unlessFinished: false)
     }
 
-    /// A recent receipt may be that of an identical message, which its worker is about to remove.
+    /// Removes a message's receipt, and returns whether it had one. It waits while the receipt is recent, because that
+    /// may belong to an identical message, whose worker is about to remove it.
     private func takeReceipt(
         of identity: MessageIdentity,
         in results: any ResultStore,
         isOrphan: Bool
     ) async throws -> Bool {
-        // Counted here too, because the other worker's clock may be ahead.
-        let end = clock.now.advanced(by: isOrphan ? .zero : Receipt.confirmationTime)
+        // The receipt's age is also measured here, because the other worker's clock may be ahead.
+        let deadline = clock.now.advanced(by: isOrphan ? .zero : Receipt.confirmationTime)
         while true {
-            let age = clock.now < end ? Receipt.confirmationTime : .zero
+            let age = clock.now < deadline ? Receipt.confirmationTime : .zero
             let receipt = try await results.takeReceipt(of: identity, olderThan: age)
             guard receipt == .recent else { return receipt == .taken }
             try? await clock.sleep(for: .milliseconds(50))
         }
     }
 
-    /// The number of this start; nil when the message is no longer ours. While the store is unavailable, the broker counts,
-    /// and a task that has ended may run again.
+    /// Returns the number of this start, or nil if the message no longer belongs to this worker. While the store is
+    /// unavailable, the broker counts, and a task that has ended may run again.
     private func countStart(_ run: TaskRun, isOrphan: Bool) async -> Int? {
-        var delays = Backoff(from: .milliseconds(50), to: .seconds(5))
+        var backoff = Backoff(from: .milliseconds(50), to: .seconds(5))
         while run.delivery.isCurrent {
             guard let results = celery.resultStore else { return await starts.countAtBroker(run) }
             do {
@@ -114,14 +129,14 @@ struct RedeliveryGate: EngineComponent, Gate {
                     return await starts.countAtBroker(run)
                 }
                 logger.debug("counting starts of \(run.message.id): \(error)")
-                await delays.sleep(clock)
+                await backoff.sleep(clock)
             }
         }
         return nil
     }
 
     /// Returns when everything in the outbox is stored, or after a second.
-    private func outboxSettled() async {
+    private func waitForOutbox() async {
         outbox.flush()
         for _ in 0..<1000 {
             if outbox.isEmpty, broker.isSettled.load(ordering: .acquiring) { return }

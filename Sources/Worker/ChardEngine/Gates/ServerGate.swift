@@ -1,8 +1,9 @@
 import CeleryProtocol
 
-/// Keeps a task that waits for a server from starting while that server is unavailable, so that its code is not repeated.
+/// Keeps a task that waits for a server from starting while that server is unavailable, so that its code is not
+/// repeated.
 ///
-/// Such a message has an ETA, so it passes the gates at all.
+/// Such a message always has an ETA, so `Gates.mayApply` is true for it.
 struct ServerGate: Gate {
     let celery: Celery
     let clock: any EngineClock

@@ -1,5 +1,5 @@
-/// Keeps an ordered task waiting for the rest of its `Throttled`. Its message is not sent again, so only the store can tell
-/// the partition's next owner.
+/// Delays an ordered task for the rest of the time that it gave to `Throttled`. Its message is not sent again, so the
+/// partition's next owner can only read that time from the store.
 struct ThrottledGate: Gate {
     let flow: FlowState
 
@@ -7,8 +7,8 @@ struct ThrottledGate: Gate {
 
     /// Without the store, the task starts early, and can throw `Throttled` again.
     func check(_ run: TaskRun) async -> Verdict {
-        guard let rest = try? await flow.store?.throttling(of: KeyedLine.delay(ofTask: run.message.id)), rest > .zero
-        else { return .pass }
-        return .wait(.here(rest))
+        let scope = KeyedLine.delay(ofTask: run.message.id)
+        guard let remaining = try? await flow.store?.throttling(of: scope), remaining > .zero else { return .pass }
+        return .wait(.here(remaining))
     }
 }

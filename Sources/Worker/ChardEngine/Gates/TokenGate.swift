@@ -7,20 +7,22 @@ struct TokenGate: Gate {
     let tokens: MessageTokens
     let logger: Logger
 
-    /// A broadcast runs on every worker.
+    /// Broadcast tasks are skipped, because they must run on every worker.
     @inline(__always)
     func applies(to run: TaskRun) -> Bool {
         tokens.needsClaims && (run.message.hasToken || run.isRepeat) && run.delivery.lane.queue.broadcast == nil
     }
 
     func check(_ run: TaskRun) async -> Verdict {
-        // The fence identifies a lease's copy. A later copy of the stored message may hold the claim, and have been dropped.
+        // A lease's copy is identified by its fence. Its token may be claimed by a later copy of the stored message,
+        // which was then dropped.
         if run.delivery.hold != nil, LeaseHeader(run.message) != nil { return .pass }
         run.state.withLock { $0.passed.hasClaimedToken = true }
         return await tokens.claim(run) ? .pass : discard(run)
     }
 
-    /// For an earlier gate, before it changes what other tasks depend on. Nil unless another copy has started.
+    /// Returns `discard` if another copy has started, and nil otherwise. Earlier gates call it before they change what
+    /// other tasks depend on.
     func verdictIfCopy(_ run: TaskRun) async -> Verdict? {
         guard applies(to: run), LeaseHeader(run.message) == nil, await tokens.isDuplicate(run) else { return nil }
         return discard(run)

@@ -21,37 +21,59 @@ struct UniqueGate: Gate {
         if let sent = FlowKeys.producersClaim(of: message), sent != key {
             try await store.releaseWaitingClaim(sent, of: message.id)
         }
-        // The copy of a task that has succeeded is discarded later. With a claim it would hand out an old result.
+        // The copy of a task that has succeeded is discarded by a later gate. With a claim, it would give duplicates an
+        // old result.
         guard let key, try await !followers.hasSucceeded(repeat: run) else { return .pass }
-        if let former = try await keys.formerClaim(of: run), former != key {
+
+        if let formerKey = try await keys.formerClaim(of: run), formerKey != key {
             let candidate = candidate(run)
-            if let found = try await store.claim(former), found.id != message.id,
-                let verdict = try await verdict(found.decide(candidate, rule), found, run, rule)
+            if let other = try await store.claim(formerKey), other.id != message.id,
+                let verdict = try await verdict(other.decide(candidate, rule), other, run, rule)
             {
                 return verdict
             }
         }
-        var own = Claim(id: message.id, token: TaskID.make(), state: .running)
+        return try await acquireClaim(key, for: run, holds, rule, store)
+    }
+
+    /// Takes the claim under `key`, unless the claim of another task decides that the run must wait or be dropped.
+    private func acquireClaim(
+        _ key: String,
+        for run: TaskRun,
+        _ holds: Holds,
+        _ rule: Uniqueness,
+        _ store: any HoldStore
+    ) async throws -> Verdict {
+        var own = Claim(id: run.message.id, token: TaskID.make(), state: .running)
         own.queue = run.delivery.lane.queue.name
         own.ignoresResult = run.ignoresResult
         let held = Holds.HeldClaim(key: key, claim: own, rule: rule)
         let change = ClaimChange(key, to: own, lifetime: held.lifetime, listedFor: HoldLimits.lease)
         let watch = CrashWatchGate.watch(for: run)
-        holds.update { ($0.claim, $0.watch) = (held, watch) }
+        holds.update { state in
+            state.claim = held
+            state.watch = watch
+        }
+
+        // The swap is repeated until the stored claim is the one that the decision was based on.
         var expected: Claim?
         while true {
             let candidate = candidate(run)
             let swap = try await store.startClaim(change, from: expected, watching: watch)
-            guard case .found(let found) = swap else { return .pass }
-            if let found, let verdict = try await verdict(found.decide(candidate, rule), found, run, rule) {
-                holds.update { ($0.claim, $0.watch) = (nil, nil) }
+            guard case .found(let other) = swap else { return .pass }
+            if let other, let verdict = try await verdict(other.decide(candidate, rule), other, run, rule) {
+                holds.update { state in
+                    state.claim = nil
+                    state.watch = nil
+                }
                 return verdict
             }
-            expected = found
+            expected = other
         }
     }
 
-    /// Call it before the request, so that a slow reply cannot make the message seem older.
+    /// Describes the run for `Claim.decide`. Call it before the request, so that a slow reply cannot make the message
+    /// seem older.
     private func candidate(_ run: TaskRun) -> Claim.Candidate {
         Claim.Candidate(
             id: run.message.id,
@@ -61,7 +83,7 @@ struct UniqueGate: Gate {
         )
     }
 
-    /// Nil if the message takes the claim over.
+    /// Carries out the decision about another task's claim. Returns nil if the run should take the claim over.
     private func verdict(
         _ decision: Claim.Decision,
         _ claim: Claim,
@@ -73,17 +95,18 @@ struct UniqueGate: Gate {
         case .take: return nil
         case .wait: return .wait(.inBroker(min(max(claim.age / 2, .milliseconds(250)), .seconds(2))))
         case .follow:
-            // A Python child stores the result before the claim ends. Its caller may have sent this task after reading it.
+            // A Python child stores the result before the claim ends. Its caller may have sent this task after reading
+            // it.
             if run.known.rules.isPython, try await followers.stored(claim.id, run.known)?.succeeded == true {
                 return .wait(.here(.milliseconds(100)))
             }
             return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, run, mayRun: mayRun)
         case .followIfUnfinished:
             if revocations.contains(claim.id) { return nil }
-            guard let ending = try await followers.stored(claim.id, run.known) else {
+            guard let finalState = try await followers.stored(claim.id, run.known) else {
                 return try await followers.follow(claim.id, ignoringResult: claim.ignoresResult, run, mayRun: mayRun)
             }
-            return mayRun || claim.state != .legacy ? nil : try await followers.drop(run, with: ending)
+            return mayRun || claim.state != .legacy ? nil : try await followers.drop(run, with: finalState)
         case .copy(let succeeded):
             let end = FollowedEnd(succeeded: succeeded, age: claim.ignoresResult ? HoldLimits.lease : claim.idle)
             return try await followers.copy(claim.id, end, to: run, mayRun: mayRun)

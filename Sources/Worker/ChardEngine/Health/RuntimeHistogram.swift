@@ -2,13 +2,13 @@ import Synchronization
 
 /// The durations of one task's runs. Runners write it without a lock.
 package final class RuntimeHistogram: Sendable {
-    /// Seconds; the last bucket takes the rest. Celery's tasks take from milliseconds to hours.
+    /// The upper bounds of the buckets in seconds. Celery's tasks take from milliseconds to hours.
     static let bounds = [0.005, 0.025, 0.1, 0.5, 1, 5, 10, 60, 300, 1800, Double.infinity]
 
     private let buckets = InlineArray<11, Atomic<Int>> { _ in Atomic(0) }
     private let nanoseconds = Atomic<Int64>(0)
 
-    /// - Parameter elapsed: Nanoseconds; 0 for a run that ended before it began, which does not count.
+    /// Records a run time in nanoseconds. A time of 0 means that the run never began, and is ignored.
     func add(_ elapsed: Int64) {
         guard elapsed > 0 else { return }
         let seconds = Double(elapsed) / 1e9
@@ -17,7 +17,7 @@ package final class RuntimeHistogram: Sendable {
         nanoseconds.add(elapsed, ordering: .relaxed)
     }
 
-    /// Cumulative, as in Prometheus; nil before the first run.
+    /// The cumulative counts, as in Prometheus. Nil before the first run.
     package func distribution(of task: String) -> HealthMetric.Distribution? {
         var sum = 0
         let counts = Self.bounds.indices.map { index in

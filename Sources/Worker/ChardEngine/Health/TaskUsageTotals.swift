@@ -2,7 +2,7 @@ import Synchronization
 
 /// What the measured runs of one task have used, for the worker's metrics.
 package final class TaskUsageTotals: Sendable {
-    /// A field is nil until a run has reported it.
+    /// The totals so far. A field is nil until a run has reported it.
     private struct Values {
         var microseconds: Int?
         var growth: Int?
@@ -21,11 +21,16 @@ package final class TaskUsageTotals: Sendable {
         }
     }
 
+    /// The metrics that at least one of these tasks has a value for.
     package static func metrics(of tasks: [RegisteredTask]) -> [HealthMetric] {
         let all = tasks.map { (name: $0.name, values: $0.usage.values.withLock { $0 }) }
         func samples(_ field: (Values) -> Int?, per unit: Double = 1) -> [(labels: [(String, String)], value: Double)] {
-            all.compactMap { task in field(task.values).map { ([("task", task.name)], Double($0) / unit) } }
+            all.compactMap { task in
+                guard let value = field(task.values) else { return nil }
+                return (labels: [("task", task.name)], value: Double(value) / unit)
+            }
         }
+
         return [
             HealthMetric(
                 "chard_worker_task_cpu_seconds_total",

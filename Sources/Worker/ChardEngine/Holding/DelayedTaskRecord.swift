@@ -4,18 +4,20 @@ import ChardStores
 import Logging
 import Synchronization
 
-/// Lists delayed tasks in Redis, in batches, so that their revocations last until they are due and `inspect` finds them.
+/// Lists delayed tasks in Redis, in batches, so that their revocations last until they are due and `inspect` finds
+/// them.
 final class DelayedTaskRecord: Sendable {
     private struct State {
-        /// By task ID: its due time in seconds since 1970, or nil if it is due now.
+        /// The changes that are not written yet, by task ID. The value is the due time in seconds since 1970, or nil to
+        /// remove the entry.
         var changes: [String: Double?] = [:]
-        /// By queue.
+        /// The entries for `inspect scheduled` that are not written yet, by queue.
         var descriptions: [String: [ScheduledTaskStore.Entry]] = [:]
         var isWriting = false
     }
 
-    /// A shorter delay needs no entry: the revocations cannot turn over that fast.
-    private static let shortest = Celery.holdLimit
+    /// A shorter delay needs no entry, because revocations do not expire that fast.
+    private static let minDelay = Celery.holdLimit
 
     private let store: RevocationStore
     private let scheduled: ScheduledTaskStore?
@@ -23,6 +25,7 @@ final class DelayedTaskRecord: Sendable {
     private let resources: EngineResources
     private let state = Mutex(State())
 
+    /// Returns nil without Redis.
     init?(_ resources: EngineResources, _ revocations: Revocations) {
         guard let store = revocations.store else { return nil }
         self.store = store
@@ -32,11 +35,11 @@ final class DelayedTaskRecord: Sendable {
     }
 
     func add(_ id: String, dueIn delay: Duration, eta: Timestamp, info: @autoclosure () -> CeleryValue, lane: Lane) {
-        guard delay > Self.shortest else { return }
+        guard delay > Self.minDelay else { return }
         if scheduled != nil, lane.queue.broadcast == nil {
             let entry = ScheduledTaskStore.Entry(eta: eta, info: info())
             state.withLock { state in
-                // They pile up during an outage.
+                // The number of entries is limited, because they pile up during an outage.
                 guard state.descriptions[lane.queue.name]?.count ?? 0 < ScheduledTaskStore.limit else { return }
                 state.descriptions[lane.queue.name, default: []].append(entry)
             }
@@ -46,12 +49,13 @@ final class DelayedTaskRecord: Sendable {
 
     func remove(_ id: String) { note(id, due: nil) }
 
+    /// Queues a change, and starts writing unless a write is under way.
     private func note(_ id: String, due: Double?) {
-        let starts = state.withLock { state in
+        let startsWriting = state.withLock { state in
             state.changes[id] = .some(due)
             return !exchange(&state.isWriting, with: true)
         }
-        if starts { resources.broker.inBackground(resources.context.clock) { await self.write() } }
+        if startsWriting { resources.broker.inBackground(resources.context.clock) { await self.write() } }
     }
 
     private func write() async {
@@ -69,6 +73,7 @@ final class DelayedTaskRecord: Sendable {
         }
     }
 
+    /// Removes and returns the queued changes. Returns nil, and ends the writing, if there are none.
     private func takeChanges() -> [String: Double?]? {
         state.withLock { state in
             state.isWriting = !state.changes.isEmpty

@@ -12,11 +12,15 @@ package final class Postponement: EngineComponent {
     package let held = HeldTasks()
     package var listing: DelayedTaskListing { DelayedTaskListing(resources) }
     private let mover: MessageMover
-    /// Nil without Redis.
+    /// The list of delayed tasks in Redis. Nil without Redis.
     private let record: DelayedTaskRecord?
-    /// How many messages from a delay queue are held. They take no place of the prefetch.
+    /// How many messages from a delay queue are held in memory. They do not count against the prefetch.
     private let heldFromDelayQueue = Atomic<Int>(0)
-    private static let mostFromDelayQueue = 500
+    private static let maxHeldFromDelayQueue = 500
+    /// The headers of Chard's own that a retry inherits from the attempt before it.
+    private static let headersKeptByRetries = [
+        FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader, TaskContext.originalHeader,
+    ]
 
     init(_ mover: MessageMover, _ revocations: Revocations) {
         resources = mover.resources
@@ -31,54 +35,75 @@ package final class Postponement: EngineComponent {
         let wait = Duration.microseconds(eta.microsecondsSince1970 - clock.wallTime)
         let isSoon = wait <= Celery.holdLimit
         let isShared = delivery.lane.queue.broadcast == nil
-        // The listing has a longer delay from the start of its move.
+        // A longer delay is in the shared listing from the start of its move.
         let isListed = isShared && (!isSoon || delivery.frame.origin == .delayQueue)
         let number = held.hold(message, eta: eta, isListed: isListed)
+
         if isSoon, delivery.frame.origin == .delayQueue {
             if await holdFromDelayQueue(run, for: wait, ended: { held.remove(number) }) { return }
         } else if isSoon, pool.mayHold(in: delivery.lane) {
             hold(run, for: wait, rank: .due) { [held] in held.remove(number) }
             return
         }
+        await moveToDelayQueue(run, until: eta, wait: wait, heldAs: number, isListed: isListed)
+    }
+
+    /// Moves a message to a delay queue, and updates the lists of delayed tasks.
+    private func moveToDelayQueue(
+        _ run: TaskRun,
+        until eta: Timestamp,
+        wait: Duration,
+        heldAs number: Int,
+        isListed: Bool
+    ) async {
+        let delivery = run.delivery
+        let message = run.message
+        let isSoon = wait <= Celery.holdLimit
         let info = TaskInfo(context: context).kept(message)
         record?.add(message.id, dueIn: wait, eta: eta, info: info, lane: delivery.lane)
+
         // Monitors cannot see into delay queues, so they get the event now. They already know about a retry.
         var headers: CeleryMap = [:]
         if events.isEnabled, message.retries == 0, !message.isTold {
             events.received(message, from: delivery.lane.queue.name)
             headers[TaskMessage.toldHeader] = true
         }
+
         let isMoved = await delayInBroker(run, adding: headers, for: wait, isFine: isSoon)
         held.remove(number)
         if isMoved {
             let hop = isSoon ? wait : celery.hop(of: wait)
-            let isInListedBroker = isShared && celery.broker.capabilities.contains(.exactDelays)
+            let isInListedBroker =
+                delivery.lane.queue.broadcast == nil && celery.broker.capabilities.contains(.exactDelays)
             held.putOff(message.id, eta: eta, info: info, for: hop, isListed: isListed || isInListedBroker)
         }
     }
 
-    /// False if too many are held.
+    /// Waits in memory for the rest of a delay, and then moves the message to the turn queue. Returns false at once if
+    /// too many messages are held.
     private func holdFromDelayQueue(_ run: TaskRun, for wait: Duration, ended: () -> Void) async -> Bool {
         defer { heldFromDelayQueue.subtract(1, ordering: .relaxed) }
-        guard heldFromDelayQueue.add(1, ordering: .relaxed).newValue <= Self.mostFromDelayQueue else { return false }
-        let end = clock.now.advanced(by: wait)
-        // A shutdown waits for this message.
-        while clock.now < end, !broker.isDraining.load(ordering: .relaxed) {
-            try? await clock.sleep(for: min(.nanoseconds(end.nanoseconds(since: clock.now)), .milliseconds(250)))
+        guard heldFromDelayQueue.add(1, ordering: .relaxed).newValue <= Self.maxHeldFromDelayQueue else { return false }
+        let deadline = clock.now.advanced(by: wait)
+        // A shutdown waits for this message, so the delay ends early when one begins.
+        while clock.now < deadline, !broker.isDraining.load(ordering: .relaxed) {
+            try? await clock.sleep(for: min(.nanoseconds(deadline.nanoseconds(since: clock.now)), .milliseconds(250)))
         }
         ended()
         await passOn(run)
         return true
     }
 
-    /// Moves a message from a delay queue to the turn queue. If it is requeued instead, the broker moves it to its own queue.
+    /// Moves a message from a delay queue to the turn queue. If it is requeued instead, the broker moves it to its own
+    /// queue.
     func passOn(_ run: TaskRun) async {
         for run in await mover.move([run], toTurnQueue: true) { broker.giveBack(run.delivery) }
     }
 
-    /// Call it for a delayed task that starts.
+    /// Removes a delayed task from the list when it starts.
     func noteStart(of message: TaskMessage) { record?.remove(message.id) }
 
+    /// Makes sure that a queue's delay queue is consumed, now that it has a message.
     private func noteDelay(in lane: Lane) {
         guard lane.isShared, !celery.broker.capabilities.contains(.exactDelays) else { return }
         if !lane.hasDelays.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
@@ -87,9 +112,9 @@ package final class Postponement: EngineComponent {
     /// Moves a message to a delay queue. It needs no slot meanwhile.
     ///
     /// - Parameters:
-    ///   - headers: More headers for it.
+    ///   - headers: Headers to add to the copy.
     ///   - isFine: Whether delays of less than a second count.
-    /// - Returns: False if it went back to its queue meanwhile.
+    /// - Returns: False if the message was requeued meanwhile.
     @discardableResult
     func delayInBroker(
         _ run: TaskRun,
@@ -105,24 +130,29 @@ package final class Postponement: EngineComponent {
             keep(run, for: wait)
             return true
         }
+
         let isDelayed = Atomic<Bool>(false)
         let sent = Mutex<BrokerMessage?>(nil)
         let token = await resources.tokens.tokens(ofMoved: [run])[0]
-        let end = clock.now.advanced(by: wait)
+        let deadline = clock.now.advanced(by: wait)
+
         _ = await retrier.untilDone(delivery, false, "delaying \(message.label)", hasSlot: false) {
             try await self.mover.attemptMove(of: 1, in: delivery.lane) { _ in
                 guard delivery.isCurrent else { return }
-                let former = sent.withLock(\.self)
-                if former == nil, self.mover.isLeftToBroker(run) { return self.broker.giveBack(delivery) }
-                let rest = Duration.nanoseconds(max(0, end.nanoseconds(since: self.clock.now)))
+                let previousCopy = sent.withLock(\.self)
+                if previousCopy == nil, self.mover.isLeftToBroker(run) { return self.broker.giveBack(delivery) }
+
+                let remaining = Duration.nanoseconds(max(0, deadline.nanoseconds(since: self.clock.now)))
                 let copy =
-                    try former?.repeated ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
+                    try previousCopy?.repeated
+                    ?? run.copy(at: self.context, adding: headers, token: token, mayExpire: true)
                 sent.withLock { $0 = copy }
-                let isThere = try await self.mayWaitThere {
-                    try await self.celery.publish(copy, delay: rest, isFine: isFine)
+                let isPermitted = try await self.publishIfPermitted {
+                    try await self.celery.publish(copy, delay: remaining, isFine: isFine)
                 }
+
                 isDelayed.store(true, ordering: .relaxed)
-                guard isThere else { return self.keep(run, for: rest) }
+                guard isPermitted else { return self.keep(run, for: remaining) }
                 self.noteDelay(in: delivery.lane)
                 self.outbox.append(Outbox.Item(run, .acknowledge))
             }
@@ -130,8 +160,8 @@ package final class Postponement: EngineComponent {
         return isDelayed.load(ordering: .relaxed)
     }
 
-    /// False if the broker's user has no permission for the delay queues.
-    private func mayWaitThere(_ publish: () async throws -> Void) async throws -> Bool {
+    /// Calls `publish`, and returns false if the broker's user has no permission for the delay queues.
+    private func publishIfPermitted(_ publish: () async throws -> Void) async throws -> Bool {
         do {
             try await publish()
             return true
@@ -150,6 +180,8 @@ package final class Postponement: EngineComponent {
         hold(run, for: wait, rank: .due) { [pool] in pool.keeps(-1, delivery.lane) }
     }
 
+    /// Holds a message in memory, and then returns it to the scheduler.
+    ///
     /// - Parameter ended: Called when the wait is over.
     func hold(
         _ run: TaskRun,
@@ -170,7 +202,7 @@ package final class Postponement: EngineComponent {
                 var entry = PriorityDispatch.Entry(run)
                 entry.rank = rank == .due && delivery.lane.isPartition ? .queued : rank
                 pool.runners.push(entry, lane: delivery.lane.index)
-                // It would wait behind tasks with leases, for hours perhaps, while others have slots.
+                // In a held-up queue, the message could wait for hours behind tasks with leases, so it is requeued.
                 if pool.isHeldUp(delivery.lane) { broker.submit(.adjust(delivery.lane)) }
             }
         }
@@ -178,16 +210,17 @@ package final class Postponement: EngineComponent {
 
     // MARK: Retries
 
-    /// Publishes the next attempt. Returns false if the message went back to the broker meanwhile.
+    /// Publishes the next attempt. Returns false if the message was requeued meanwhile.
     func sendRetry(of run: TaskRun, after delay: Duration, isOnlyCopy: Bool) async -> Bool {
         await celery.note(run.message, in: .delayQueue, for: delay)
         let eta = Timestamp(microsecondsSince1970: clock.wallTime).advanced(by: delay)
         let info = { TaskInfo(context: self.context).kept(run.message) }
         record?.add(run.message.id, dueIn: delay, eta: eta, info: info(), lane: run.delivery.lane)
-        // Not the token of an earlier run's retry: that may have ended, and this run has replaced its state with RETRY.
+        // The token is new, because an earlier run's retry may have ended, and this run has replaced its state with
+        // RETRY.
         let token = MessageToken()
-        return await retrier.untilDone(run.delivery, isOnlyCopy, "sending the retry of \(run.message.label)") {
-            isRepeat in
+        let operation = "sending the retry of \(run.message.label)"
+        return await retrier.untilDone(run.delivery, isOnlyCopy, operation) { isRepeat in
             try await self.publishRetry(of: run, after: delay, token: isRepeat ? token.repeated : token)
         }
     }
@@ -201,20 +234,19 @@ package final class Postponement: EngineComponent {
             kwargs: arguments,
             ignoreResult: run.ignoresResult
         )
-        let kept = [
-            FlowArguments.stepHeader, TaskMessage.waitsHeader, TaskContext.writerHeader, TaskContext.originalHeader,
-        ]
-        for name in kept {
+        for name in Self.headersKeptByRetries {
             if let value = run.message.header(name) { retry.headers[name] = value }
         }
         retry.headers.merge(run.state.withLock { $0.rare.retryHeaders }) { $1 }
         retry.headers[TaskMessage.tokenHeader] = token.request
+
         let queue = run.delivery.lane.queue.name
         try await SendSpans.during { spans in
             spans?.begin(&retry, routingKey: queue)
             let message = BrokerMessage(try celery.publication(of: retry, routingKey: queue, now: now), cause: .task)
-            // Without the delay queues, it is delivered at once and waits in a worker's memory.
-            if try await !mayWaitThere({ try await celery.publish(message, delay: delay) }) {
+            // Without the delay queues, the retry is delivered at once and waits in a worker's memory.
+            let isPermitted = try await publishIfPermitted { try await celery.publish(message, delay: delay) }
+            if !isPermitted {
                 try await celery.publish([message])
             } else if celery.broker.wait(for: delay) > .zero {
                 noteDelay(in: run.delivery.lane)

@@ -8,15 +8,17 @@ struct Classifier: Sendable {
     let rates: RateLimits
     let pool: WorkerPool
 
+    /// Whether a run's task has a rule that may make it wait in a line.
     @inline(__always)
     func applies(to run: TaskRun) -> Bool { run.holds?.rules.hasLine == true || rates.limit(of: run.known) != nil }
 
-    /// Nil for a message that needs only a slot of the worker.
+    /// The needs of a run's message, or nil if it needs only a slot of the worker.
     func needs(of run: TaskRun) async throws -> Result<Needs?, CostProblem> {
         let lane = run.delivery.lane
         let rules = run.holds?.rules
         let rate = rates.limit(of: run.known)
         guard let line = try await line(of: run, rate: rate) else { return .success(nil) }
+
         let fairKey = line.keyed?.fair
         if fairKey != nil { pool.noteFairness(in: lane) }
         let limit = rules?.concurrency?.limit
@@ -38,16 +40,23 @@ struct Classifier: Sendable {
     private func line(of run: TaskRun, rate: RateLimits.Limit?) async throws -> FlowLine? {
         if let rules = run.holds?.rules, rules.isKeyed {
             let line = try await keys.keyedLine(of: run, rules, hasRateLimit: rate != nil)
-            return line.task != nil || line.fair != nil && run.delivery.lane.isShared ? .keyed(line) : nil
+            let waitsForFairness = line.fair != nil && run.delivery.lane.isShared
+            return line.task != nil || waitsForFairness ? .keyed(line) : nil
         }
         if let rule = run.holds?.rules.concurrency { return try await keys.line(of: run, rule) }
         guard let rate else { return nil }
+        return rateLine(of: run, rate)
+    }
+
+    /// The line of a task that has only a rate limit.
+    private func rateLine(of run: TaskRun, _ rate: RateLimits.Limit) -> FlowLine {
         // Due tasks have a line of their own, which may always be parked. They would otherwise block other due tasks.
         let delivery = run.delivery
         let parks = run.known.rules.parksForRate
         let isFromQueue = delivery.frame.origin == .queue && !delivery.isTurn
         if run.message.eta != nil, parks || !isFromQueue { return .rate(task: rate.task, isDue: true) }
-        // So do those that a pause has parked. They have no place in the prefetch window, which therefore cannot limit them.
+
+        // Tasks that a pause has parked use that line too, because the prefetch window cannot limit fetched messages.
         let plain = FlowLine.rate(task: rate.task)
         let wasPaused =
             delivery.holdingQueue != nil && run.message.header(ParkedMessage.lineHeader) != .string(plain.text)
@@ -60,6 +69,6 @@ struct Classifier: Sendable {
 }
 
 extension FlowRules {
-    /// Whether its tasks may have to wait in a line.
+    /// Whether tasks with these rules may have to wait in a line.
     var hasLine: Bool { concurrency != nil || isKeyed }
 }

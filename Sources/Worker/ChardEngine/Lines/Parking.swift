@@ -14,29 +14,39 @@ final class Parking: EngineComponent {
         var entry: PriorityDispatch.Entry
         var run: TaskRun
         var key: LineKey
-        /// Whether monitors have been told of it.
+        /// Whether the copy is marked as announced to monitors.
         var isTold = false
-        /// What was last sent for it.
+        /// The copy that was last published. Nil before the first attempt.
         var copy: BrokerMessage?
 
         var delivery: Delivery { run.delivery }
-        /// A partition's message must not start from a line.
+        /// Whether the message may stay in memory after a failure. It may not if a copy may have arrived, or if it
+        /// belongs to a partition, whose messages must not start from a line.
         var mayStay: Bool { copy == nil && !delivery.lane.isPartition }
     }
 
-    /// A line's holding queue, and when the store has last been asked for it.
-    private typealias Assignments = [LineKey: (holdingQueue: Int, time: MonotonicTime)]
+    /// A line's holding queue, and when the store was last asked for it.
+    private struct Assignment {
+        let holdingQueue: Int
+        let time: MonotonicTime
+    }
 
-    private typealias Leaving = (entry: PriorityDispatch.Entry, key: LineKey)
+    private struct Backlog {
+        /// The messages that the scheduler has handed over, in order.
+        var entries: Deque<(entry: PriorityDispatch.Entry, key: LineKey)> = []
+        /// Whether a Swift task is working through the entries.
+        var isRunning = false
+    }
 
-    private static let perStep = 500
+    private static let batchSize = 500
+    private static let maxCachedAssignments = 10_000
     /// An assignment is used again for this long, which is well within the time that the line stays open.
     private static let assignmentTime = HoldLimits.openAfterArrival / 2
 
     let resources: EngineResources
     private let intake: Intake
-    private let assignments = Mutex(Assignments())
-    private let waiting = Mutex<(entries: Deque<Leaving>, isRunning: Bool)>(([], false))
+    private let assignments = Mutex<[LineKey: Assignment]>([:])
+    private let backlog = Mutex(Backlog())
 
     init(_ resources: EngineResources, _ intake: Intake) {
         self.resources = resources
@@ -46,35 +56,38 @@ final class Parking: EngineComponent {
     private var flow: FlowState { intake.parts.flow }
     private var lines: WaitingLines { intake.parts.lines }
 
+    /// Queues messages to be parked, and returns at once.
     func park(_ entries: [PriorityDispatch.Entry], in key: LineKey) {
         broker.movingCount.add(entries.count, ordering: .relaxed)
-        let isRunning = waiting.withLock { waiting in
-            waiting.entries += entries.map { ($0, key) }
-            return exchange(&waiting.isRunning, with: true)
+        let isRunning = backlog.withLock { backlog in
+            backlog.entries += entries.map { ($0, key) }
+            return exchange(&backlog.isRunning, with: true)
         }
         guard !isRunning else { return }
-        clock.spawn { [self] in
-            while case let step = nextStep(), !step.isEmpty {
-                let byLane = OrderedDictionary(grouping: await messages(of: step), by: \.key.lane)
-                for (lane, messages) in byLane { await park(messages, in: pool.lanes[lane]) }
-                broker.movingCount.subtract(step.count, ordering: .releasing)
-            }
+        clock.spawn { [self] in await parkBacklog() }
+    }
+
+    private func parkBacklog() async {
+        while case let batch = nextBatch(), !batch.isEmpty {
+            let byQueue = OrderedDictionary(grouping: await messages(of: batch), by: \.key.lane)
+            for (index, messages) in byQueue { await park(messages, in: pool.lanes[index]) }
+            broker.movingCount.subtract(batch.count, ordering: .releasing)
         }
     }
 
-    private func nextStep() -> [Leaving] {
-        waiting.withLock { waiting in
-            let step = Array(waiting.entries.prefix(Self.perStep))
-            waiting.entries.removeFirst(step.count)
-            waiting.isRunning = !step.isEmpty
-            return step
+    private func nextBatch() -> [(entry: PriorityDispatch.Entry, key: LineKey)] {
+        backlog.withLock { backlog in
+            let batch = Array(backlog.entries.prefix(Self.batchSize))
+            backlog.entries.removeFirst(batch.count)
+            backlog.isRunning = !batch.isEmpty
+            return batch
         }
     }
 
-    /// Those that no gate takes. A partition's have passed the gates in their slot.
-    private func messages(of step: [Leaving]) async -> [Message] {
+    /// The messages of a batch that no gate stops. A partition's messages have already passed the gates in their slot.
+    private func messages(of batch: [(entry: PriorityDispatch.Entry, key: LineKey)]) async -> [Message] {
         var messages: [Message] = []
-        for (entry, key) in step {
+        for (entry, key) in batch {
             let dropsDuplicates = !key.line.isPause && key.line.keyed?.isOnlyFair != true
             guard let run = intake.slotlessRun(of: entry, lane: key.lane) else {
                 broker.giveBack(Delivery(entry, lane: pool.lanes[key.lane]))
@@ -90,34 +103,35 @@ final class Parking: EngineComponent {
         return messages
     }
 
-    private func park(_ all: [Message], in lane: Lane) async {
-        var left = all.map(announced)[...]
-        var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
-        while !left.isEmpty {
-            let again = await intake.parts.mover.attemptMove(of: left.count, in: lane) { granted in
-                defer { left = left.dropFirst(granted) }
-                return await attempt(left.prefix(granted))
+    /// Parks the messages of one queue, and retries until each is parked, kept in memory or requeued.
+    private func park(_ messages: [Message], in lane: Lane) async {
+        var remaining = messages.map(announced)[...]
+        var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
+        while !remaining.isEmpty {
+            let retries = await intake.parts.mover.attemptMove(of: remaining.count, in: lane) { granted in
+                defer { remaining = remaining.dropFirst(granted) }
+                return await attempt(remaining.prefix(granted))
             }
-            guard !again.isEmpty else { continue }
-            left = (again + left)[...]
-            await delays.sleep(clock)
+            guard !retries.isEmpty else { continue }
+            remaining = (retries + remaining)[...]
+            await backoff.sleep(clock)
         }
     }
 
-    /// - Returns: The messages that have to be sent again.
-    private func attempt(_ all: ArraySlice<Message>) async -> [Message] {
+    /// Makes one attempt to park messages, and returns those that have to be sent again.
+    private func attempt(_ messages: ArraySlice<Message>) async -> [Message] {
         var current: [Message] = []
-        for one in all {
+        for item in messages {
             // The broker redelivers the messages of a closed connection.
-            if one.delivery.isCurrent {
-                current.append(one)
+            if item.delivery.isCurrent {
+                current.append(item)
             } else {
-                pool.runners.send(.parked(one.key, count: 1, holdingQueue: nil))
+                pool.runners.send(.parked(item.key, count: 1, holdingQueue: nil))
             }
         }
         guard !current.isEmpty else { return [] }
         do {
-            return try await put(current)
+            return try await publish(current)
         } catch {
             troubles.note("parking tasks", error, isBypassed: true)
             keepInMemory(current.filter(\.mayStay))
@@ -125,89 +139,101 @@ final class Parking: EngineComponent {
         }
     }
 
-    private func keepInMemory(_ all: [Message]) {
-        for (key, messages) in OrderedDictionary(grouping: all, by: \.key) {
+    private func keepInMemory(_ messages: [Message]) {
+        for (key, messages) in OrderedDictionary(grouping: messages, by: \.key) {
             lines.add(.parkingFailed(key, messages.map(\.entry)), to: pool.lanes[key.lane])
         }
     }
 
+    /// Publishes the copies, and acknowledges the messages whose copies have arrived.
+    ///
     /// - Returns: The messages that the broker may or may not have accepted.
-    private func put(_ all: [Message]) async throws -> [Message] {
-        // A broker takes the messages of one queue together.
-        let groups = OrderedDictionary(grouping: all, by: \.key)
-        let sorted = groups.values.flatMap { $0 }
-        var all = sorted
-        var assigned = Assignments()
+    private func publish(_ messages: [Message]) async throws -> [Message] {
+        // The messages are grouped by line, because a broker takes the messages of one queue together.
+        let groups = OrderedDictionary(grouping: messages, by: \.key)
+        let unsent = groups.values.flatMap { $0 }
+        var assigned: [LineKey: Assignment] = [:]
         for key in groups.keys { assigned[key] = try await assignment(of: key) }
+
+        var sent = unsent
         var copies: [(BrokerMessage, QueueSettings)] = []
-        for (index, token) in await resources.tokens.tokens(ofMoved: all.map(\.run)).enumerated() {
-            let one = all[index]
-            let queue = all[index].delivery.lane.queue
-            await celery.note(one.run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
-            var copy = try one.copy?.repeated ?? firstCopy(of: one, token: token)
-            copy.routingKey = ParkedMessage.holdingQueue(assigned[one.key]?.holdingQueue ?? 0, of: queue.name)
-            all[index].copy = copy
+        for (index, token) in await resources.tokens.tokens(ofMoved: unsent.map(\.run)).enumerated() {
+            let item = unsent[index]
+            let queue = item.delivery.lane.queue
+            await celery.note(item.run.message, in: .holdingQueue, for: .seconds(90 * 86_400))
+            var copy = try item.copy?.repeated ?? firstCopy(of: item, token: token)
+            copy.routingKey = ParkedMessage.holdingQueue(assigned[item.key]?.holdingQueue ?? 0, of: queue.name)
+            sent[index].copy = copy
             copies.append((copy, queue))
         }
         let failures = try await flow.holdingQueues.put(copies)
         if let failure = failures.first { troubles.note("parking tasks", failure.error, isBypassed: true) }
+
         let failed = Set(failures.map(\.index))
-        let there = OrderedDictionary(grouping: all.indices.filter { !failed.contains($0) }.map { all[$0] }, by: \.key)
-        for (key, messages) in there { if let assignment = assigned[key] { await arrived(messages, key, assignment) } }
+        let confirmed = sent.indices.filter { !failed.contains($0) }.map { sent[$0] }
+        for (key, messages) in OrderedDictionary(grouping: confirmed, by: \.key) {
+            if let assignment = assigned[key] { await acknowledge(messages, key, assignment) }
+        }
         outbox.flush()
-        // A first attempt that was refused has left no copy.
-        let refused = failures.filter { $0.error.kind == .denied && sorted[$0.index].mayStay }.map(\.index)
-        keepInMemory(refused.map { all[$0] })
-        return failed.subtracting(refused).sorted().map { all[$0] }
+
+        // A first attempt that was denied has left no copy.
+        let denied = failures.filter { $0.error.kind == .denied && unsent[$0.index].mayStay }.map(\.index)
+        keepInMemory(denied.map { sent[$0] })
+        return failed.subtracting(denied).sorted().map { sent[$0] }
     }
 
-    private func firstCopy(of one: Message, token: MessageToken?) throws -> BrokerMessage {
-        var headers = one.run.waitingHeaders(clock)
-        headers[ParkedMessage.lineHeader] = .string(one.key.line.text)
+    private func firstCopy(of item: Message, token: MessageToken?) throws -> BrokerMessage {
+        var headers = item.run.waitingHeaders(clock)
+        headers[ParkedMessage.lineHeader] = .string(item.key.line.text)
         headers[ParkedMessage.turnHeader] = .null
-        if one.isTold { headers[TaskMessage.toldHeader] = true }
-        return try one.run.copy(at: context, adding: headers, token: token, mayExpire: false)
+        if item.isTold { headers[TaskMessage.toldHeader] = true }
+        return try item.run.copy(at: context, adding: headers, token: token, mayExpire: false)
     }
 
-    /// Monitors would otherwise not see it until it starts.
-    private func announced(_ one: Message) -> Message {
-        let message = one.run.message
-        var one = one
-        one.isTold = events.isEnabled && one.run.known.rules.sendsEvents && message.retries == 0 && !message.isTold
-        if one.isTold, !one.delivery.isAnnounced { events.received(message, from: one.delivery.lane.queue.name) }
-        return one
+    /// Sends `task-received` for a message, because monitors would otherwise not see it until it starts.
+    private func announced(_ item: Message) -> Message {
+        let message = item.run.message
+        var item = item
+        item.isTold = events.isEnabled && item.run.known.rules.sendsEvents && message.retries == 0 && !message.isTold
+        if item.isTold, !item.delivery.isAnnounced { events.received(message, from: item.delivery.lane.queue.name) }
+        return item
     }
 
-    private func assignment(of key: LineKey) async throws -> Assignments.Value {
+    /// The holding queue of a line, from the cache or from the store.
+    private func assignment(of key: LineKey) async throws -> Assignment {
         let now = clock.now
         let queue = pool.lanes[key.lane].queue.name
-        if let known = assignments.withLock({ $0[key] }), now < known.time.advanced(by: Self.assignmentTime) {
-            return known
+        if let cached = assignments.withLock({ $0[key] }), now < cached.time.advanced(by: Self.assignmentTime) {
+            return cached
         }
+
         let holdingQueue = try await withTimeout(.seconds(2), "asking for a holding queue", clock: clock) { [flow] in
             try await flow.lines.holdingQueue(of: key.line, in: queue)
         }
+        let assignment = Assignment(holdingQueue: holdingQueue, time: now)
         assignments.withLock { assignments in
-            if assignments.count >= 10_000 { assignments = [:] }
-            assignments[key] = (holdingQueue, now)
+            if assignments.count >= Self.maxCachedAssignments { assignments = [:] }
+            assignments[key] = assignment
         }
-        return (holdingQueue, now)
+        return assignment
     }
 
-    private func arrived(_ messages: [Message], _ key: LineKey, _ assignment: Assignments.Value) async {
+    /// Acknowledges and lists the messages whose copies are in the holding queue, and notifies the scheduler.
+    private func acknowledge(_ messages: [Message], _ key: LineKey, _ assignment: Assignment) async {
         if clock.now >= assignment.time.advanced(by: HoldLimits.openAfterArrival * 0.9) {
             await reopen(key, assignment.holdingQueue)
         }
         let info = TaskInfo(context: context)
-        for one in messages {
-            outbox.append(Outbox.Item(one.run, .acknowledge))
-            lines.listing.add(one.run.message.id, to: key) { info.kept(one.run.message) }
+        for item in messages {
+            outbox.append(Outbox.Item(item.run, .acknowledge))
+            lines.listing.add(item.run.message.id, to: key) { info.kept(item.run.message) }
         }
         pool.noteLines(in: pool.lanes[key.lane])
         pool.runners.send(.parked(key, count: messages.count, holdingQueue: assignment.holdingQueue))
     }
 
-    /// The line may have been closed meanwhile. If this fails, the search of closed holding queues finds the messages.
+    /// Opens a line that may have been closed while its messages were on their way. If this fails, the search of closed
+    /// holding queues finds the messages.
     private func reopen(_ key: LineKey, _ holdingQueue: Int) async {
         let queue = pool.lanes[key.lane].queue.name
         await retrier.briefly("recording parked tasks") { [flow] in

@@ -1,15 +1,17 @@
-/// A partition's message that waits blocks all later ones. So it passes the gates again as soon as they may decide otherwise.
+/// Rechecks the waiting message at the head of each partition.
+///
+/// That message blocks all later ones, so it passes the gates again as soon as they may decide differently.
 struct PartitionHeads: Sendable {
     let intake: Intake
 
     private var runners: RunnerPool { intake.parts.pool.runners }
 
-    /// For a change of the pauses or rules, which `chard flow release` makes too.
+    /// Rechecks all heads after a change of the pauses or rules, which includes `chard flow release`.
     func reconsiderAll() {
         for (_, lane) in runners.read(\.partitionHeads) { runners.send(.reconsider(lane: lane)) }
     }
 
-    /// Finds those that have expired, or were revoked or paused. Call it once a second.
+    /// Rechecks the heads that have expired, or were revoked or paused. Call it once a second.
     func look() async {
         let gates = intake.parts.gates
         for (entry, lane) in runners.read(\.partitionHeads) {

@@ -1,15 +1,19 @@
 import Logging
 
-/// A partition's messages start only from its own queue. So those that a pause has parked go back there when it ends.
+/// Returns a partition's parked messages to its queue when their pause ends, because they may start only from there.
 struct PartitionLines: EngineComponent {
-    /// After this time, another worker takes over.
+    /// How long the lock of a worker that has stopped lasts, before another worker takes over.
     private static let lockTime = Duration.seconds(30)
 
     let resources: EngineResources
     private let flow: FlowState
 
-    init(_ resources: EngineResources, _ flow: FlowState) { (self.resources, self.flow) = (resources, flow) }
+    init(_ resources: EngineResources, _ flow: FlowState) {
+        self.resources = resources
+        self.flow = flow
+    }
 
+    /// Starts returning a line's messages in the background, unless the line is still paused or is being returned.
     func returnIfOpen(_ line: FlowLine, _ holdingQueue: Int, _ lane: Lane) {
         if case .pause(let id) = line, flow.overrides.holds(pause: id, at: clock.wallTime) { return }
         guard let store = flow.store, flow.beginDraining(line) else { return }
@@ -23,7 +27,8 @@ struct PartitionLines: EngineComponent {
         }
     }
 
-    /// Only one worker does it, to keep their order.
+    /// Moves the messages until the holding queue is empty and closed. A lock lets only one worker do that, to keep
+    /// their order.
     private func drain(_ line: FlowLine, _ holdingQueue: Int, of queue: String, _ store: any HoldStore) async throws {
         let lock = "back\t\(queue)\t\(line.text)"
         var count = 0
@@ -41,7 +46,7 @@ struct PartitionLines: EngineComponent {
             wasEmpty = true
         }
         try await store.unlock(lock, of: nodename)
-        // Not their number: a worker that still sees the pause parks a task again, and it then moves twice.
+        // The log has no count, because a worker that still sees the pause parks a task again, which then moves twice.
         if count > 0 { logger.notice("returned the parked tasks to queue \(queue)") }
     }
 }

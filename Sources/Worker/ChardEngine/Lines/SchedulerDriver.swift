@@ -26,9 +26,12 @@ final class SchedulerDriver: Sendable {
 
     func perform(_ action: Scheduler.Action) {
         switch action {
-        case .proceed: break
-        // The runner that has screened a message can start it, without waking another thread.
-        case .screen: Task(executorPreference: pool.runners) { [screening] in await screening.run() }
+        case .proceed:
+            // `WaitingLines` carries out the steps of a turn.
+            break
+        case .screen:
+            // The runner that has screened a message can start it, without waking another thread.
+            Task(executorPreference: pool.runners) { [screening] in await screening.run() }
         case .turnAway(let entry, let lane):
             broker.inBackground(clock) { [intake] in await intake.handleWithoutSlot(entry, lane: lane) }
         case .park(let entries, let key): parking.park(entries, in: key)
@@ -54,17 +57,18 @@ final class SchedulerDriver: Sendable {
         }
     }
 
+    /// Replaces the timer that sends the event `deadline`.
     private func setTimer(to time: MonotonicTime) {
         let new = clock.spawn { [clock, runners = pool.runners] in
-            // Rounded up, because a clock may count only microseconds.
-            while case let left = time.nanoseconds(since: clock.now), left > 0 {
-                guard (try? await clock.sleep(for: .microseconds(left / 1000 + min(1, left % 1000)))) != nil else {
-                    return
-                }
+            while case let nanoseconds = time.nanoseconds(since: clock.now), nanoseconds > 0 {
+                // The time is rounded up, because a clock may count only microseconds.
+                let microseconds = nanoseconds / 1000 + min(1, nanoseconds % 1000)
+                guard (try? await clock.sleep(for: .microseconds(microseconds))) != nil else { return }
             }
             runners.send(.deadline)
         }
-        timer.withLock { exchange(&$0, with: new) }?.cancel()
+        let old = timer.withLock { exchange(&$0, with: new) }
+        old?.cancel()
     }
 
     private func free(_ slot: Holds.Slot, in lane: Lane) async {
@@ -77,6 +81,7 @@ final class SchedulerDriver: Sendable {
         pool.runners.send(.freed(slot, lane: lane.index, holdingQueue: holdingQueue, lines.facts(of: lane)))
     }
 
+    /// Reports a line as empty if it has fetched more messages of other lines in a row than its holding queue has.
     private func count(_ fetch: Scheduler.Fetch, _ strangers: Int) async {
         let queue = pool.lanes[fetch.key.lane].queue.name
         guard let count = try? await flow.holdingQueues.count(fetch.holdingQueue, of: queue), strangers > count else {
@@ -85,10 +90,11 @@ final class SchedulerDriver: Sendable {
         pool.runners.send(.emptied(fetch))
     }
 
+    /// Closes an empty line in the store, and opens it again if its holding queue has messages after all.
     private func close(_ key: LineKey, _ holdingQueue: Int, isShared: Bool) async {
         let queue = pool.lanes[key.lane].queue.name
         do {
-            // A message may have arrived before the line was closed. A later one opens it again itself.
+            // A message may have arrived just before the line was closed. A later message opens the line again itself.
             guard try await flow.lines.left(holdingQueue, key.line, of: queue), !isShared,
                 try await flow.holdingQueues.count(holdingQueue, of: queue) ?? 0 > 0
             else { return }
@@ -98,10 +104,12 @@ final class SchedulerDriver: Sendable {
         }
     }
 
+    /// Handles tasks that begin to wait for a rate limit in the prefetch window, and warns once if they fill it.
     private func noteWaitInWindow(of lane: Lane) {
-        // The consumer makes room for other tasks, and shares these with other workers.
+        // The consumer loop makes room for other tasks, and shares the waiting ones with other workers.
         broker.waker.wake()
         guard lane.prefetch > 0, !hasWarnedOfFullWindow.load(ordering: .relaxed) else { return }
+
         let sharing = pool.sharesPrefetch(lane) ? pool.lanes.all.filter(pool.sharesPrefetch) : [lane]
         let count = sharing.reduce(0) { $0 + $1.rateLimitedCount.load(ordering: .relaxed) }
         guard count >= lane.prefetch, let task = pool.runners.read({ $0.taskInWindow(lane: lane.index) }) else {

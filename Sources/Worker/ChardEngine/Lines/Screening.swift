@@ -2,7 +2,8 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// Looks at messages that have no slot yet, in the order of their arrival. The `Scheduler` says which ones, and when.
+/// Finds the needs of messages that have no slot yet, in the order of their arrival. The `Scheduler` decides which
+/// messages, and when.
 package struct Screening: Sendable {
     let intake: Intake
     let classifier: Classifier
@@ -10,7 +11,8 @@ package struct Screening: Sendable {
 
     private var pool: WorkerPool { classifier.pool }
 
-    /// Call it while messages wait for a slot. Returns when it wants to be called again.
+    /// Starts a screening if one is due. Call it while messages wait for a slot. Returns when it should be called
+    /// again.
     package func look() -> MonotonicTime {
         guard let time = pool.runners.read(\.nextScreening) else { return .distantFuture }
         guard time <= pool.clock.now else { return time }
@@ -18,6 +20,7 @@ package struct Screening: Sendable {
         return .distantFuture
     }
 
+    /// Screens batches until the scheduler has no more.
     func run() async {
         while let batch = pool.runners.change({ $0.nextBatch() }) {
             var findings: [Scheduler.Finding] = []
@@ -27,13 +30,14 @@ package struct Screening: Sendable {
         if pool.runners.read(\.nextScreening) != nil { intake.parts.broker.waker.wake() }
     }
 
-    /// Whatever fails here is left to the gates, which see the message when it has a slot.
+    /// Screens one message. Errors are ignored, because the gates see the message again when it has a slot.
     private func finding(of entry: PriorityDispatch.Entry, in batch: Scheduler.Batch) async -> Scheduler.Finding {
         guard let run = intake.slotlessRun(of: entry, lane: batch.lane) else { return Scheduler.Finding() }
         var finding = Scheduler.Finding(message: run.message.isCheapToKeep(with: entry) ? run.message : nil)
         let gates = intake.parts.gates
-        // A slot that an earlier release has reserved for it is freed after the gates.
+        // A slot that an earlier version of Chard has reserved for the message is freed only after the gates.
         guard gates.mayApply(to: run), run.holds?.current.turn == nil else { return finding }
+
         if gates.admission.applies(to: run), !gates.admission.check(run).isPass {
             finding.isTurnedAway = true
         } else if gates.pause.applies(to: run), case .wait(.inLine(let needs, _))? = try? await gates.pause.check(run) {
@@ -43,7 +47,8 @@ package struct Screening: Sendable {
         } else if classifier.applies(to: run) {
             finding.needs = try? await classifier.needs(of: run).get()
         }
-        // Otherwise it may have started meanwhile.
+
+        // A message is announced only if it had to be screened, because any other may have started meanwhile.
         guard finding.needs != nil, batch.isRequired else { return finding }
         events.announce(run)
         finding.isAnnounced = run.state.withLock(\.passed.isAnnounced)

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// A runner's side of the `Scheduler`: it carries out a turn, and sends messages to their lines.
+/// Connects the runners to the `Scheduler`: carries out the steps of a turn, and sends messages to their lines.
 struct WaitingLines: Sendable {
     let permits: Permits
     let holdingQueues: BrokerHoldingQueues
@@ -10,7 +10,7 @@ struct WaitingLines: Sendable {
     let pool: WorkerPool
     let broker: ConsumerHandle
     let events: EventSink
-    /// False in a test's engine, which gets a single message.
+    /// Whether lines get turns. False in a test's engine, which gets a single message.
     let hasTurns: Bool
 
     private var clock: any EngineClock { permits.clock }
@@ -31,7 +31,8 @@ struct WaitingLines: Sendable {
 
     // MARK: Turns
 
-    /// The turn has a slot of the worker. Returns the message that may start there.
+    /// Carries out a turn that has a slot of the worker. Returns the message that may start there, or nil if the line
+    /// cannot move.
     func answer(_ turn: Turn) async -> PriorityDispatch.Entry? {
         let lane = pool.lanes[turn.key.lane]
         let runners = pool.runners
@@ -42,7 +43,11 @@ struct WaitingLines: Sendable {
             case .acquire(let request):
                 permit.slot = request.spare
                 let refusal = await permits.acquire(request, &permit, in: lane)
-                next = runners.send(refusal.map { .refused(request, $0) } ?? .granted(request, permit.slot))
+                if let refusal {
+                    next = runners.send(.refused(request, refusal))
+                } else {
+                    next = runners.send(.granted(request, permit.slot))
+                }
             case .fetch(let fetch):
                 next = runners.send(.fetched(fetch, await result(of: fetch)))
             case .start(var entry, let isFetched):
@@ -56,11 +61,13 @@ struct WaitingLines: Sendable {
         return nil
     }
 
+    /// Whether a queue's tasks may start now.
     private func isServed(_ lane: Lane) -> Bool {
         lane.isConsumed.load(ordering: .relaxed) && !pool.isHeldUp(lane) && !lane.isReleasing.load(ordering: .relaxed)
             && !broker.isDraining.load(ordering: .relaxed)
     }
 
+    /// Fetches one message from a line's holding queue.
     func result(of fetch: Scheduler.Fetch) async -> Scheduler.FetchResult {
         let lane = pool.lanes[fetch.key.lane]
         let name = ParkedMessage.holdingQueue(fetch.holdingQueue, of: lane.queue.name)
@@ -70,6 +77,7 @@ struct WaitingLines: Sendable {
             permits.troubles.note("fetching a parked task", error, isBypassed: true)
             return .unavailable
         }
+
         switch await broker.fetch(from: name, lane: lane) {
         case .nothing: return .nothing
         case .unavailable: return .unavailable
@@ -88,10 +96,10 @@ struct WaitingLines: Sendable {
         return permits.flow.overrides.rules(of: task, own).fair?.weight(of: customer)
     }
 
-    /// Gives back the permit of a turn, unless `LineGate` has handed it to the task.
+    /// Returns the permit of a turn, unless `LineGate` has passed it to the task.
     func releaseUnused(_ turn: Turn) { permits.giveBack(turn.takePermit(), in: pool.lanes[turn.key.lane]) }
 
-    /// The turn's message has left its slot.
+    /// Reports that a turn's message has left its slot.
     func finish(_ turn: Turn) {
         releaseUnused(turn)
         let (wasFetched, start) = turn.state.withLock { ($0.isFetched, $0.start) }
@@ -99,50 +107,55 @@ struct WaitingLines: Sendable {
         pool.runners.send(.finished(turn.key, wasFetched: wasFetched, after: time))
     }
 
-    /// A requeued message returns to its holding queue, whose line another worker may have closed meanwhile.
+    /// Opens the line of a fetched message that is requeued. The message returns to its holding queue, which another
+    /// worker may have closed meanwhile.
     func keepOpen(for run: TaskRun) {
         guard let number = run.delivery.holdingQueue.map(Int.init) else { return }
         let line = run.message.header(ParkedMessage.lineHeader)?.stringValue.flatMap(FlowLine.init) ?? .stray(number)
         broker.inBackground(clock) { [flow = permits.flow] in
-            // Otherwise the search of closed holding queues finds it later.
+            // If this fails, the search of closed holding queues finds the message later.
             try? await flow.lines.parked(in: number, line, of: run.delivery.lane.queue.name, isHeld: true)
         }
     }
 
     // MARK: Joining
 
-    /// - Parameter refusal: Set if the message was the first of that line.
+    /// Sends a run's message to the line of its needs.
+    ///
+    /// - Parameter refusal: The denial of the message's permit, if it was already the first of that line.
     func join(_ run: TaskRun, _ needs: Needs, _ refusal: Scheduler.Refusal?) {
         let lane = run.delivery.lane
         events.announce(run)
         var entry = PriorityDispatch.Entry(run)
         entry.needs = needs
-        // `PartitionHeads` reads it again and again.
+        // The decoded message is kept, because `PartitionHeads` reads it again and again.
         if lane.isPartition { entry.message = run.message }
+
         let key = LineKey(lane: lane.index, line: needs.line)
         let isFetched = run.delivery.turn?.isFetched == true
         let facts = facts(of: lane)
-        add(
-            refusal.map { .putBack(entry, key, isFetched: isFetched, $0, facts) }
-                ?? .arrived(entry, lane: key.lane, facts),
-            to: lane
-        )
+        if let refusal {
+            add(.putBack(entry, key, isFetched: isFetched, refusal, facts), to: lane)
+        } else {
+            add(.arrived(entry, lane: key.lane, facts), to: lane)
+        }
     }
 
-    /// For a fetched message that a gate wants to see again.
+    /// Returns a fetched message to the front of its line, because a gate must check it again after `time`.
     func putBack(_ run: TaskRun, _ key: LineKey, for time: Duration) {
         let lane = run.delivery.lane
         add(.putBack(PriorityDispatch.Entry(run), key, isFetched: true, .retry(after: time), facts(of: lane)), to: lane)
     }
 
-    /// Keeps a partition's message first for a while. Other lanes can use its slot meanwhile.
+    /// Keeps a partition's message first for a while. Other queues can use its slot meanwhile.
     func holdInPlace(_ entry: PriorityDispatch.Entry, in lane: Lane, for time: Duration) {
         // Such a line needs nothing, and its messages pass the gates again.
         let key = LineKey(lane: lane.index, line: .stray(0))
         add(.putBack(entry, key, isFetched: false, .retry(after: time), facts(of: lane)), to: lane)
     }
 
-    /// Sends an event that adds messages to a line. A shutdown or a handover may have emptied the lines already.
+    /// Sends an event that adds messages to a line. If a shutdown or a handover has already emptied the lines, the
+    /// messages are requeued.
     func add(_ event: Scheduler.Event, to lane: Lane) {
         pool.runners.send(event)
         guard broker.isDraining.load(ordering: .relaxed) || lane.isReleasing.load(ordering: .relaxed) else { return }
@@ -151,7 +164,7 @@ struct WaitingLines: Sendable {
         }
     }
 
-    /// Takes the newest messages out of each line that waits in the lane's window.
+    /// Removes the newest messages of each line that waits in the queue's prefetch window, keeping the fraction `part`.
     func removeRateLimited(in lane: Lane, keeping part: Double) -> [PriorityDispatch.Entry] {
         pool.runners.change { $0.removeFromWindow(lane: lane.index, keeping: part) }
     }

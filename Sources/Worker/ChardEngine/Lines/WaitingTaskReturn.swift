@@ -2,31 +2,36 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// The last Chard worker of a queue returns its parked and delayed tasks there when it stops. Celery's workers then
-/// find them, and so does an autoscaler that reads the queue's length.
+/// Returns a queue's parked and delayed tasks to the queue when its last Chard worker stops. Celery's workers then find
+/// them, and so does an autoscaler that reads the queue's length.
 package struct WaitingTaskReturn: EngineComponent {
     package let resources: EngineResources
     private let flow: FlowState
 
-    init(_ resources: EngineResources, _ flow: FlowState) { (self.resources, self.flow) = (resources, flow) }
+    init(_ resources: EngineResources, _ flow: FlowState) {
+        self.resources = resources
+        self.flow = flow
+    }
 
-    /// Call it after the consumers were cancelled. It can be repeated, and cancelled between two steps.
+    /// Returns the tasks of all queues, after their consumers were cancelled. It can be repeated, and cancelled between
+    /// two steps.
     package func run() async {
         for lane in pool.lanes.all {
             do {
                 try await run(in: lane)
-            } catch  where !Task.isCancelled {
-                logger.warning("\(failure(lane, error)); the next Chard worker runs them")
-            } catch {}
+            } catch {
+                if !Task.isCancelled { logger.warning("\(failureText(lane, error)); the next Chard worker runs them") }
+            }
         }
     }
 
-    /// For `cancel_consumer`. Returns the tasks now, and again when the queue's running tasks have ended, because those may
-    /// park or delay more. A failed attempt is repeated, until the queue is consumed again or paused.
+    /// Returns the tasks of one queue after `cancel_consumer`. It does so now, and again when the queue's running tasks
+    /// have ended, because those may park or delay more. A failed attempt is repeated until the queue is consumed again
+    /// or paused.
     package func run(afterCancelling lane: Lane) async {
         let isWanted = { !lane.isConsumed.load(ordering: .relaxed) && !lane.isPaused.load(ordering: .relaxed) }
         let isQuiet = { pool.runners.running(lane: lane.index) == 0 && !broker.hasWorkWithoutSlot }
-        // Until then, this worker's own consumer would look like another worker's.
+        // Until the cancellation has taken effect, this worker's own consumer would look like another worker's.
         await broker.waitForCancellations()
         if !isQuiet() {
             await run(in: lane, repeatingWhile: isWanted)
@@ -42,14 +47,16 @@ package struct WaitingTaskReturn: EngineComponent {
             do {
                 return try await run(in: lane)
             } catch {
-                if !hasFailed, !Task.isCancelled { logger.warning("\(failure(lane, error)); retrying until it works") }
+                if !hasFailed, !Task.isCancelled {
+                    logger.warning("\(failureText(lane, error)); retrying until it works")
+                }
                 hasFailed = true
                 await backoff.sleep(clock)
             }
         }
     }
 
-    private func failure(_ lane: Lane, _ error: any Error) -> String {
+    private func failureText(_ lane: Lane, _ error: any Error) -> String {
         "cannot return the waiting tasks to queue \(lane.queue.name): \(error)"
     }
 
@@ -62,18 +69,21 @@ package struct WaitingTaskReturn: EngineComponent {
         try await restore(lane, &count)
     }
 
+    /// Moves the messages of the holding queues, the turn queue and the delay queue back, and adds them to `count`.
     private func restore(_ lane: Lane, _ count: inout Int) async throws {
         let queue = lane.queue.name
         let hasDelays = celery.broker.capabilities.contains(.exactDelays)
         guard hasDelays || lane.takesTurns.load(ordering: .relaxed), let status = try await statusIfLast(queue) else {
             return
         }
+
         var sources = hasDelays || status.messages == 0 ? [] : [ParkedMessage.turns(of: queue)]
         if lane.hasLines.load(ordering: .relaxed) { sources = try await flow.holdingQueues.sources(of: queue) }
         // Where messages go to the front, those that are moved last start first.
         for source in hasDelays ? sources : sources.reversed() {
             try await repeatWhileLast(queue, &count) { try await flow.holdingQueues.restore(from: source, to: queue) }
         }
+
         guard hasDelays else { return }
         try await repeatWhileLast(queue, &count) {
             try await celery.publisher.perform { (queues) throws(BrokerError) in
@@ -82,7 +92,8 @@ package struct WaitingTaskReturn: EngineComponent {
         }
     }
 
-    /// A new worker would only move them out again.
+    /// Repeats `step` until it moves nothing, or another Chard worker consumes the queue, which would only move the
+    /// messages out again.
     private func repeatWhileLast(_ queue: String, _ count: inout Int, _ step: () async throws -> Int) async throws {
         while !Task.isCancelled, case let moved = try await step(), moved > 0 {
             count += moved
@@ -90,11 +101,12 @@ package struct WaitingTaskReturn: EngineComponent {
         }
     }
 
-    /// Nil if another Chard worker consumes the queue.
+    /// The status of the queue by which Chard's consumers are counted. Nil if another Chard worker consumes it.
     private func statusIfLast(_ queue: String) async throws -> QueueStatus? {
         // Only Chard's workers consume the turn queue.
         let name = celery.broker.capabilities.contains(.celeryConsumers) ? ParkedMessage.turns(of: queue) : queue
         let status = try await celery.publisher.status(of: name, timeout: .seconds(3))
-        return status?.consumers ?? 0 > 0 ? nil : status ?? QueueStatus(messages: 0, consumers: 0)
+        guard let status else { return QueueStatus(messages: 0, consumers: 0) }
+        return status.consumers > 0 ? nil : status
     }
 }

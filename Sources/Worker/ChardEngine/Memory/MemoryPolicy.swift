@@ -8,7 +8,7 @@ package struct MemoryPolicy: Sendable {
     /// A process that runs tasks.
     package struct Child: Sendable, Equatable {
         var pid: Int32
-        /// The bytes that it and its subprocesses have gained since it became ready.
+        /// The bytes that the process and its subprocesses have gained since it became ready.
         var growth: Int
         var isBusy: Bool
     }
@@ -20,16 +20,17 @@ package struct MemoryPolicy: Sendable {
     /// The nanoseconds that it may take to sample again and stop a process.
     private static let reactionTime = 10e6
 
-    /// Bytes.
+    /// The container's memory limit in bytes.
     package var limit: Int
     private var last: Sample?
+    /// The sample at which a kill was last requested, until that kill has taken effect.
     private var lastAlarm: Sample?
-    /// Until then, samples are as frequent as possible.
+    /// Until this time, samples are as frequent as possible.
     private var alertUntil = MonotonicTime(nanoseconds: 0)
 
     package init(limit: Int) { self.limit = limit }
 
-    /// Nothing is killed while this much is free.
+    /// The bytes below the limit within which a child may be killed.
     private var margin: Int { min(limit / 32, 32 << 20) }
 
     /// Records a sample, and returns whether a child must be killed now.
@@ -40,11 +41,15 @@ package struct MemoryPolicy: Sendable {
             guard used < alarm.used - margin / 2 || now >= alarm.time.advanced(by: .seconds(1)) else { return false }
             lastAlarm = nil
         }
+
         guard let last, used > last.used else { return false }
-        let expected = Double(used - last.used) * Self.reactionTime / Double(max(1, now.nanoseconds(since: last.time)))
-        if expected >= Double(margin / 16) { alertUntil = now.advanced(by: .milliseconds(100)) }
+        let elapsed = Double(max(1, now.nanoseconds(since: last.time)))
+        let expectedGrowth = Double(used - last.used) * Self.reactionTime / elapsed
+        if expectedGrowth >= Double(margin / 16) { alertUntil = now.advanced(by: .milliseconds(100)) }
+
         // Half of the margin covers the lag of the kernel's counters, and the code that must stay in the page cache.
-        guard limit - used < max(margin / 2, Int(min(expected, Double(margin)))) else { return false }
+        let reserve = max(margin / 2, Int(min(expectedGrowth, Double(margin))))
+        guard limit - used < reserve else { return false }
         lastAlarm = (used, now)
         return true
     }
@@ -53,10 +58,12 @@ package struct MemoryPolicy: Sendable {
     package var interval: Duration {
         guard let last else { return .zero }
         let shortest = last.time < alertUntil ? 1 : 10
-        return .milliseconds(min(1000, max(shortest, (limit - margin - last.used) / Self.fastestGrowth)))
+        let untilMargin = (limit - margin - last.used) / Self.fastestGrowth
+        return .milliseconds(min(1000, max(shortest, untilMargin)))
     }
 
-    /// An idle child if that frees enough, because no task fails then. Nil if no child has the memory.
+    /// The child to kill. An idle child is preferred if that frees enough, because no task fails then. Nil if no child
+    /// has grown enough.
     package func victim(among children: [Child]) -> Child? {
         let grown = children.filter { $0.growth >= margin }.sorted { $0.growth > $1.growth }
         return grown.first { !$0.isBusy } ?? grown.first

@@ -19,7 +19,7 @@ package struct PoolGrowth: Sendable {
         var memoryForChildren: Int? { memory.map { max(0, $0 - fixedMemory) } }
     }
 
-    /// The samples since the last decision. Earlier tasks say nothing about the present ones.
+    /// The samples since the last decision. Earlier tasks say nothing about the current ones.
     private struct Window {
         var seconds = 0.0
         /// The most bytes that the container has needed per child.
@@ -29,7 +29,7 @@ package struct PoolGrowth: Sendable {
     /// How long all children must have been busy before a decision. Their tasks show what they need in that time.
     private static let busySeconds = 3.0
     /// The share of the memory that the children may plan to use.
-    private static let usable = 0.8
+    private static let usableShare = 0.8
     /// The pause before new growth, if the pool has run out of memory repeatedly. It doubles each time.
     private static let pauses = Duration.seconds(30)...Duration.seconds(600)
     /// After this long without a kill, the next one counts as the first.
@@ -39,17 +39,24 @@ package struct PoolGrowth: Sendable {
     private let range: ClosedRange<Int>
     private var window = Window()
     private var lastSample: MonotonicTime?
-    /// The first kill after the latest growth.
+    /// The time of the first kill after the latest growth.
     private var lastKill: MonotonicTime?
     private var hasGrownSinceKill = false
+    /// How long after `lastKill` the pool does not grow.
     private var pause = Duration.zero
 
-    /// - Parameter range: The first size, and Celery's.
-    package init(range: ClosedRange<Int>) { (self.range, size) = (range, range.lowerBound) }
+    /// - Parameter range: From the first size to the size that Celery would have started.
+    package init(range: ClosedRange<Int>) {
+        self.range = range
+        size = range.lowerBound
+    }
 
+    /// Records that a child is idle, which interrupts the busy time.
     package mutating func hasIdleChild() { lastSample = nil }
 
-    /// - Parameter used: The container's bytes, while all children are busy.
+    /// Records a sample while all children are busy, and grows the pool if they have been busy for long enough.
+    ///
+    /// - Parameter used: The bytes that the container uses.
     package mutating func isBusy(used: Int, within limits: Limits, at now: MonotonicTime) {
         if let lastKill, now < lastKill.advanced(by: pause) { return }
         defer { lastSample = now }
@@ -57,27 +64,36 @@ package struct PoolGrowth: Sendable {
         guard let lastSample else { return }
         window.seconds += Double(now.nanoseconds(since: lastSample)) / 1e9
         guard window.seconds >= Self.busySeconds else { return }
-        let forMemory = limits.memoryForChildren.map { Int(Double($0) * Self.usable) / window.childSize } ?? .max
+
+        let forMemory = limits.memoryForChildren.map { Int(Double($0) * Self.usableShare) / window.childSize } ?? .max
         let fitting = min(forMemory, range.upperBound)
-        if fitting > size { (size, hasGrownSinceKill) = (fitting, true) }
+        if fitting > size {
+            size = fitting
+            hasGrownSinceKill = true
+        }
         window = Window()
     }
 
-    /// A process was killed for lack of memory, so the children need more than the samples have shown.
+    /// Shrinks the pool after a process was killed for lack of memory, because the children need more than the samples
+    /// have shown.
     ///
     /// - Parameter growth: The bytes that the killed child had gained, or 0 if that is unknown.
     package mutating func ranOutOfMemory(growth: Int, within limits: Limits, at now: MonotonicTime) {
         // A smaller pool would not have saved a task that needs most of the memory itself.
         guard let memory = limits.memoryForChildren, growth <= memory / 2 else { return }
-        if lastKill.map({ now >= $0.advanced(by: Self.calmPeriod) }) != false {
+
+        let isFirstKill = lastKill.map { now >= $0.advanced(by: Self.calmPeriod) } ?? true
+        if isFirstKill {
             lastKill = now
             pause = .zero
         } else if hasGrownSinceKill {
-            (lastKill, pause) = (now, min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound))
+            lastKill = now
+            pause = min(max(pause * 2, Self.pauses.lowerBound), Self.pauses.upperBound)
         }
+
         hasGrownSinceKill = false
         window = Window()
         lastSample = nil
-        size = max(range.lowerBound, Int(Double(size) * Self.usable))
+        size = max(range.lowerBound, Int(Double(size) * Self.usableShare))
     }
 }

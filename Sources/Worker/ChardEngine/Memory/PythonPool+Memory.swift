@@ -4,11 +4,13 @@ import Synchronization
 
 /// Measures the children for the ``MemoryPolicy``, and carries out its decisions.
 extension PythonPool {
-    /// One for each process. In the pools without children, both roles share the main process.
+    /// Measures each process that runs tasks. In the pools without children, both roles share the main process.
     package func measureChildren() -> [MemoryPolicy.Child] {
         let all = state.withLock { state in
-            PythonRole.taskRoles.flatMap { state[$0].children }.compactMap { child in
-                child.isKilled ? nil : child.fork.pid.map { (pid: $0, child: child) }
+            let children = PythonRole.taskRoles.flatMap { state[$0].children }
+            return children.compactMap { child -> (pid: Int32, child: PythonChildGroup.Child)? in
+                guard !child.isKilled, let pid = child.fork.pid else { return nil }
+                return (pid, child)
             }
         }
         return Dictionary(grouping: all) { $0.pid }.map { pid, roles in
@@ -20,9 +22,11 @@ extension PythonPool {
         }
     }
 
-    /// A child may be ready before its pid is reported. It is still about as large as its parent then.
+    /// The memory of a child that has just become ready. If its process ID has not been reported yet, it is still about
+    /// as large as its parent.
     func initialSize(of id: Int, _ role: PythonRole) -> Int? {
-        guard let child = state.withLock({ $0[role].children.first { $0.id == id } }) else { return nil }
+        let child = state.withLock { state in state[role].children.first { $0.id == id } }
+        guard let child else { return nil }
         return child.fork.pid.map(ProcessTree.anonymousBytes)
             ?? child.main.loader.server.pid.map(ProcessTree.ownAnonymousBytes)
     }
@@ -31,16 +35,17 @@ extension PythonPool {
     package func killForMemory(_ victim: MemoryPolicy.Child, limit: Int) -> Bool {
         let size = ProcessTree.anonymousBytes(of: victim.pid)
         let forks = state.withLock { state -> [Fork] in
-            let places = PythonRole.taskRoles.flatMap { role in
+            let locations = PythonRole.taskRoles.flatMap { role in
                 state[role].children.indices.filter { state[role].children[$0].fork.pid == victim.pid }
                     .map { (role: role, position: $0) }
             }
-            let children = places.map { state[$0.role].children[$0.position] }
+            let children = locations.map { state[$0.role].children[$0.position] }
             guard victim.isBusy || children.allSatisfy(\.jobs.isEmpty) else { return [] }
-            for (role, position) in places { state[role].children[position].isKilled = true }
+            for (role, position) in locations { state[role].children[position].isKilled = true }
             return children.map(\.fork)
         }
         guard let first = forks.first else { return false }
+
         for fork in forks { fork.blameMemory(used: size, limit: limit) }
         ProcessTree.kill(victim.pid) { first.kill() }
         return true
@@ -51,7 +56,7 @@ extension PythonPool {
 
     /// Whether this death would have ended Celery's whole worker, so that the broker redelivered its messages.
     func wouldHaveEndedCelery(_ death: ProcessDeath) -> Bool {
-        death.guardedLimit != nil || death.isOutOfMemory && (death.isOfParent || !kind.forks)
+        death.guardedLimit != nil || (death.isOutOfMemory && (death.isOfParent || !kind.forks))
     }
 
     /// Why the worker leaves the memory limit to the kernel. Nil if it guards the limit.

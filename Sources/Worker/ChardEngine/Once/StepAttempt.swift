@@ -8,14 +8,18 @@ import Synchronization
 final class StepAttempt: Sendable {
     private struct State {
         var renewal: Task<Void, Never>?
-        /// The interrupted run that the last `begin` has found.
-        var doubted: String?
+        /// The token of the interrupted run that the last `begin` has found.
+        var doubtedToken: String?
         var hasBegun = false
     }
 
+    private static let renewalInterval = Duration.seconds(3)
+    /// The seconds between the attempts to store a step's result.
+    private static let finishRetryDelays = [0.1, 0.5, 1, 2, 4, 8]
+
     private let ledger: any OnceLedger
     private let step: OnceStep
-    /// Before the scope has narrowed it.
+    /// The task's owner, before the step's scope has narrowed it.
     private let taskOwner: StepOwner
     private let state = Mutex(State())
 
@@ -36,66 +40,83 @@ final class StepAttempt: Sendable {
         context.run.state.withLock { $0.rare.writes.leaveFormerNumbering() }
     }
 
+    /// Tries to begin the step, and returns its state. If that is `mayRun`, the step is renewed until it ends.
+    ///
     /// - Parameter hadNoEffect: Whether a check has shown that the interrupted run of the last call had no effect.
     func begin(hadNoEffect: Bool = false) async throws -> OnceState {
-        let (doubted, hasBegun) = state.withLock { ($0.doubted, exchange(&$0.hasBegun, with: true)) }
+        let (doubtedToken, hasBegun) = state.withLock { ($0.doubtedToken, exchange(&$0.hasBegun, with: true)) }
         if !hasBegun, !taskOwner.headers.isEmpty {
             let lifetime = max(step.lifetime, OnceStep.defaultLifetime)
             try await repeatingIfLost { try await ledger.remember(taskOwner, ofTask: step.task.id, for: lifetime) }
         }
-        let found: OnceState
+
+        let stepState: OnceState
         do {
-            found = try await repeatingIfLost { try await ledger.begin(step, takingOver: hadNoEffect ? doubted : nil) }
+            stepState = try await repeatingIfLost {
+                try await ledger.begin(step, takingOver: hadNoEffect ? doubtedToken : nil)
+            }
         } catch {
             // Redis may have recorded the start.
             await leave()
             throw error
         }
-        switch found {
-        case .inDoubt(let token): state.withLock { $0.doubted = token }
+
+        switch stepState {
+        case .inDoubt(let token): state.withLock { $0.doubtedToken = token }
         case .mayRun:
             let renewal = Task { [ledger, step] in
-                while (try? await Task.sleep(for: .seconds(3))) != nil { try? await ledger.renew(step) }
+                while (try? await Task.sleep(for: Self.renewalInterval)) != nil { try? await ledger.renew(step) }
             }
             state.withLock { $0.renewal = renewal }
         case .done, .isRunning: break
         }
-        return found
+        return stepState
     }
 
-    /// Outlasts a short outage of Redis, because the step has taken effect.
+    /// Stores the step's result. It retries through a short outage of Redis, because the step has taken effect.
     ///
-    /// - Parameter answer: Empty if the result cannot be stored.
-    /// - Returns: The first answer that was stored.
-    func finish(_ answer: [UInt8]) async throws -> [UInt8] {
+    /// - Parameter result: The encoded result, which is empty if the result cannot be stored.
+    /// - Returns: The first result that was stored for the step.
+    func finish(_ result: [UInt8]) async throws -> [UInt8] {
         defer { stopRenewing() }
         return try await Task { [ledger, step] in
-            for pause in [0.1, 0.5, 1, 2, 4, 8] {
-                do { return try await ledger.finish(step, answer: answer) } catch {
-                    try? await Task.sleep(for: .seconds(pause))
+            for delay in Self.finishRetryDelays {
+                do {
+                    return try await ledger.finish(step, answer: result)
+                } catch {
+                    try? await Task.sleep(for: .seconds(delay))
                 }
             }
-            return try await ledger.finish(step, answer: answer)
+            return try await ledger.finish(step, answer: result)
         }.value
     }
 
-    /// The step had no effect. Like `doubt`, it runs in a task of its own, because the caller's may be cancelled.
+    /// Records that the step had no effect. Like `doubt`, it runs in a Swift task of its own, because the caller's may
+    /// be cancelled.
     func leave() async {
         stopRenewing()
         await Task { [ledger, step] in try? await ledger.leave(step) }.value
     }
 
-    /// - Parameter cause: The name of an error's type. Its text could contain secrets.
+    /// Records that the step may or may not have taken effect.
+    ///
+    /// - Parameter cause: The name of an error's type. The error's text is not stored, because it could contain
+    ///   secrets.
     func doubt(cause: String?) async {
         stopRenewing()
         let reason = cause.map { "it ended with \($0)" } ?? "its task was stopped"
         await Task { [ledger, step] in try? await ledger.doubt(step, reason: reason) }.value
     }
 
-    /// A request that meets a restart of Redis waits for the new connection, like one that is sent a moment later.
+    /// Repeats a request whose connection was lost, so that it survives a restart of Redis like one that is sent a
+    /// moment later.
     private func repeatingIfLost<Value>(_ request: () async throws -> Value) async throws -> Value {
         for _ in 0..<3 {
-            do { return try await request() } catch RedisError.lost {}
+            do {
+                return try await request()
+            } catch RedisError.lost {
+                continue
+            }
         }
         return try await request()
     }
@@ -104,7 +125,8 @@ final class StepAttempt: Sendable {
 }
 
 extension TaskServices {
-    /// An operator may retry a failed task in the monitor, which does not know its headers.
+    /// Stores the owner of a task that has failed. An operator may retry it in the monitor, which does not know its
+    /// headers.
     func rememberOwner(of run: TaskRun, after outcome: Outcome) {
         guard !outcome.isSuccess, outcome.retryDelay == nil, !outcome.returnsMessage, let results else { return }
         let owner = StepOwner(header: run.message.header)

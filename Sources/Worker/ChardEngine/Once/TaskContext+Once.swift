@@ -5,8 +5,8 @@ extension TaskContext {
     /// The steps that the calling code is inside of, outermost first.
     @TaskLocal static var enclosingSteps: [String] = []
 
-    /// Runs a step that must take effect once, such as a payment, and returns its first answer ever after: in retries, in
-    /// starts after a crash, and in other tasks that name the same step.
+    /// Runs a step that must take effect once, such as a payment, and returns its first result from then on: in
+    /// retries, in starts after a crash, and in other tasks that name the same step.
     ///
     /// ```swift
     /// let receipt = try await context.once("charge-\(order)") {
@@ -18,15 +18,15 @@ extension TaskContext {
     /// }
     /// ```
     ///
-    /// A step that throws had no effect and may run again. A step is in doubt if its run died or was cancelled, or if it
-    /// threw an error that `doubtOn` accepts. A call waits while another run is working on the step.
+    /// A step that throws had no effect and may run again. A step is in doubt if its run died or was cancelled, or if
+    /// it threw an error that `doubtOn` accepts. A call waits while another run is working on the step.
     ///
     /// - Parameters:
     ///   - name: Identifies the step.
-    ///   - lifetime: How long the answer is remembered.
+    ///   - lifetime: How long the result is remembered.
     ///   - scope: Which tasks share the name.
     ///   - work: The step.
-    ///   - inDoubt: Checks whether the step took effect, and returns its answer, or nil if it did not.
+    ///   - inDoubt: Checks whether the step took effect, and returns its result, or nil if it did not.
     ///   - doubtOn: Whether the step may have taken effect although it threw this error, such as a timeout.
     /// - Throws: The step's error. `OnceError`, also for a step in doubt without `inDoubt`. Redis's error if it is
     ///   unavailable before the step has begun.
@@ -42,23 +42,24 @@ extension TaskContext {
         guard !enclosing.contains("work \(name)") else {
             throw OnceError.notAvailable("the step \(name) would wait for itself; give the inner step another name")
         }
+
         let attempt = try StepAttempt(name, lifetime: lifetime, scope: scope, in: self)
         var hadNoEffect = false
         while true {
             switch try await attempt.begin(hadNoEffect: exchange(&hadNoEffect, with: false)) {
-            case .done(let bytes): return try Self.answer(bytes, of: name)
+            case .done(let bytes): return try Self.decode(bytes, of: name)
             case .isRunning: try await Task.sleep(for: .milliseconds(200))
             case .inDoubt:
                 guard let inDoubt else { throw OnceError.inDoubt(name) }
-                let found = try await Self.$enclosingSteps.withValue(enclosing + ["check \(name)"]) {
+                let checked = try await Self.$enclosingSteps.withValue(enclosing + ["check \(name)"]) {
                     try await inDoubt()
                 }
-                if let found { return try await Self.finish(attempt, name, found) }
+                if let checked { return try await Self.finish(attempt, name, checked) }
                 hadNoEffect = true
             case .mayRun:
-                let answer: Answer
+                let result: Answer
                 do {
-                    answer = try await Self.$enclosingSteps.withValue(enclosing + ["work \(name)"]) { try await work() }
+                    result = try await Self.$enclosingSteps.withValue(enclosing + ["work \(name)"]) { try await work() }
                 } catch {
                     if isCancelled || error is CancellationError || doubtOn(error) {
                         await attempt.doubt(cause: "\(type(of: error))")
@@ -67,12 +68,12 @@ extension TaskContext {
                     }
                     throw error
                 }
-                return try await Self.finish(attempt, name, answer)
+                return try await Self.finish(attempt, name, result)
             }
         }
     }
 
-    /// As above, for a step without an answer.
+    /// Runs a step that must take effect once, and has no result.
     ///
     /// - Parameters:
     ///   - name: Identifies the step.
@@ -89,9 +90,11 @@ extension TaskContext {
         inDoubt: (() async throws -> Bool)? = nil,
         doubtOn: (any Error) -> Bool = { _ in false }
     ) async throws {
-        // An operator may have resolved the step with any result.
+        // The result is any value, because an operator may have resolved the step with one of another type.
         let done = CeleryValue.bool(true)
-        let check = inDoubt.map { inDoubt in { () async throws -> CeleryValue? in try await inDoubt() ? done : .none } }
+        let check = inDoubt.map { inDoubt in
+            { () async throws -> CeleryValue? in try await inDoubt() ? done : .none }
+        }
         _ = try await once(
             name,
             for: lifetime,
@@ -105,13 +108,13 @@ extension TaskContext {
         )
     }
 
+    /// Stores a step's result, and returns the one that was stored first. A result that cannot be encoded still ends
+    /// the step.
     private static func finish<Answer: Codable>(
         _ attempt: StepAttempt,
         _ name: String,
         _ value: Answer
-    ) async throws
-        -> Answer
-    {
+    ) async throws -> Answer {
         let bytes: [UInt8]
         do {
             bytes = try CeleryEncoder().json(value)
@@ -120,10 +123,10 @@ extension TaskContext {
             throw error
         }
         let first = try await attempt.finish(bytes)
-        return first == bytes ? value : try answer(first, of: name)
+        return first == bytes ? value : try decode(first, of: name)
     }
 
-    private static func answer<Answer: Decodable>(_ bytes: [UInt8], of name: String) throws -> Answer {
+    private static func decode<Answer: Decodable>(_ bytes: [UInt8], of name: String) throws -> Answer {
         do {
             return try CeleryDecoder().decode(Answer.self, json: bytes)
         } catch {

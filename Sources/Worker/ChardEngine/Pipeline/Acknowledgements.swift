@@ -1,16 +1,17 @@
 import ChardIO
 import Synchronization
 
-/// Sends the outbox's answers to the broker, and follows each until the broker has handled it.
+/// Sends the outbox's acks and nacks to the broker, and tracks each until the broker has handled it.
 ///
 /// Only the thread that owns the connection uses it: `ConsumerLoop`, or a worker of the simulation.
 package final class Acknowledgements {
+    /// Identifies a delivery whose task waits for the confirmation of its early acknowledgement.
     private struct Start: Hashable {
-        let lane: Int
+        let queueIndex: Int
         let tag: UInt64
     }
 
-    /// By lane.
+    /// The unacknowledged deliveries of each queue, by the queue's index.
     package var trackers: [DeliveryTracker]
     /// The receipts whose acknowledgements are confirmed. The caller removes them.
     package var confirmedReceipts: [UInt64] = []
@@ -18,7 +19,8 @@ package final class Acknowledgements {
     private let broker: ConsumerHandle
     private let clock: any EngineClock
     private let keepsReceipts: Bool
-    /// By lane. No access to it calls out, so none can meet another.
+    /// The pending confirmations of each queue, by the queue's index. No access calls other code, so accesses cannot
+    /// overlap and need no check.
     @exclusivity(unchecked) private var confirmations: [Confirmations] = []
     /// The tasks that wait for the confirmation of their early acknowledgement.
     private var starts: [Start: Outbox.Item] = [:]
@@ -31,14 +33,17 @@ package final class Acknowledgements {
         trackers = pool.lanes.all.map { _ in DeliveryTracker() }
     }
 
+    /// How many deliveries have had neither an ack nor a nack.
     package var unanswered: Int { trackers.reduce(0) { $0 + $1.unanswered } }
+    /// Whether an acknowledgement waits for its confirmation, or a receipt for its removal.
     package var isConfirming: Bool { !confirmedReceipts.isEmpty || confirmations.contains { !$0.isEmpty } }
 
     package func isConfirming(lane: Int) -> Bool {
-        lane < confirmations.count && !confirmations[lane].isEmpty || starts.keys.contains { $0.lane == lane }
+        let hasConfirmations = lane < confirmations.count && !confirmations[lane].isEmpty
+        return hasConfirmations || starts.keys.contains { $0.queueIndex == lane }
     }
 
-    /// Takes the answers of messages whose results are stored. They take effect with `flush`.
+    /// Takes the acks and nacks of messages whose results are stored. They take effect with `flush`.
     ///
     /// - Returns: An error that has ended the connection.
     package func add(_ items: [Outbox.Item], on connection: (any ConsumerConnection)?) -> BrokerError? {
@@ -46,8 +51,10 @@ package final class Acknowledgements {
         var failure: BrokerError?
         for item in items {
             let lane = lanes[item.lane]
+            // A delivery tag is valid only on the channel that delivered the message.
             let isCurrent = failure == nil && lane.epoch.load(ordering: .relaxed) == item.epoch
             if item.receipt != nil || item.cleanup != nil { awaitConfirmation(of: item, isCurrent: isCurrent) }
+
             if let start = item.start {
                 guard isCurrent, let connection = connection as? any ConfirmingConnection else {
                     start(false)
@@ -55,7 +62,9 @@ package final class Acknowledgements {
                 }
                 connection.acknowledgeBeforeStart(item.tag, channel: lane.channel)
                 trackers[item.lane].answered(item.tag)
-                starts.updateValue(item, forKey: Start(lane: item.lane, tag: item.tag))?.start?(false)
+                let key = Start(queueIndex: item.lane, tag: item.tag)
+                let replaced = starts.updateValue(item, forKey: key)
+                replaced?.start?(false)
             } else if isCurrent, item.answer == .acknowledge {
                 trackers[item.lane].done(item.tag)
             } else if isCurrent, item.answer != .none {
@@ -81,9 +90,9 @@ package final class Acknowledgements {
         try connection.flushAcknowledgements()
     }
 
-    /// Asks the broker to confirm what was flushed, and gives up on the answers of closed channels.
+    /// Asks the broker to confirm what was flushed, and abandons the confirmations of closed channels.
     ///
-    /// - Returns: When it wants to be called again.
+    /// - Returns: When it should be called again.
     package func confirm(
         on connection: (any ConsumerConnection)?,
         now: MonotonicTime,
@@ -92,6 +101,7 @@ package final class Acknowledgements {
         for (key, item) in starts where lanes[item.lane].epoch.load(ordering: .relaxed) != item.epoch {
             starts.removeValue(forKey: key)?.start?(false)
         }
+
         var deadline = MonotonicTime.distantFuture
         for index in confirmations.indices where !confirmations[index].isEmpty {
             let lane = lanes[index]
@@ -111,6 +121,7 @@ package final class Acknowledgements {
         return deadline
     }
 
+    /// Handles the broker's confirmations. Other events are ignored.
     package func received(_ event: BrokerEvent) {
         switch event {
         case .pong(let channel):
@@ -120,7 +131,7 @@ package final class Acknowledgements {
             run(pending.cleanups, isConfirmed: true)
         case .mayStart(let channel, let tag):
             guard let index = Lane.index(ofChannel: channel) else { return }
-            starts.removeValue(forKey: Start(lane: index, tag: tag))?.start?(true)
+            starts.removeValue(forKey: Start(queueIndex: index, tag: tag))?.start?(true)
         default: break
         }
     }
@@ -132,8 +143,9 @@ package final class Acknowledgements {
         confirmations[item.lane].add(receipt: keepsReceipts ? item.receipt : nil, cleanup: item.cleanup)
     }
 
-    private func abandonConfirmations(of lane: Int, nextEpoch: Int) {
-        run(exchange(&confirmations[lane], with: Confirmations(epoch: nextEpoch)).cleanups, isConfirmed: false)
+    private func abandonConfirmations(of queueIndex: Int, nextEpoch: Int) {
+        let abandoned = exchange(&confirmations[queueIndex], with: Confirmations(epoch: nextEpoch))
+        run(abandoned.cleanups, isConfirmed: false)
     }
 
     private func run(_ cleanups: [Cleanup], isConfirmed: Bool) {

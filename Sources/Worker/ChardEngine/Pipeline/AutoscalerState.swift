@@ -7,7 +7,7 @@ package struct AutoscalerState: Sendable, Hashable {
     package var maximum: Int
     package var minimum: Int
     var current: Int
-    /// Tasks that run or wait here.
+    /// How many tasks are running or waiting in this worker.
     var tasks: Int
 
     package var value: CeleryValue {

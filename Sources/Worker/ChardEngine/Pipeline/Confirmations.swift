@@ -1,7 +1,11 @@
 import ChardIO
 
-/// The acknowledgements of one channel that the broker is not yet known to have handled. Decides only; ``Acknowledgements`` acts.
+/// The acknowledgements of one channel that the broker has not confirmed yet.
+///
+/// The broker handles a channel's requests in order, so its reply to a ping confirms all earlier acknowledgements. This
+/// type has no I/O: ``Acknowledgements`` sends the pings.
 struct Confirmations {
+    /// The work that waits for a confirmation.
     struct Pending {
         var receipts: [UInt64] = []
         var cleanups: [Cleanup] = []
@@ -9,33 +13,34 @@ struct Confirmations {
         var isEmpty: Bool { receipts.isEmpty && cleanups.isEmpty }
     }
 
-    /// Under load, one ping covers the acknowledgements of this many nanoseconds.
-    private static let spacing: Int64 = 10_000_000
+    /// The least time between two pings, in nanoseconds. Under load, one ping covers many acknowledgements.
+    private static let pingInterval: Int64 = 10_000_000
 
-    /// The opening of the channel that they belong to.
+    /// Identifies the opening of the channel on which the acknowledgements were sent.
     let epoch: Int
-    private var unasked = Pending()
-    private var asked = Pending()
+    private var awaitingPing = Pending()
+    private var awaitingReply = Pending()
     private var nextPing = MonotonicTime(nanoseconds: 0)
 
     init(epoch: Int) { self.epoch = epoch }
 
-    var isEmpty: Bool { unasked.isEmpty && asked.isEmpty }
-    var cleanups: [Cleanup] { asked.cleanups + unasked.cleanups }
+    var isEmpty: Bool { awaitingPing.isEmpty && awaitingReply.isEmpty }
+    var cleanups: [Cleanup] { awaitingReply.cleanups + awaitingPing.cleanups }
 
-    /// When the next ping is due; nil if none is needed, or one is under way.
-    var due: MonotonicTime? { unasked.isEmpty || !asked.isEmpty ? nil : nextPing }
+    /// When the next ping is due. Nil if none is needed, or one is under way.
+    var due: MonotonicTime? { awaitingPing.isEmpty || !awaitingReply.isEmpty ? nil : nextPing }
 
     mutating func add(receipt: UInt64?, cleanup: Cleanup?) {
-        if let receipt { unasked.receipts.append(receipt) }
-        if let cleanup { unasked.cleanups.append(cleanup) }
+        if let receipt { awaitingPing.receipts.append(receipt) }
+        if let cleanup { awaitingPing.cleanups.append(cleanup) }
     }
 
-    /// A ping follows everything that was added so far.
+    /// Records a ping, which covers everything that was added so far.
     mutating func pinged(at now: MonotonicTime) {
-        swap(&unasked, &asked)
-        nextPing = now.advanced(byNanoseconds: Self.spacing)
+        swap(&awaitingPing, &awaitingReply)
+        nextPing = now.advanced(byNanoseconds: Self.pingInterval)
     }
 
-    mutating func takeConfirmed() -> Pending { exchange(&asked, with: Pending()) }
+    /// Removes and returns what the last ping covered, when its reply has arrived.
+    mutating func takeConfirmed() -> Pending { exchange(&awaitingReply, with: Pending()) }
 }

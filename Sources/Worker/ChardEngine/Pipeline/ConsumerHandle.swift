@@ -1,7 +1,8 @@
 import ChardIO
 import Synchronization
 
-/// The handle of the thread that owns the broker connection (`ConsumerLoop`): requests to it, and its status.
+/// Lets other threads send requests to the thread that owns the broker connection (`ConsumerLoop`), and read its
+/// status.
 package final class ConsumerHandle: Sendable {
     /// A request to the loop.
     package enum Request: Sendable {
@@ -11,11 +12,12 @@ package final class ConsumerHandle: Sendable {
         case giveBack(lane: Int, epoch: Int, tag: UInt64)
         /// Hand a partition over when its running task has ended.
         case release(Lane)
-        /// The lane's ``QueueFacts`` may have changed. This is the only way to start, change or end its consumer.
+        /// Update the queue's consumer, because its ``QueueFacts`` may have changed. This is the only way to start,
+        /// change or cancel a consumer.
         case adjust(Lane)
-        /// Request one message of another queue, on the lane's channel.
+        /// Request one message of another queue, on the channel of `lane`.
         case fetch(id: UInt32, queue: String, lane: Lane)
-        /// Store a batch again whose states could not be compared with what was there.
+        /// Store a batch of results again, because its states could not be compared with the stored ones.
         case store(UInt64)
         /// Start the deliveries that waited for others to be republished.
         case start(RepublishedBatch)
@@ -26,7 +28,7 @@ package final class ConsumerHandle: Sendable {
     }
 
     private struct State {
-        /// Nil until the worker first consumes, or the broker refuses it.
+        /// The result of the first connection. Nil until the worker first consumes, or the broker rejects it.
         var firstOutcome: Result<Void, BrokerError>?
         var isConnected = false
         var connections = 0
@@ -37,8 +39,8 @@ package final class ConsumerHandle: Sendable {
     }
 
     package let waker = Waker()
-    /// For startup and shutdown. It is notified after each turn of the thread, when a runner becomes idle, and when the
-    /// work without a slot has ended.
+    /// Lets startup and shutdown wait for progress. It is notified after each iteration of the loop, when a runner
+    /// becomes idle, and when the work without a slot has ended.
     package let changes = ChangeSignal()
     /// Notified when `connectionNumber` may have changed.
     package let connectionChanges = ChangeSignal()
@@ -48,12 +50,12 @@ package final class ConsumerHandle: Sendable {
     package let isDraining = Atomic<Bool>(false)
     /// Whether everything taken from the outbox is stored and acknowledged. Set by the thread.
     package let isSettled = Atomic<Bool>(true)
-    /// Whether acknowledgements wait for the broker's confirmation, or receipts for their removal; kept by the thread.
+    /// Whether acknowledgements wait for the broker's confirmation, or receipts for their removal. Set by the thread.
     package let isConfirming = Atomic<Bool>(false)
-    /// Messages on their way to another queue: they have no slot any more, and are not acknowledged yet.
+    /// Counts the messages on their way to another queue. They no longer have a slot, and are not acknowledged yet.
     package let movingCount: WorkCount
     private let backgroundCount: WorkCount
-    /// Messages that were requeued without starting since the shutdown began.
+    /// Counts the messages that were requeued without starting since the shutdown began.
     package let returnedCount = Atomic<Int>(0)
     package let fetches = Fetches()
     private let probe = ThreadProbe()
@@ -70,7 +72,8 @@ package final class ConsumerHandle: Sendable {
         waker.wake()
     }
 
-    /// The thread carries them out in one turn, so that no queue fetches before a more urgent one has its consumer.
+    /// Submits requests that the thread handles in one iteration, so that no queue fetches before a more urgent one has
+    /// its consumer.
     func submit(_ all: [Request]) {
         requests.withLock { $0 += all }
         waker.wake()
@@ -106,9 +109,11 @@ package final class ConsumerHandle: Sendable {
         submit(.giveBack(lane: delivery.lane.index, epoch: delivery.epoch, tag: delivery.frame.deliveryTag))
     }
 
+    /// Fetches one message from `queue`, on the channel of `lane`.
     func fetch(from queue: String, lane: Lane) async -> Fetches.Reply {
-        await withCheckedContinuation {
-            submit(.fetch(id: fetches.add(lane: lane.index, $0), queue: queue, lane: lane))
+        await withCheckedContinuation { continuation in
+            let id = fetches.add(lane: lane.index, continuation)
+            submit(.fetch(id: id, queue: queue, lane: lane))
         }
     }
 
@@ -129,20 +134,20 @@ package final class ConsumerHandle: Sendable {
         await changes.wait { isDone.load(ordering: .acquiring) || hasEnded.load(ordering: .acquiring) }
     }
 
-    /// How long the thread has been unresponsive; nil if it responds.
+    /// How long the thread has been unresponsive, or nil if it responds.
     package func silence() async -> Duration? {
         await probe.silence(patience: .seconds(1)) { answer in submit(.answer(answer)) }
     }
 
     // MARK: The connection
 
-    /// Nil until the worker first consumes, or the broker rejects it.
+    /// The result of the first connection. Nil until the worker first consumes, or the broker rejects it.
     package var firstOutcome: Result<Void, BrokerError>? { state.withLock(\.firstOutcome) }
 
     /// Whether the worker is connected to a broker, and if not, why.
     package var connection: (isConnected: Bool, problem: String?) { state.withLock { ($0.isConnected, $0.problem) } }
 
-    /// Counts the connections from 1; nil while there is none.
+    /// The number of the current connection, counted from 1. Nil while there is none.
     package var connectionNumber: Int? { state.withLock { $0.isConnected ? $0.connections : nil } }
 
     package var url: BrokerURL? { state.withLock(\.url) }
@@ -160,11 +165,14 @@ package final class ConsumerHandle: Sendable {
     }
 
     package func disconnected(_ error: BrokerError) {
-        state.withLock { ($0.isConnected, $0.problem) = (false, "\(error)") }
+        state.withLock { state in
+            state.isConnected = false
+            state.problem = "\(error)"
+        }
         connectionChanges.notify()
     }
 
-    /// A rejected first login is final. Later ones are retried.
+    /// Records a failed attempt to connect. A rejected first login is final, but later ones are retried.
     package func cannotConnect(_ error: BrokerError) {
         disconnected(error)
         guard error.kind == .loginRefused || error.kind == .invalid || error.closesChannel else { return }
@@ -176,9 +184,9 @@ package final class ConsumerHandle: Sendable {
 /// Deliveries that waited until those near the delivery limit had been republished.
 package struct RepublishedBatch: Sendable {
     package var batch: DeliveryBatch
-    /// The indices of those that were republished.
+    /// The indices of the deliveries that were republished.
     package var renewed: Set<Int>
-    /// The epoch of each lane when they arrived.
+    /// The epoch of each queue when the deliveries arrived.
     package var epochs: [Int]
 
     package init(batch: DeliveryBatch, renewed: Set<Int>, epochs: [Int]) {

@@ -2,11 +2,14 @@ import CeleryProtocol
 import ChardCrypto
 import ChardIO
 
-/// Publishes dead letters.
+/// Moves messages to dead-letter queues, with headers that say why and where they failed.
 struct DeadLetters: EngineComponent {
+    /// The longest error text, in characters, that a dead letter's header holds.
+    private static let maxErrorLength = 2000
+
     let resources: EngineResources
 
-    /// Moves a message to its queue's dead-letter queue. Returns false if it went back to the broker meanwhile.
+    /// Moves a message to its queue's dead-letter queue. Returns false if the message was requeued meanwhile.
     func move(_ delivery: Delivery, _ reason: DeadLetterReason, _ text: String, isOnlyCopy: Bool) async -> Bool {
         let queue = delivery.lane.queue.deadLetterQueue
         return await retrier.untilDone(delivery, isOnlyCopy, "moving a message to \(queue)") {
@@ -16,7 +19,7 @@ struct DeadLetters: EngineComponent {
 
     private func publish(_ delivery: Delivery, _ reason: DeadLetterReason, _ text: String) async throws {
         let now = Timestamp(microsecondsSince1970: WallClock.microseconds)
-        let error = String(text.prefix(2000))
+        let error = String(text.prefix(Self.maxErrorLength))
         let letter = try TaskPublication.deadLetter(
             properties: delivery.frame.properties,
             body: delivery.frame.body,

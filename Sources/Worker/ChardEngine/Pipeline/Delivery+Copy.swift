@@ -6,8 +6,9 @@ extension Delivery {
     /// The copy that replaces the message in its own queue, with more headers.
     ///
     /// - Parameters:
-    ///   - token: From ``MessageTokens``, for a message that has none in its headers.
-    ///   - mayExpire: Whether the broker may drop it when it expires. Otherwise a worker does, and notifies the sender.
+    ///   - token: The token from ``MessageTokens``, for a message that has none in its headers.
+    ///   - mayExpire: Whether the broker may drop the copy when it expires. Otherwise a worker drops it, and notifies
+    ///     the sender.
     package func copy(
         at context: WorkerContext,
         adding headers: CeleryMap = [:],
@@ -17,24 +18,27 @@ extension Delivery {
     ) throws -> BrokerMessage {
         var properties = try BasicProperties(decoding: batch.bytes, range: frame.properties).forTheSameQueue
         var headers = headers
-        var own = properties.headers ?? [:]
-        if frame.redelivered { TaskMessage.markAsRedelivered(&own) }
+        var existingHeaders = properties.headers ?? [:]
+        if frame.redelivered { TaskMessage.markAsRedelivered(&existingHeaders) }
         let isFromDelayQueue = frame.origin == .delayQueue
-        MessageToken.renew(in: &own, orUse: token, claim: isFromDelayQueue ? .notMadeAndUnmarked : claim)
-        if !own.isEmpty { properties.headers = own }
+        MessageToken.renew(in: &existingHeaders, orUse: token, claim: isFromDelayQueue ? .notMadeAndUnmarked : claim)
+        if !existingHeaders.isEmpty { properties.headers = existingHeaders }
+
         // A Python task sees its exchange and routing key, and its retries use them.
         if lane.hasPythonTasks, let route = PythonMessage.originalRoute(of: self) {
             headers[PythonMessage.routeHeader] = [.string(route.exchange), .string(route.routingKey)]
         }
         if !headers.isEmpty { properties.headers = (properties.headers ?? [:]).merging(headers) { $1 } }
         if !mayExpire { properties.expiration = nil }
+
         var copy = BrokerMessage(
             exchange: "",
             routingKey: lane.queue.name,
             properties: try properties.encoded(),
             body: Array(batch.bytes[frame.body])
         )
-        // That one has not been checked for a replay, so its copy still has to be.
+        // A message from the delay queue has not been checked for a replay. It keeps its signature, so that its copy is
+        // checked.
         if !isFromDelayQueue { try context.envelopes?.signing?.renewHeaders(of: &copy, route: (exchange, routingKey)) }
         copy.cause = frame.moveCause
         return copy
@@ -42,7 +46,7 @@ extension Delivery {
 }
 
 extension TaskRun {
-    /// The copy of a message that has not started.
+    /// The copy that replaces the message of a run that has not started.
     func copy(
         at context: WorkerContext,
         adding headers: CeleryMap,

@@ -14,9 +14,10 @@ final class FollowUps: EngineComponent {
         self.postponement = postponement
     }
 
-    /// Publishes callbacks, the rest of a chain or a replacement, unless the runner does. Either may change the outcome.
+    /// Publishes callbacks, the rest of a chain or a replacement, unless the task's runner does that itself. Both can
+    /// change the outcome.
     ///
-    /// - Returns: Nil if the message went back to the broker meanwhile.
+    /// - Returns: The final report and its plan, or nil if the message was requeued meanwhile.
     func publishCanvas(after ending: RunReport, of run: TaskRun) async -> (RunReport, SettlementPlan)? {
         var report = ending
         if report.record == nil, let runner = runners.other(for: run.known) {
@@ -29,6 +30,7 @@ final class FollowUps: EngineComponent {
             }
             return (report, SettlementPlan(report, of: run, broker: celery.broker.capabilities))
         }
+
         let (outcome, causes) = services.workflow.withLinks(report.outcome, run)
         report.outcome = outcome
         guard !causes.isEmpty else { return (report, SettlementPlan(report, of: run)) }
@@ -41,6 +43,7 @@ final class FollowUps: EngineComponent {
         }
     }
 
+    /// Pauses the throttle key of a task that has raised `Throttled`, and the task itself if it waits in place.
     func pauseThrottle(of run: TaskRun, for time: Duration) async {
         let throttle = run.holds?.current.throttle
         let scopes = [throttle, run.waitsInPlace(resources) ? KeyedLine.delay(ofTask: run.message.id) : nil]
@@ -50,6 +53,7 @@ final class FollowUps: EngineComponent {
                 "Task \(run.message.label) pauses its key of the throttle \(scope.name) for \(time.settingText)"
             )
         }
+
         await pool.runners.uncancelled {
             for case let scope? in scopes {
                 await self.retrier.briefly("pausing the throttle of \(run.message.label)") {
@@ -60,7 +64,9 @@ final class FollowUps: EngineComponent {
         }
     }
 
-    /// - Returns: False if the message went back to the broker meanwhile.
+    /// Publishes the retry or the dead letter that a plan has.
+    ///
+    /// - Returns: False if the message was requeued meanwhile.
     func publishRetryOrDeadLetter(_ plan: SettlementPlan, of run: TaskRun) async -> Bool {
         // After an early acknowledgement, only this worker has the message.
         let isOnlyCopy = plan.answer == .none
@@ -83,6 +89,7 @@ final class FollowUps: EngineComponent {
 }
 
 extension SettlementPlan {
+    /// Plans the settlement of a run from its report and its queue's rules.
     init(_ report: RunReport, of run: TaskRun, broker: BrokerCapabilities = [], causes: [CanvasPlan] = []) {
         let delivery = run.known.rules.delivery
         let keepsRejected = run.delivery.lane.queue.deadLetter

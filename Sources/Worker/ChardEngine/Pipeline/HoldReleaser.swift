@@ -3,24 +3,27 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// The one place that releases what a message holds, however it leaves the worker (G9).
+/// Releases the slots and claims that a message holds, however it leaves the worker. No other type releases them (G9 in
+/// `Tests/GUARANTEES.md`).
 ///
 /// `settle` does what must be durable before the message is acknowledged. `release` always follows, exactly once, and
 /// frees everything that is left. What a crash leaves behind expires after `HoldLimits.lease`.
 final class HoldReleaser: EngineComponent {
     /// What becomes of the task.
     enum Disposition: Sendable {
-        /// Its message comes back without having run to its end.
+        /// The message will be delivered again, because its task has not run to its end.
         case waiting
+        /// The task has sent its retry.
         case retrying(after: Duration)
-        /// It goes to a delay queue until its ETA.
+        /// The message goes to a delay queue until its ETA.
         case postponed(for: Duration)
+        /// The task has run to its end.
         case finished(DuplicateResults.FinalState)
-        /// It was revoked, expired or dead-lettered.
+        /// The task was revoked, has expired or was dead-lettered.
         case refused(DuplicateResults.FinalState)
-        /// It follows a duplicate.
+        /// The task is a duplicate, and gets the result of another task.
         case dropped
-        /// This message was a copy.
+        /// The message was a copy of another message.
         case discarded
     }
 
@@ -40,6 +43,7 @@ final class HoldReleaser: EngineComponent {
         lines = flow.lines
     }
 
+    /// Frees the delivery's slot in this worker, and everything else that it still holds.
     @inline(__always)
     func release(_ delivery: Delivery, _ holds: Holds?) {
         if let lease = delivery.hold { pool.released(lease, delivery.lane) }
@@ -49,20 +53,22 @@ final class HoldReleaser: EngineComponent {
         if delivery.hasSlot { pool.runners.finished(lane: delivery.lane.index) }
     }
 
-    /// Also for a watch that a late renewal has brought back. A slot must come here only once, because it may be passed on.
+    /// Releases slots, a claim and a crash watch. It is also called for a watch that a late renewal has restored. A
+    /// slot must be released only once, because it may pass to another task.
     func release(_ held: Holds.State, _ lane: Lane) {
         for slot in [held.turn, held.slot].compactMap(\.self) { lines.permits.release(slot, in: lane) }
         guard let store = flow.store, held.claim != nil || held.watch != nil else { return }
         broker.inBackground(clock) { [self] in
             let isDraining: @Sendable () -> Bool = { self.broker.isDraining.load(ordering: .relaxed) }
             await retrier.briefly("releasing a unique task's claim", until: isDraining) {
-                if let claim = held.claim { try await self.requeue(claim, delay: .zero, store) }
+                if let claim = held.claim { try await self.markWaiting(claim, delay: .zero, store) }
                 if let watch = held.watch { try await store.unwatch(watch, in: lane.queue.name) }
             }
         }
     }
 
-    /// Makes duplicates wait for a terminated task's code, instead of sharing its state. The next renewal repeats it.
+    /// Marks the claim of a terminated task, so that duplicates wait for its code to stop instead of sharing its state.
+    /// A failure is ignored, because the next renewal stores the mark too.
     func markStopping(_ run: TaskRun) async {
         run.holds?.update { $0.claim?.claim.isStopping = true }
         guard let store = flow.store, let held = run.holds?.current.claim else { return }
@@ -75,7 +81,7 @@ final class HoldReleaser: EngineComponent {
         )
     }
 
-    /// The same as `settle(_:as:isOnlyCopy:)`, for a task that has run.
+    /// Calls `settle(_:as:isOnlyCopy:)` for a task that has run, with the disposition that its outcome implies.
     func settle(_ run: TaskRun, after report: RunReport, _ plan: SettlementPlan) async -> Bool {
         if plan.answer == .requeue { lines.keepOpen(for: run) }
         guard run.holds?.isShared == true else { return true }
@@ -91,24 +97,25 @@ final class HoldReleaser: EngineComponent {
         let delivery = run.known.rules.delivery
         if let delay = outcome.retryDelay { return .retrying(after: delay) }
         // The broker redelivers a message that is requeued or not acknowledged.
-        if plan.answer == .requeue || delivery == .atLeastOnce && plan.answer == .none { return .waiting }
-        // Its duplicates may want the result that it ignores.
-        let full = SettlementPlan(outcome, delivery: delivery, ignoresResult: false, keepsRejected: false)
+        if plan.answer == .requeue || (delivery == .atLeastOnce && plan.answer == .none) { return .waiting }
+
+        // The task's duplicates may need a result that the task itself ignores.
+        let planWithResult = SettlementPlan(outcome, delivery: delivery, ignoresResult: false, keepsRejected: false)
         var isHandedOver = false
         if case .succeeded(let result) = outcome, report.record != nil { isHandedOver = !result.isEmpty }
-        let document =
-            report.record == nil || isHandedOver ? ResultDocuments(context: context).document(full, run) : nil
-        let final = document.flatMap { $0.status.isReady ? $0 : nil }
-        // Python has left that result to this worker, which stores it later.
-        if isHandedOver, let final { return .finished(.document(final)) }
+        let workerStoresState = report.record == nil || isHandedOver
+        let document = workerStoresState ? ResultDocuments(context: context).document(planWithResult, run) : nil
+        let finalDocument = document.flatMap { $0.status.isReady ? $0 : nil }
+        // Python has passed the result to this worker, which has not stored it yet.
+        if isHandedOver, let finalDocument { return .finished(.document(finalDocument)) }
         return .finished(
-            DuplicateResults.FinalState(of: run.message.id, run.known, final, succeeded: outcome.isSuccess)
+            DuplicateResults.FinalState(of: run.message.id, run.known, finalDocument, succeeded: outcome.isSuccess)
         )
     }
 
     /// Ends the task's claim and notifies its followers.
     ///
-    /// - Returns: False if the message went back to the broker before that was done.
+    /// - Returns: False if the message was requeued before that was done.
     func settle(_ run: TaskRun, as disposition: Disposition, isOnlyCopy: Bool = false) async -> Bool {
         guard let store = flow.store, let holds = run.holds, holds.isShared else { return true }
         switch disposition {
@@ -116,82 +123,111 @@ final class HoldReleaser: EngineComponent {
         case .dropped, .postponed: guard run.mayHaveWaitingClaim else { return true }
         default: break
         }
+
         return await pool.runners.uncancelled { [self] in
             await retrier.untilDone(run.delivery, isOnlyCopy, "releasing the claim of \(run.message.label)") {
-                try await self.settle(run, holds, disposition, store)
+                try await self.attemptSettlement(run, holds, disposition, store)
                 holds.update { $0.claim = nil }
             }
         }
     }
 
-    private func settle(_ run: TaskRun, _ holds: Holds, _ disposition: Disposition, _ store: any HoldStore) async throws
-    {
+    private func attemptSettlement(
+        _ run: TaskRun,
+        _ holds: Holds,
+        _ disposition: Disposition,
+        _ store: any HoldStore
+    ) async throws {
         let held = holds.current.claim
         let message = run.message
         switch disposition {
         case .waiting:
-            if let held { try await requeue(held, delay: .zero, store) }
+            if let held { try await markWaiting(held, delay: .zero, store) }
+
         case .retrying(let delay):
             guard let held else { return }
-            guard held.rule.stage != .waiting else {
+            if held.rule.stage == .waiting {
                 _ = try await store.release(held.key, held.claim)
-                return
+            } else {
+                try await markWaiting(held, delay: guaranteedWait(of: message, delayedBy: delay), store)
             }
-            try await requeue(held, delay: safeTime(of: message, waiting: delay), store)
+
         case .postponed(let delay):
             guard let rule = holds.rules.unique else { return }
-            var waiting = Claim.waiting(
-                message.id,
-                in: run.delivery.lane.queue.name,
-                delay: safeTime(of: message, waiting: delay)
-            )
-            waiting.ignoresResult = run.ignoresResult
-            guard waiting.delay > .zero else { return }
-            for key in try await carriedKeys(of: run) {
-                let time = rule.time + delay
-                _ = try await store.swapClaim(key, from: waiting, to: waiting, lifetime: time, listedFor: time)
-            }
-        case .finished(let ending):
-            guard let held else { return try await followers.close(message.id, with: ending, holds.rules) }
-            // First the claim: a caller that has the result must be able to start a new run.
-            if try await end(held, succeeded: ending.succeeded, holds, store) {
-                try await followers.answerFollowers(with: ending)
+            try await extendWaitingClaims(of: run, by: delay, under: rule, store)
+
+        case .finished(let finalState):
+            guard let held else { return try await followers.close(message.id, with: finalState, holds.rules) }
+            // The claim ends first, because a caller that has the result must be able to start a new run.
+            let hasFollowers = try await endClaim(held, succeeded: finalState.succeeded, holds, store)
+            if hasFollowers {
+                try await followers.answerFollowers(with: finalState)
             } else {
                 holds.update { $0.watch = nil }
             }
-        case .refused(let ending):
+
+        case .refused(let finalState):
             if let held {
                 try await store.release(held.key, held.claim)
             } else {
-                // A retry may overtake the release of the attempt before it, but the twin of a redelivery may still run.
+                // A retry may arrive before its previous attempt has released the claim. That attempt has ended, unless
+                // this is a redelivery, whose earlier delivery may still be running.
                 try await releaseWaitingClaims(of: run, hasEnded: message.retries > 0 && !run.isRepeat, store)
                 try await leaveBurst(run, store)
             }
-            try await followers.close(message.id, with: ending, holds.rules)
-        case .dropped: try await releaseWaitingClaims(of: run, store)
+            try await followers.close(message.id, with: finalState, holds.rules)
+
+        case .dropped:
+            try await releaseWaitingClaims(of: run, store)
+
         case .discarded:
             if let held { try await store.release(held.key, held.claim) }
-            guard let ending = try await followers.stored(message.id, run.known), ending.succeeded else { return }
+            guard let finalState = try await followers.stored(message.id, run.known), finalState.succeeded else {
+                return
+            }
             try await releaseWaitingClaims(of: run, store)
-            try await followers.close(message.id, with: ending, holds.rules)
+            try await followers.close(message.id, with: finalState, holds.rules)
         }
     }
 
-    /// How long a waiting message cannot vanish. It passes its queue between two delay queues, and may be purged or expire there.
-    private func safeTime(of message: TaskMessage, waiting delay: Duration) -> Duration {
+    /// Keeps the claims of a delayed message alive until it is due.
+    private func extendWaitingClaims(
+        of run: TaskRun,
+        by delay: Duration,
+        under rule: Uniqueness,
+        _ store: any HoldStore
+    ) async throws {
+        var waiting = Claim.waiting(
+            run.message.id,
+            in: run.delivery.lane.queue.name,
+            delay: guaranteedWait(of: run.message, delayedBy: delay)
+        )
+        waiting.ignoresResult = run.ignoresResult
+        guard waiting.delay > .zero else { return }
+
+        let lifetime = rule.time + delay
+        for key in try await carriedKeys(of: run) {
+            _ = try await store.swapClaim(key, from: waiting, to: waiting, lifetime: lifetime, listedFor: lifetime)
+        }
+    }
+
+    /// How long a delayed message is certain to exist. Between two delay queues it passes through its own queue, where
+    /// it may be purged or expire.
+    private func guaranteedWait(of message: TaskMessage, delayedBy delay: Duration) -> Duration {
         guard message.expires == nil else { return .zero }
         return delay <= Celery.holdLimit ? delay : celery.hop(of: delay)
     }
 
-    private func requeue(_ held: Holds.HeldClaim, delay: Duration, _ store: any HoldStore) async throws {
+    /// Turns the claim of a running task into the claim of a waiting message.
+    private func markWaiting(_ held: Holds.HeldClaim, delay: Duration, _ store: any HoldStore) async throws {
         var waiting = Claim.waiting(held.claim.id, in: held.claim.queue, delay: delay)
         waiting.ignoresResult = held.claim.ignoresResult
-        let time = held.rule.time + delay
-        _ = try await store.swapClaim(held.key, from: held.claim, to: waiting, lifetime: time, listedFor: time)
+        let lifetime = held.rule.time + delay
+        _ = try await store.swapClaim(held.key, from: held.claim, to: waiting, lifetime: lifetime, listedFor: lifetime)
     }
 
-    /// Returns whether the task has followers.
-    private func end(
+    /// Records the task's outcome in its claim, and returns whether the task has followers.
+    private func endClaim(
         _ held: Holds.HeldClaim,
         succeeded: Bool,
         _ holds: Holds,
@@ -212,16 +248,19 @@ final class HoldReleaser: EngineComponent {
         }
     }
 
+    /// The keys under which a waiting message may have a claim: the one that this worker computes, and its producer's.
     private func carriedKeys(of run: TaskRun) async throws -> [String] {
         let own = try await keys.claim(of: run)
         let sent = FlowKeys.producersClaim(of: run.message)
         return [own, sent == own ? nil : sent].compactMap(\.self)
     }
 
+    /// Removes a task from its debounce burst, and passes its followers to the task that runs instead.
     private func leaveBurst(_ run: TaskRun, _ store: any HoldStore) async throws {
         guard run.message.retries == 0, let member = DebounceGate.membership(of: run.message),
-            let key = try await keys.burst(of: run), let heir = try await store.leaveBurst(key, member: member.name)
+            let key = try await keys.burst(of: run),
+            let successor = try await store.leaveBurst(key, member: member.name)
         else { return }
-        try await followers.handOver(from: run, to: BurstMember.taskID(of: heir))
+        try await followers.handOver(from: run, to: BurstMember.taskID(of: successor))
     }
 }

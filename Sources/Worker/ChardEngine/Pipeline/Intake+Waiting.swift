@@ -2,9 +2,13 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// Messages that have no slot: they arrive, leave again, or are sent to wait elsewhere.
+/// Handles messages while they have no slot: when they arrive, are requeued, or are moved to wait elsewhere.
 extension Intake {
-    /// Takes over the deliveries of one read, but for those of some lanes, and some by their index.
+    /// Passes the deliveries of one read to the scheduler.
+    ///
+    /// - Parameters:
+    ///   - without: The indices of the queues whose deliveries are skipped.
+    ///   - except: The indices of single deliveries that are skipped.
     package func receive(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = []) {
         var except = except
         for (index, frame) in batch.deliveries.enumerated() where frame.origin != .queue && frame.origin != .due {
@@ -19,17 +23,20 @@ extension Intake {
             }
             except.insert(index)
         }
+
         parts.pool.runners.push(batch, lanes: lanes, without: without, except: except, at: clock.now)
     }
 
-    /// Takes out what has not started, of one lane or of all. The caller requeues it, unless the broker has.
+    /// Removes the messages that have not started, of one queue or of all. The caller requeues them, unless the broker
+    /// has done so.
     package func removeWaiting(lane: Int?) -> [Delivery] {
         parts.pool.runners.removeWaiting(lane: lane, isAll: true).map {
             Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
         }
     }
 
-    /// Nil if the message cannot be decoded, or names no task of this worker. A slot deals with those.
+    /// The run of a message that has no slot. Nil if the message cannot be decoded, or names no task of this worker.
+    /// Such a message is rejected when it gets a slot.
     func slotlessRun(of entry: PriorityDispatch.Entry, lane: Int) -> TaskRun? {
         let delivery = Delivery(entry, lane: parts.pool.lanes[lane], hasSlot: false)
         guard let message = entry.message ?? (try? context.decode(delivery)),
@@ -47,14 +54,16 @@ extension Intake {
         let verdict = await verdict(of: parts.gates.withoutSlot, run)
         guard verdict.isPass else { return await parts.verdicts.handle(run, verdict) }
         run.state.withLock { $0.passed.isDebounced = true }
-        putBack([run])
+        reschedule([run])
     }
 
-    /// Applies the gates that a message must pass before it is copied. False if one of them has taken it.
+    /// Applies the gates that a message must pass before it is copied. Returns false if one of them has stopped it.
     ///
-    /// - Parameter dropsDuplicates: Whether it is about to wait for a limit, which its duplicates need not do.
+    /// - Parameter dropsDuplicates: Whether to drop the message now if it is a duplicate, instead of letting it wait
+    ///   for a limit.
     func mayMove(_ run: TaskRun, dropsDuplicates: Bool = false) async -> Bool {
-        // A copy is signed again, so a replay must not get one. And the next worker may not know of a revocation.
+        // A copy is signed again, so a replay must not be copied. Revocations are checked because the next worker may
+        // not know of them.
         var verdict = await verdict(of: parts.gates.replay, run)
         if verdict.isPass, case .refuse(let refusal) = parts.gates.admission.check(run) { verdict = .refuse(refusal) }
         if verdict.isPass, dropsDuplicates { verdict = await self.verdict(of: [parts.gates.unique], run) }
@@ -62,8 +71,9 @@ extension Intake {
             await parts.verdicts.handle(run, verdict)
             return false
         }
+
         _ = await parts.runs.release.settle(run, as: .waiting)
-        // A slot that an earlier release has reserved for it is not passed on.
+        // A slot that an earlier version of Chard has reserved for the message does not pass to the copy.
         parts.runs.release.release(run.delivery, run.holds)
         return true
     }
@@ -78,10 +88,11 @@ extension Intake {
             }
             if await mayMove(run) { runs.append(run) }
         }
-        putBack(await parts.mover.move(runs, toTurnQueue: false))
+        reschedule(await parts.mover.move(runs, toTurnQueue: false))
     }
 
-    private func putBack(_ runs: [TaskRun]) {
+    /// Returns runs to the scheduler, or requeues them during a shutdown.
+    private func reschedule(_ runs: [TaskRun]) {
         for run in runs {
             guard !parts.broker.isDraining.load(ordering: .relaxed) else {
                 parts.broker.giveBack(run.delivery)
@@ -93,7 +104,7 @@ extension Intake {
         }
     }
 
-    /// A message from a delay queue is delayed again, or moved to the turn queue, where it passes all gates.
+    /// Delays a message from a delay queue again, or moves it to the turn queue, from where it passes all gates.
     private func passOnDelayed(_ entry: PriorityDispatch.Entry, lane: Int) async {
         guard let run = slotlessRun(of: entry, lane: lane) else {
             return parts.broker.giveBack(Delivery(entry, lane: parts.pool.lanes[lane]))

@@ -3,7 +3,7 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// The life of a message, from the runner that took it to its settlement. Read this first.
+/// Takes a message from the runner that has picked it up to its settlement. Start here to read the engine.
 ///
 /// A message passes the gates, runs and is settled, or a gate's verdict sends it to `VerdictHandler`. Both ways end in
 /// `HoldReleaser.release`.
@@ -33,7 +33,8 @@ package final class Intake: WorkerComponent {
         self.parts = parts
     }
 
-    /// Handles deliveries on a runner until one suspends. An async call for each would add a tenth to its cost.
+    /// Handles deliveries on a runner until one suspends. A separate async call for each delivery would add a tenth to
+    /// its cost.
     package func handle(
         _ entry: PriorityDispatch.Entry,
         lane: Int,
@@ -44,13 +45,14 @@ package final class Intake: WorkerComponent {
         while !task.hasMoved, let (entry, lane) = next() { await handle(entry, lane: lane, in: task) }
     }
 
-    /// Admits a delivery, runs it, settles it.
+    /// Decodes a delivery, applies the gates, runs its task and settles it.
     private func handle(_ entry: PriorityDispatch.Entry, lane index: Int, in task: RunnerTask) async {
         task.current = nil
-        if entry.rank == .turn { return await answer(entry, lane: index, in: task) }
+        if entry.rank == .turn { return await handleTurn(entry, lane: index, in: task) }
         var delivery = Delivery(entry, lane: parts.pool.lanes[index])
         // The broker redelivers the messages of a closed connection.
         guard delivery.isCurrent else { return await parts.verdicts.handle(delivery, nil, refusal: nil) }
+
         let message: TaskMessage
         do throws(MessageError) {
             message = if let decoded = entry.message { decoded } else { try context.decode(delivery) }
@@ -61,10 +63,12 @@ package final class Intake: WorkerComponent {
             }
             return await parts.verdicts.handle(delivery, nil, refusal: .undecodable(error))
         }
+
         let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         let holds = parts.flow.holds(of: delivery, message, known)
         guard let known else { return await parts.verdicts.handle(delivery, holds, refusal: .unknownTask(message)) }
         if known.rules.isLeased { delivery = parts.leases.leasable(delivery, message) }
+
         let run = TaskRun(delivery: delivery, message: message, known: known, holds: holds)
         if entry.passed != GateRecord() { run.state.withLock { $0.passed = entry.passed } }
         if !parts.gates.mayApply(to: run) {
@@ -73,12 +77,13 @@ package final class Intake: WorkerComponent {
             return
         }
         if known.rules.blocks { parts.pool.runners.willBlock() }
+
         await process(run)
     }
 
-    /// A line's turn has a slot. If the line can move, its first message is handled in that slot.
+    /// Handles a line's turn that has got a slot. If the line can move, its first message runs in that slot.
     @inline(never)
-    private func answer(_ request: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
+    private func handleTurn(_ request: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
         if let turn = request.turn, var entry = await parts.lines.answer(turn) {
             entry.contest = request.contest
             if let start = request.contest?.start {
@@ -90,7 +95,7 @@ package final class Intake: WorkerComponent {
         parts.pool.runners.finished(lane: lane)
     }
 
-    /// From now on the task counts as running, and can be stopped.
+    /// Registers the task as running, so that it can be stopped.
     @inline(__always)
     private func enter(_ run: TaskRun, in task: RunnerTask) {
         if let turn = run.delivery.turn { parts.lines.releaseUnused(turn) }
@@ -98,7 +103,7 @@ package final class Intake: WorkerComponent {
         parts.runs.running.insert(run)
     }
 
-    /// False if the message has left the worker.
+    /// Applies the entry gates and then the start gates. Returns false if the task must not start now.
     @inline(never)
     private func passGates(_ run: TaskRun, in task: RunnerTask) async -> Bool {
         run.pause()
@@ -108,6 +113,7 @@ package final class Intake: WorkerComponent {
             return false
         }
         enter(run, in: task)
+
         if parts.gates.start.contains(where: { $0.applies(to: run) }) {
             let mayStart = await parts.pool.runners.uncancelled { [self] in
                 let verdict = await self.verdict(of: parts.gates.start, run)
@@ -117,11 +123,13 @@ package final class Intake: WorkerComponent {
             }
             guard mayStart else { return false }
         }
+
         if run.message.eta != nil { parts.verdicts.postponement.noteStart(of: run.message) }
         run.begin()
         return true
     }
 
+    /// The first verdict of these gates that is not `pass`. If a gate throws, the message is checked again shortly.
     func verdict(of gates: [any Gate], _ run: TaskRun) async -> Verdict {
         for gate in gates where gate.applies(to: run) {
             do {
@@ -135,6 +143,7 @@ package final class Intake: WorkerComponent {
         return .pass
     }
 
+    /// Runs the task and settles it, within its span if runs are traced.
     @inline(__always)
     private func process(_ run: TaskRun) async {
         let runs = parts.runs
@@ -151,9 +160,10 @@ package final class Intake: WorkerComponent {
         return await parts.runners.threads.execute(run)
     }
 
-    /// Emits `task-received` for messages that have waited briefly for a slot. Most never wait, and are announced when they start.
+    /// Emits `task-received` for messages that have waited briefly for a slot. Most never wait, and are announced when
+    /// they start.
     package func announceWaiting() {
-        // This blocks the runners, so the number is limited.
+        // The runners are blocked during this call, so it handles a limited number of messages.
         parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
             let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
             guard let message = try? context.decode(delivery) else { return }
@@ -166,15 +176,16 @@ package final class Intake: WorkerComponent {
 }
 
 extension TaskMessage {
-    /// One that waits for a server is only checked, and stays a retry for monitors until that is back.
+    /// Whether monitors need a `task-received` event for the message. One that waits for a server is only checked, and
+    /// stays a retry for monitors until that server is back.
     var isNewToMonitors: Bool { awaitedServer == nil && (!isTold || retries > 0) }
 
-    /// False if keeping it would keep a large second body in memory while the message waits.
+    /// Whether the decoded message may be kept while it waits. False if that would keep a large second body in memory.
     func isCheapToKeep(with entry: PriorityDispatch.Entry) -> Bool {
-        let small = 16_384
+        let maxSmallBodySize = 16_384
         if case .json(let bytes, _, _, _) = body {
-            return bytes.count == entry.batch.bytes.count || bytes.count <= small
+            return bytes.count == entry.batch.bytes.count || bytes.count <= maxSmallBodySize
         }
-        return entry.batch.deliveries[entry.index].body.count <= small && header("compression") == nil
+        return entry.batch.deliveries[entry.index].body.count <= maxSmallBodySize && header("compression") == nil
     }
 }

@@ -1,17 +1,21 @@
 import CeleryProtocol
 
-/// Holds a message whose encryption key has not reached this worker yet. Meanwhile it has no slot, and health reports it.
+/// Holds a message whose encryption key has not reached this worker yet. Meanwhile the message has no slot, and the
+/// health check reports the missing key.
 struct KeyWait: EngineComponent {
-    /// Below RabbitMQ's consumer timeout. A key that is gone for good must not fill the queue's prefetch forever.
-    private static let limit: Int64 = 600_000_000
+    /// Ten minutes, which is below RabbitMQ's consumer timeout. A key that never arrives must not fill the queue's
+    /// prefetch forever.
+    private static let timeoutMicroseconds: Int64 = 600_000_000
 
     let resources: EngineResources
 
-    /// - Returns: False if the key is still missing after the limit. The message then becomes a dead letter.
+    /// Waits until the message can be decrypted, or has been requeued.
+    ///
+    /// - Returns: False if the key is still missing after the timeout. The message then becomes a dead letter.
     func untilKeyArrives(for delivery: Delivery) async -> Bool {
-        let end = clock.wallTime + Self.limit
+        let deadline = clock.wallTime + Self.timeoutMicroseconds
         let isDone = await retrier.untilDone(delivery, false, "decrypting a message of \(delivery.lane.queue.title)") {
-            if let missing = missingKey(of: delivery), clock.wallTime < end { throw missing }
+            if let missing = missingKey(of: delivery), clock.wallTime < deadline { throw missing }
         }
         return !isDone || missingKey(of: delivery) == nil
     }

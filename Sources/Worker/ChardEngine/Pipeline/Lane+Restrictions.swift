@@ -1,14 +1,15 @@
 import Synchronization
 
-/// What may be done with a lane's messages that have not started.
+/// What may be done with a queue's messages that have not started.
 extension Lane {
-    /// Whether its tasks may wait in a holding queue. Otherwise they wait in the prefetch window.
+    /// Whether the queue's tasks may wait in a holding queue. Otherwise they wait in the prefetch window.
     ///
     /// A holding queue would exempt them from their queue's TTL, maximum length or single active consumer, which every
     /// partition has. A worker's own broadcast queue expires soon after the worker.
     var mayPark: Bool { queue.broadcast == nil && !isPartition && !isRestricted.load(ordering: .relaxed) }
 
-    /// Not if the queue would hand over to another consumer or be deleted, or could drop a message that returns.
+    /// Whether the worker may cancel its consumer to leave messages to idle workers. It may not if the queue would then
+    /// pass to another consumer or be deleted, or could drop a requeued message.
     var mayYield: Bool { isShared && !queue.isAutoDeleted && mayPark }
 
     /// Records whether the broker applies a TTL, a maximum length or a single active consumer to the queue.
@@ -18,7 +19,7 @@ extension Lane {
 }
 
 extension QueueSettings {
-    /// Whether the settings give it a TTL, a maximum length or a single active consumer.
+    /// Whether the settings give the queue a TTL, a maximum length or a single active consumer.
     package var isRestricted: Bool {
         messageTTL != nil || maxLength != nil || arguments["x-single-active-consumer"] == .bool(true)
             || ["x-message-ttl", "x-max-length", "x-max-length-bytes"].contains { arguments[$0] != nil }

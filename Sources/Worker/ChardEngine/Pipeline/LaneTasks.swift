@@ -9,16 +9,18 @@ final class LaneTasks: Sendable {
     let hasRateLimits: Bool
     let hasLeases: Bool
     let hasEarlyAcknowledgements: Bool
-    /// Messages of async Python tasks that may run, unacknowledged, beside those that hold slots.
+    /// How many messages of async Python tasks may run, unacknowledged, in addition to those that hold slots.
     let asyncPlaces: Int
 
     private let list: [KnownTask]
-    private let places: [String: Int]
-    /// The place of the task that was looked up last.
-    private let last = Atomic<Int>(0)
-    /// Every message reads the table and it hardly ever changes, so a new one is linked instead of taking a lock.
+    /// The index of each task in `list`, by name.
+    private let indices: [String: Int]
+    /// The index of the task that was looked up last.
+    private let lastIndex = Atomic<Int>(0)
+    /// The table that has replaced this one. Every message reads the table and it rarely changes, so a new one is
+    /// linked instead of taking a lock.
     private let successor = AtomicLazyReference<LaneTasks>()
-    /// Reading `successor` costs 500 instructions.
+    /// Whether `successor` is set. Reading `successor` itself costs 500 instructions.
     private let isReplaced = Atomic(false)
 
     init(_ queue: QueueSettings, _ registry: TaskRegistry, _ catalogue: QueueCatalogue) {
@@ -28,9 +30,13 @@ final class LaneTasks: Sendable {
         }
         self.list = list
         byName = Dictionary(uniqueKeysWithValues: list.map { ($0.task.name, $0) })
-        places = Dictionary(uniqueKeysWithValues: list.enumerated().map { ($1.task.name, $0) })
-        let late = list.filter { $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil }
-        asyncPlaces = late.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
+        indices = Dictionary(uniqueKeysWithValues: list.enumerated().map { ($1.task.name, $0) })
+
+        let acknowledgedLate = list.filter {
+            $0.rules.delivery == .atLeastOnce && !$0.rules.isLeased && queue.partition == nil
+        }
+        asyncPlaces = acknowledgedLate.compactMap(\.task.python?.asyncConcurrency).max() ?? 0
+
         hasPythonTasks = list.contains(where: \.rules.isPython)
         hasFlowRules = list.contains(where: \.hasFlowRules)
         hasLineRules = list.contains { $0.rules.flow?.hasLine == true }
@@ -39,6 +45,7 @@ final class LaneTasks: Sendable {
         hasEarlyAcknowledgements = list.contains { $0.rules.delivery == .atMostOnce }
     }
 
+    /// The current table, at the end of the chain of replacements.
     @inline(__always)
     var newest: LaneTasks {
         var table = self
@@ -46,22 +53,24 @@ final class LaneTasks: Sendable {
         return table
     }
 
+    /// Appends a table to the chain of replacements.
     func replace(with table: LaneTasks) {
-        var last = self
-        while last !== table {
-            let next = last.successor.storeIfNil(table)
-            last.isReplaced.store(true, ordering: .releasing)
-            last = next
+        var current = self
+        while current !== table {
+            let next = current.successor.storeIfNil(table)
+            current.isReplaced.store(true, ordering: .releasing)
+            current = next
         }
     }
 
-    /// Messages of one task often follow each other, and comparing a name costs less than hashing it.
+    /// Looks up a task. The previous match is tried first, because messages of one task often follow each other, and
+    /// comparing a name costs less than hashing it.
     @inline(__always)
     func task(named name: String) -> KnownTask? {
-        let place = last.load(ordering: .relaxed)
-        if place < list.count, list[place].task.name == name { return list[place] }
-        guard let found = places[name] else { return nil }
-        last.store(found, ordering: .relaxed)
-        return list[found]
+        let cached = lastIndex.load(ordering: .relaxed)
+        if cached < list.count, list[cached].task.name == name { return list[cached] }
+        guard let index = indices[name] else { return nil }
+        lastIndex.store(index, ordering: .relaxed)
+        return list[index]
     }
 }

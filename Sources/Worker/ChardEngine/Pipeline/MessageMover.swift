@@ -6,7 +6,8 @@ import Synchronization
 
 /// Replaces messages that have not started with copies, in their own queue or in its turn queue.
 ///
-/// Unlike a requeue, that does not mark them as redelivered, and does not count against a quorum queue's delivery limit.
+/// Unlike a requeue, that does not mark them as redelivered, and does not count against a quorum queue's delivery
+/// limit.
 struct MessageMover: EngineComponent {
     private typealias Move = (run: TaskRun, copy: BrokerMessage)
 
@@ -14,7 +15,7 @@ struct MessageMover: EngineComponent {
     let holdingQueues: BrokerHoldingQueues
     let window = MoveWindow()
 
-    /// Runs one attempt to move messages, when the lane's ``MoveWindow`` has room. Every move must go through it.
+    /// Runs one attempt to move messages, when the queue's ``MoveWindow`` has room. Every move must go through it.
     ///
     /// - Parameter attempt: Publishes at most `granted` copies, and puts the acknowledgements into the outbox.
     func attemptMove<Value>(
@@ -24,50 +25,70 @@ struct MessageMover: EngineComponent {
     ) async rethrows -> Value {
         defer { outbox.flush() }
         guard resources.tokens.needsClaims, celery.workerStore == nil else { return try await attempt(count) }
+
         let granted = await window.acquire(upTo: count, lane: lane.index)
         defer { window.release(granted, lane: lane.index) }
         let value = try await attempt(granted)
-        // The thread sends the outbox in the turn in which it replies.
+        // The connection's thread sends the outbox in the same iteration in which it replies.
         await broker.waitForRequests()
         return value
     }
 
-    /// A shutdown does not wait to move the messages of a delay queue. If they are requeued, the broker moves them.
+    /// Whether a message should be requeued instead of moved. A shutdown does not wait to move the messages of a delay
+    /// queue, because the broker moves them if they are requeued.
     func isLeftToBroker(_ run: TaskRun) -> Bool {
         run.delivery.frame.origin == .delayQueue && broker.isDraining.load(ordering: .relaxed)
     }
 
-    /// - Parameter runs: Of one lane, in order.
-    /// - Returns: Those that were not moved, which are still this worker's.
+    /// Replaces messages with copies, and retries until each copy is confirmed or its message has been requeued.
+    ///
+    /// - Parameter runs: Runs of one queue, in order.
+    /// - Returns: The runs that were not moved, whose messages still belong to this worker.
     func move(_ runs: [TaskRun], toTurnQueue: Bool) async -> [TaskRun] {
-        var left = [Move]()
-        var refused = [TaskRun]()
+        var pending: [Move] = []
+        var unmoved: [TaskRun] = []
         for (run, token) in zip(runs, await resources.tokens.tokens(ofMoved: runs)) where run.delivery.isCurrent {
-            var headers = run.waitingHeaders(clock)
-            if run.message.header(ParkedMessage.turnHeader) != nil { headers[ParkedMessage.turnHeader] = .null }
-            if run.delivery.isAnnounced, run.message.retries == 0 { headers[TaskMessage.toldHeader] = true }
-            guard var copy = try? run.copy(at: context, adding: headers, token: token, mayExpire: false) else {
-                refused.append(run)
-                continue
+            if let copy = makeCopy(of: run, token: token, toTurnQueue: toTurnQueue) {
+                pending.append((run, copy))
+            } else {
+                unmoved.append(run)
             }
-            if toTurnQueue { copy.routingKey = ParkedMessage.turns(of: run.delivery.lane.queue.name) }
-            left.append((run, copy))
         }
-        var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
-        var isFirst = true
-        while let lane = left.first?.run.delivery.lane {
-            let (failures, unsent) = await attempt(left, in: lane, toTurnQueue: toTurnQueue)
-            refused += unsent
+
+        var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
+        var isFirstAttempt = true
+        while let lane = pending.first?.run.delivery.lane {
+            let (failures, unsent) = await attempt(pending, in: lane, toTurnQueue: toTurnQueue)
+            unmoved += unsent
             if let error = failures.values.first { troubles.note("moving tasks", error, isBypassed: true) }
-            // After any other failure, a copy may have arrived.
-            let final = failures.filter { isFirst && ($0.value.isRefusal || $0.value.kind == .rejected) }.keys.sorted()
-            refused += final.map { left[$0].run }
-            left = Set(failures.keys).subtracting(final).sorted().map { (left[$0].run, left[$0].copy.repeated) }
-            if !left.isEmpty { await delays.sleep(clock) }
-            left.removeAll { !$0.run.delivery.isCurrent }
-            isFirst = false
+
+            // Only a rejected first attempt proves that no copy has arrived, so all other failures are retried.
+            var retries: [Move] = []
+            for (index, error) in failures.sorted(by: { $0.key < $1.key }) {
+                let move = pending[index]
+                if isFirstAttempt, error.isRefusal || error.kind == .rejected {
+                    unmoved.append(move.run)
+                } else {
+                    retries.append((move.run, move.copy.repeated))
+                }
+            }
+
+            if !retries.isEmpty { await backoff.sleep(clock) }
+            pending = retries.filter { $0.run.delivery.isCurrent }
+            isFirstAttempt = false
         }
-        return refused
+        return unmoved
+    }
+
+    /// Returns nil if the message cannot be copied.
+    private func makeCopy(of run: TaskRun, token: MessageToken?, toTurnQueue: Bool) -> BrokerMessage? {
+        var headers = run.waitingHeaders(clock)
+        if run.message.header(ParkedMessage.turnHeader) != nil { headers[ParkedMessage.turnHeader] = .null }
+        if run.delivery.isAnnounced, run.message.retries == 0 { headers[TaskMessage.toldHeader] = true }
+
+        guard var copy = try? run.copy(at: context, adding: headers, token: token, mayExpire: false) else { return nil }
+        if toTurnQueue { copy.routingKey = ParkedMessage.turns(of: run.delivery.lane.queue.name) }
+        return copy
     }
 
     /// Publishes each copy once, and acknowledges the originals of those that have arrived. The failures are by index.
@@ -78,18 +99,22 @@ struct MessageMover: EngineComponent {
     ) async -> (failures: [Int: BrokerError], unsent: [TaskRun]) {
         var failures: [Int: BrokerError] = [:]
         var unsent: [TaskRun] = []
-        var rest = moves.indices[...]
-        while !rest.isEmpty {
-            await attemptMove(of: rest.count, in: lane) { granted in
+        var remaining = moves.indices[...]
+        while !remaining.isEmpty {
+            await attemptMove(of: remaining.count, in: lane) { granted in
                 var indices: [Int] = []
                 // The broker has requeued the messages of a channel that was closed during the wait.
-                for index in rest.prefix(granted) where moves[index].run.delivery.isCurrent {
+                for index in remaining.prefix(granted) where moves[index].run.delivery.isCurrent {
                     let run = moves[index].run
                     if isLeftToBroker(run) { unsent.append(run) } else { indices.append(index) }
                 }
-                rest = rest.dropFirst(granted)
+                remaining = remaining.dropFirst(granted)
                 guard !indices.isEmpty else { return }
-                let errors = await publish(indices.map { moves[$0].copy }, toTurnQueue ? lane.queue : nil)
+
+                let errors = await publish(
+                    indices.map { moves[$0].copy },
+                    declaringLike: toTurnQueue ? lane.queue : nil
+                )
                 for (position, index) in indices.enumerated() {
                     failures[index] = errors[position]
                     if errors[position] == nil { outbox.append(Outbox.Item(moves[index].run, .acknowledge)) }
@@ -99,8 +124,10 @@ struct MessageMover: EngineComponent {
         return (failures, unsent)
     }
 
-    /// - Parameter queue: Set if the target may have to be declared, like this queue.
-    private func publish(_ copies: [BrokerMessage], _ queue: QueueSettings?) async -> [Int: BrokerError] {
+    /// Publishes copies, and returns the failures by index.
+    ///
+    /// - Parameter queue: The queue whose settings the target gets if it has to be declared. Nil if the target exists.
+    private func publish(_ copies: [BrokerMessage], declaringLike queue: QueueSettings?) async -> [Int: BrokerError] {
         var failures: PublishConfirms.Failures
         if let queue {
             do throws(BrokerError) {

@@ -9,15 +9,17 @@ import Synchronization
 /// A message from a Celery producer on RabbitMQ has nothing unique. It gets a name before a copy or a next step is
 /// published, and a redelivery finds that name in the store.
 final class MessageTokens: WorkerComponent {
-    /// After a failure, the shared store is left alone for this long, so that its outage delays no tasks.
-    private static let pause = Duration.seconds(5)
+    /// How long the shared store is not used after a failure, so that its outage delays no tasks.
+    private static let outageDelay = Duration.seconds(5)
 
     let context: WorkerContext
+    /// Whether workers must find duplicates, because the broker does not.
     let needsClaims: Bool
     private let shared: (any TokenStore)?
-    /// In place of the shared store. It finds the duplicates that come to this worker.
+    /// The fallback for the shared store. It finds only the duplicates that come to this worker.
     private let local = Mutex(TokenTable())
-    private let sharedAgainAt = Atomic<Int64>(.min)
+    /// When the shared store may be used again, in nanoseconds of the monotonic clock.
+    private let sharedRetryTime = Atomic<Int64>(.min)
 
     init(_ context: WorkerContext) {
         self.context = context
@@ -25,7 +27,7 @@ final class MessageTokens: WorkerComponent {
         shared = context.celery.workerStore
     }
 
-    /// Whether the run may start. False if its message is a duplicate.
+    /// Claims the token of a run's message, and returns whether the run may start. False if the message is a duplicate.
     func claim(_ run: TaskRun) async -> Bool {
         guard let (claimant, key) = await claimant(run) else { return true }
         return await withStore {
@@ -46,6 +48,7 @@ final class MessageTokens: WorkerComponent {
         return !mayClaim
     }
 
+    /// The token of a run's message, and the key under which its copies compete. Nil if the message has no token.
     private func claimant(_ run: TaskRun) async -> (token: MessageToken, key: String)? {
         if run.ownToken == nil, run.resendToken == nil { await findFormerName(of: run) }
         guard var token = run.resendToken ?? token(of: run) else { return nil }
@@ -60,7 +63,10 @@ final class MessageTokens: WorkerComponent {
     func tokens(ofMoved runs: [TaskRun]) async -> [MessageToken?] {
         await assignNames(to: runs)
         // Workers recognise a resent message, and claim its resend token, only while it has no other token.
-        return runs.map { $0.message.isResent || needsClaims && $0.resendToken != nil ? nil : token(of: $0) }
+        return runs.map { run in
+            let keepsResendToken = run.message.isResent || (needsClaims && run.resendToken != nil)
+            return keepsResendToken ? nil : token(of: run)
+        }
     }
 
     /// The tokens for a run's next steps.
@@ -82,16 +88,19 @@ final class MessageTokens: WorkerComponent {
 
     // MARK: Assigned names
 
-    /// Messages with different ETAs have the same identity.
+    /// The key of a message's assigned name. It includes the ETA, because messages with different ETAs have the same
+    /// identity.
     private func key(of run: TaskRun) -> String {
         MessageToken.name(from: run.identity.digestText, String(run.message.eta?.microsecondsSince1970 ?? 0))
     }
 
+    /// Names the messages that have no token, and stores each name until its message is acknowledged.
     private func assignNames(to runs: [TaskRun]) async {
         var names: [(key: String, name: String)] = []
         for run in runs where needsClaims && run.ownToken == nil && run.delivery.lane.queue.broadcast == nil {
             guard !run.state.withLock({ exchange(&$0.isNameRecorded, with: true) }) else { continue }
             await findFormerName(of: run)
+
             let key = key(of: run)
             let name = run.state.withLock(\.passed.assignedName) ?? MessageToken(assigning: nil).name
             run.state.withLock { $0.passed.assignedName = name }
@@ -102,6 +111,7 @@ final class MessageTokens: WorkerComponent {
                 await forgetShared(name, of: key)
             }
         }
+
         guard !names.isEmpty else { return }
         await withStore { [names] in
             try await $0.assign(names)
@@ -110,46 +120,51 @@ final class MessageTokens: WorkerComponent {
         }
     }
 
-    /// An identical message that is redelivered would get a name that is left, and count as a duplicate.
+    /// Removes a name from the shared store, with retries. If the name stayed, an identical message that is redelivered
+    /// would get it, and count as a duplicate.
     private func forgetShared(_ name: String, of key: String) async {
-        let end = clock.now.advanced(by: Receipt.confirmationTime)
-        while let shared, (try? await shared.forget(name, of: key)) == nil, clock.now < end {
+        let deadline = clock.now.advanced(by: Receipt.confirmationTime)
+        while let shared, (try? await shared.forget(name, of: key)) == nil, clock.now < deadline {
             guard (try? await clock.sleep(for: .milliseconds(250))) != nil else { return }
         }
     }
 
-    /// A recent name may be that of an identical message, whose worker is about to forget it.
+    /// Looks up the name that an earlier delivery of the message was given. It waits while the name is recent, because
+    /// it may then be that of an identical message, whose worker is about to remove it.
     private func findFormerName(of run: TaskRun) async {
         guard run.isRepeat, run.state.withLock(\.passed.assignedName) == nil else { return }
-        let (key, end) = (key(of: run), clock.now.advanced(by: Receipt.confirmationTime))
+        let key = key(of: run)
+        let deadline = clock.now.advanced(by: Receipt.confirmationTime)
         while true {
-            let age = clock.now < end ? Receipt.confirmationTime : .zero
-            let found = await withStore {
+            let age = clock.now < deadline ? Receipt.confirmationTime : .zero
+            let lookup = await withStore {
                 try await $0.takeName(of: key, olderThan: age)
             } or: {
                 $0.takeName(of: key, olderThan: age, now: now)
             }
-            if case .taken(let name) = found { run.state.withLock { $0.passed.assignedName = name } }
-            guard found == .recent, (try? await clock.sleep(for: .milliseconds(50))) != nil else { return }
+            if case .taken(let name) = lookup { run.state.withLock { $0.passed.assignedName = name } }
+            guard lookup == .recent, (try? await clock.sleep(for: .milliseconds(50))) != nil else { return }
         }
     }
 
     // MARK: The store
 
+    /// Milliseconds since 1970.
     private var now: Int { Int(clock.wallTime / 1000) }
 
+    /// Sends `request` to the shared store, or applies `fallback` to the local table if that store is unavailable.
     private func withStore<Value: Sendable>(
         _ request: @Sendable (any TokenStore) async throws -> Value,
         or fallback: (inout TokenTable) -> Value
     ) async -> Value {
-        if let shared, clock.now.nanoseconds >= sharedAgainAt.load(ordering: .relaxed) {
+        if let shared, clock.now.nanoseconds >= sharedRetryTime.load(ordering: .relaxed) {
             do {
                 return try await RedisClient.failingDuringOutage { try await request(shared) }
             } catch {
                 celery.troubles.note("checking for duplicate messages", error, isBypassed: true)
                 // Without a connection, the next request fails at once too.
                 if case RedisError.notConnected = error { return local.withLock { fallback(&$0) } }
-                sharedAgainAt.store(clock.now.advanced(by: Self.pause).nanoseconds, ordering: .relaxed)
+                sharedRetryTime.store(clock.now.advanced(by: Self.outageDelay).nanoseconds, ordering: .relaxed)
             }
         }
         return local.withLock { fallback(&$0) }

@@ -1,10 +1,10 @@
 import DequeModule
 import Synchronization
 
-/// Limits how many messages of each lane are between the publish of their copy and their acknowledgement.
+/// Limits how many messages of each queue are between the publish of their copy and their acknowledgement.
 ///
-/// A worker that is killed then leaves both in the broker. Only a shared store can tell them from two messages that are
-/// alike, so without one, both run.
+/// A worker that is killed at that point leaves both the message and its copy in the broker. Only a shared store can
+/// distinguish them from two identical messages, so without one, both run.
 final class MoveWindow: Sendable {
     private struct Waiter {
         let wanted: Int
@@ -22,27 +22,30 @@ final class MoveWindow: Sendable {
         }
     }
 
-    /// Each window takes one confirm's time, so a smaller one slows a burst of countdowns, and the tasks behind it.
+    /// How many messages of one queue may be moving. Each window takes the time of one confirm, so a smaller one slows
+    /// a burst of countdowns, and the tasks behind it.
     static let size = 8
 
-    private let lanes = Mutex<[Int: State]>([:])
+    /// The window of each queue, by the queue's index.
+    private let windows = Mutex<[Int: State]>([:])
 
-    /// Waits for room, in the order of the calls. Returns for how many messages there is room: at least one.
+    /// Waits for room, in the order of the calls. Returns for how many messages there is room, which is at least one.
     func acquire(upTo wanted: Int, lane: Int) async -> Int {
         await withCheckedContinuation { continuation in
-            let granted = lanes.withLock { lanes in
-                let granted = lanes[lane, default: State()].take(upTo: wanted)
-                if granted == 0 { lanes[lane]?.waiters.append(Waiter(wanted: wanted, continuation: continuation)) }
+            let granted = windows.withLock { windows in
+                let granted = windows[lane, default: State()].take(upTo: wanted)
+                if granted == 0 { windows[lane]?.waiters.append(Waiter(wanted: wanted, continuation: continuation)) }
                 return granted
             }
             if granted > 0 { continuation.resume(returning: granted) }
         }
     }
 
+    /// Returns room to a queue's window, and resumes the callers that it is enough for.
     func release(_ count: Int, lane: Int) {
-        let served = lanes.withLock { lanes in
-            guard var state = lanes.removeValue(forKey: lane) else { return [(Waiter, Int)]() }
-            defer { lanes[lane] = state }
+        let served = windows.withLock { windows in
+            guard var state = windows.removeValue(forKey: lane) else { return [(Waiter, Int)]() }
+            defer { windows[lane] = state }
             state.free += count
             var served: [(Waiter, Int)] = []
             while state.free > 0, let waiter = state.waiters.popFirst() {

@@ -19,7 +19,7 @@ final class OutcomeReporter: Sendable {
         observer = services.resources.embedding?.ended
     }
 
-    /// Call it when the outcome is final.
+    /// Counts, traces and logs a run whose outcome is final.
     func ended(_ run: TaskRun, _ report: RunReport) {
         runs.totals.count(report.outcome)
         let elapsed = run.elapsed(at: .now)
@@ -31,7 +31,7 @@ final class OutcomeReporter: Sendable {
         if report.record == nil { log.ended(run, report.outcome) }
     }
 
-    /// Call it when the state is stored, or is in the outbox.
+    /// Notifies monitors and observers when the run's state is stored, or is in the outbox.
     func stored(_ run: TaskRun, _ report: RunReport) {
         services.releaseCheckpoint(of: run, after: report.outcome)
         services.rememberOwner(of: run, after: report.outcome)

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardIO
 import Logging
 
-/// Assembles the engine. Start reading with `Intake`.
+/// Creates the engine's components and connects them. ``Intake`` shows how a message passes through them.
 package final class Pipeline: EngineComponent {
     /// What the engine shares with the thread that sends events.
     package struct Observers {
@@ -31,7 +31,7 @@ package final class Pipeline: EngineComponent {
     package let screening: Screening
     package let prefetchWatch: PrefetchWatch
 
-    /// - Parameter embedding: Nil in a worker with connections.
+    /// - Parameter embedding: The options of an engine that runs in memory, as in tests. Nil in a real worker.
     package init(
         celery: Celery,
         configuration: WorkerConfiguration,
@@ -49,6 +49,7 @@ package final class Pipeline: EngineComponent {
             logger: logger
         )
         resources = EngineResources(context, observers, embedding: embedding)
+
         rateLimits = RateLimits(results: celery.results, logger: logger, clock: context.clock)
         let flowParts = FlowComponents(resources, rateLimits)
         runs = Runs(resources, flowParts)
@@ -63,6 +64,7 @@ package final class Pipeline: EngineComponent {
         settlement = Settlement(services, FollowUps(services, runners, postponement), results)
         let refusals = RefusalHandler(runs: runs, results: results)
         let lines = flowParts.lines
+
         let parts = Intake.Parts(
             pool: resources.pool,
             overrides: overrides,
@@ -79,6 +81,7 @@ package final class Pipeline: EngineComponent {
             embedding: embedding
         )
         intake = Intake(context, parts)
+
         flow = FlowSupervisor(runs, flowParts, PartitionHeads(intake: intake))
         screening = Screening(intake: intake, classifier: flowParts.classifier, events: resources.events)
         let driver = SchedulerDriver(intake, screening, Parking(resources, intake))

@@ -9,53 +9,83 @@ struct RefusalHandler: EngineComponent {
     let results: ResultWriter
     var resources: EngineResources { runs.resources }
 
-    /// - Parameter run: Nil if the message names no task of this worker.
+    /// - Parameter run: The message's run. Nil if the message names no task of this worker.
     func refuse(_ delivery: Delivery, _ refusal: Admission.Refusal, run: TaskRun?) async {
         let isKept = delivery.lane.queue.deadLetter
         let python = PythonFailureHandler(resources)
+        await report(refusal, of: delivery, isKept: isKept, python: python)
+
+        // Each of the next steps fails if the message was requeued meanwhile.
+        var plan = SettlementPlan(refusal, keepsRejected: isKept)
+        if case .deadLetter(let reason, let text) = plan.publication {
+            guard await DeadLetters(resources: resources).move(delivery, reason, text, isOnlyCopy: false) else {
+                return
+            }
+        }
+        if let python {
+            guard await python.refuse(refusal, delivery) else { return }
+        }
+        var document = resultDocument(for: refusal)
+        if let run {
+            guard await runs.release.settle(run, as: disposition(of: run, refusal, document)) else { return }
+        }
+
+        if case .nothing = plan.storing { document = nil }
+        if python?.stores(refusal, delivery) == true {
+            plan.report = nil
+            document = nil
+        }
+        let item = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
+        _ = await results.write(plan, document, item, delivery, refusal.message, isFirst: false)
+    }
+
+    /// Reports a rejection to the metrics, the log, the audit log and monitors.
+    private func report(
+        _ refusal: Admission.Refusal,
+        of delivery: Delivery,
+        isKept: Bool,
+        python: PythonFailureHandler?
+    ) async {
         runs.totals.turnedAway.add(1, ordering: .relaxed)
+
         let line = refusal.line(isKept: isKept)
+        let isError = refusal.reason != nil
+        var isLoggedByApp = false
         // The app's log handlers, such as Sentry's, get errors as they do under Celery.
-        if await refusal.reason == nil ? true : python?.host.logError(line) != true {
+        if isError, let python { isLoggedByApp = await python.host.logError(line) }
+        if !isLoggedByApp {
             logger.log(
-                level: refusal.reason == nil ? .info : .error,
+                level: isError ? .error : .info,
                 "\(line)",
                 metadata: refusal.message.flatMap { log.details($0) }
             )
         }
+
         if refusal.isUntrusted {
             context.audit.record(subject: "queue \(delivery.lane.queue.title)", reason: refusal.text)
         }
         events.turnedAway(refusal, from: delivery.lane.queue.name)
-        var plan = SettlementPlan(refusal, keepsRejected: isKept)
-        if case .deadLetter(let reason, let text) = plan.publication,
-            await !DeadLetters(resources: resources).move(delivery, reason, text, isOnlyCopy: false)
-        {
-            return
-        }
-        if let python, await !python.refuse(refusal, delivery) { return }
-        var document = refusal.sender.map { sender in
-            ResultDocument(
-                taskID: sender.id,
-                status: sender.state,
-                result: JSONWriter.bytes(sender.exception.value),
-                groupID: sender.groupID,
-                parentID: sender.parentID
-            )
-        }
+    }
+
+    /// The state that notifies the sender. Nil if the sender is not notified.
+    private func resultDocument(for refusal: Admission.Refusal) -> ResultDocument? {
+        guard let sender = refusal.sender else { return nil }
+        return ResultDocument(
+            taskID: sender.id,
+            status: sender.state,
+            result: JSONWriter.bytes(sender.exception.value),
+            groupID: sender.groupID,
+            parentID: sender.parentID
+        )
+    }
+
+    private func disposition(
+        of run: TaskRun,
+        _ refusal: Admission.Refusal,
+        _ document: ResultDocument?
+    ) -> HoldReleaser.Disposition {
         // A dropped duplicate has no state of its own, and its followers follow the original.
-        if let run {
-            let disposition = document.map {
-                HoldReleaser.Disposition.refused(DuplicateResults.FinalState(of: $0.taskID, run.known, $0))
-            }
-            guard await runs.release.settle(run, as: disposition ?? (refusal.isUntrusted ? .discarded : .dropped))
-            else {
-                return
-            }
-        }
-        if case .nothing = plan.storing { document = nil }
-        if python?.stores(refusal, delivery) == true { (plan.report, document) = (nil, nil) }
-        let answer = run.map { Outbox.Item($0, plan.answer) } ?? Outbox.Item(delivery, plan.answer)
-        _ = await results.write(plan, document, answer, delivery, refusal.message, isFirst: false)
+        guard let document else { return refusal.isUntrusted ? .discarded : .dropped }
+        return .refused(DuplicateResults.FinalState(of: document.taskID, run.known, document))
     }
 }

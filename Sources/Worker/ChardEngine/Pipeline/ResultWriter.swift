@@ -2,7 +2,8 @@ import CeleryProtocol
 import ChardIO
 import Synchronization
 
-/// The last steps for runs and refusals: stores the state, advances the workflow, and acknowledges or requeues.
+/// Performs the last steps for runs and rejected messages: stores the state, advances the workflow, and acknowledges or
+/// requeues.
 final class ResultWriter: EngineComponent {
     let resources: EngineResources
     let context: WorkerContext
@@ -23,10 +24,10 @@ final class ResultWriter: EngineComponent {
     /// Whether a successful run needs nothing but the outbox: it has no duplicates, lease, workflow or reply to send.
     func isBatched(_ report: RunReport, of run: TaskRun) -> Bool {
         run.holds?.isShared != true && run.delivery.hold == nil
-            && (report.record != nil || messages.rpc == nil && !run.message.body.hasEmbed)
+            && (report.record != nil || (messages.rpc == nil && !run.message.body.hasEmbed))
     }
 
-    /// For a run that `isBatched`.
+    /// Puts the result and the acknowledgement of a run for which `isBatched` is true into the outbox.
     func writeSuccess(_ result: [UInt8], _ report: RunReport, of run: TaskRun) {
         let item = Outbox.Item(run, SettlementPlan.Answer(run.known.rules.delivery), hasReceipt: !run.ignoresResult)
         if result.isEmpty {
@@ -38,13 +39,16 @@ final class ResultWriter: EngineComponent {
         }
     }
 
-    /// `write` stores the state again, so a failure does not matter.
+    /// Stores a run's state before its settlement is complete. A failure is ignored, because `write` stores the state
+    /// again.
     func storeEarly(_ plan: SettlementPlan, of run: TaskRun) async {
         guard let document = services.documents.document(plan, run) else { return }
         try? await services.store(document, of: run)
     }
 
-    /// - Returns: False if the message is no longer this worker's.
+    /// Completes the settlement of a run.
+    ///
+    /// - Returns: False if the message no longer belongs to this worker.
     func write(_ plan: SettlementPlan, _ outcome: Outcome, of run: TaskRun) async -> Bool {
         let isOnlyCopy = run.known.rules.delivery == .atMostOnce
         if outcome.returnsMessage, !outcome.isCrash, !isOnlyCopy || plan.answer == .requeue {
@@ -52,9 +56,11 @@ final class ResultWriter: EngineComponent {
         }
         if let hold = run.delivery.hold, !hold.isWaiting { return await leases.settled(hold, run, outcome, plan) }
         if plan.answer == .requeue, restartInPlace(run.delivery) { return true }
-        let hasReceipt = outcome.isSuccess && !run.ignoresResult || outcome.retryDelay != nil
+
+        let hasReceipt = (outcome.isSuccess && !run.ignoresResult) || outcome.retryDelay != nil
         let item = Outbox.Item(run, plan.answer, hasReceipt: hasReceipt)
-        // A workflow's state is stored long before the batch with the acknowledgement is sent.
+        // A workflow's state is stored long before the batch with the acknowledgement is sent, so its receipt cannot
+        // wait for that batch.
         if plan.report != nil, item.receipt != nil, let results = services.results {
             await pool.runners.uncancelled { try? await results.addReceipt(of: run.identity) }
         }
@@ -62,7 +68,9 @@ final class ResultWriter: EngineComponent {
         return await write(plan, document, item, run.delivery, run.message, isFirst: isFirst(run))
     }
 
-    /// - Returns: False if the message went back to the broker meanwhile.
+    /// Delivers a state through the workflow, an RPC reply or the outbox, and then puts `item` into the outbox.
+    ///
+    /// - Returns: False if the message was requeued meanwhile.
     func write(
         _ plan: SettlementPlan,
         _ document: ResultDocument?,
@@ -80,6 +88,7 @@ final class ResultWriter: EngineComponent {
             outbox.append(isDone ? item : item.withdrawn)
             return isDone
         }
+
         if messages.rpc != nil {
             let isSent = await pool.runners.uncancelled {
                 await self.messages.send(document, of: message, delivery, isOnlyCopy: isOnlyCopy)
@@ -93,7 +102,8 @@ final class ResultWriter: EngineComponent {
         return true
     }
 
-    /// The broker would requeue a partition's message behind those that this worker has prefetched. So it stays here, at the front.
+    /// Puts a partition's message back at the front of this worker's prefetch, because the broker would requeue it
+    /// behind the prefetched messages. Returns false if the message must be requeued after all.
     private func restartInPlace(_ delivery: Delivery) -> Bool {
         let lane = delivery.lane
         guard lane.isPartition, delivery.isCurrent, !broker.isDraining.load(ordering: .relaxed), !pool.isHeldUp(lane),
@@ -111,11 +121,12 @@ final class ResultWriter: EngineComponent {
             && run.state.withLock { $0.children.isEmpty && !$0.hasStoredState }
     }
 
+    /// Whether no earlier state can be stored under the task's ID.
     private func isFirst(_ run: TaskRun) -> Bool {
         run.message.retries == 0 && !run.isRepeat && !run.state.withLock { $0.hasStoredState }
     }
 
-    /// The connection's thread stores the document, and then acknowledges.
+    /// Adds to the outbox, from where the connection's thread stores the document and then acknowledges.
     private func append(_ document: ResultDocument?, _ item: Outbox.Item, isFirst: Bool) {
         guard let document else { return outbox.append(item) }
         outbox.append(item, document: document, isFirst: isFirst, now: WallClock.microseconds)

@@ -4,41 +4,48 @@ import Synchronization
 
 /// Retries failed requests to servers, with backoff.
 struct Retrier: Sendable {
+    /// How often `briefly` calls its body.
+    private static let briefAttempts = 6
+
     let pool: WorkerPool
     let troubles: FailureTracker
 
-    /// Retries `body` until it succeeds. Returns false if the delivery went back to the broker meanwhile, unless `isOnlyCopy` says
-    /// that only this worker has the message.
+    /// Retries `body` until it succeeds.
     ///
     /// An error that needs an operator may last for hours, so the message frees its slot meanwhile.
+    ///
+    /// - Parameters:
+    ///   - isOnlyCopy: Whether only this worker has the message, so that the attempts continue after a lost connection.
+    ///   - operation: What `body` does, for the log.
+    /// - Returns: False if the broker has requeued the message meanwhile.
     func untilDone(
         _ delivery: Delivery,
         _ isOnlyCopy: Bool,
-        _ what: String,
+        _ operation: String,
         hasSlot: Bool = true,
         _ body: @Sendable () async throws -> Void
     ) async -> Bool {
-        await untilDone(delivery, isOnlyCopy, what, hasSlot: hasSlot) { _ in try await body() }
+        await untilDone(delivery, isOnlyCopy, operation, hasSlot: hasSlot) { _ in try await body() }
     }
 
-    /// As above. `body` learns whether it is a retry.
+    /// Retries `body` until it succeeds, and passes it whether an earlier attempt has failed.
     func untilDone(
         _ delivery: Delivery,
         _ isOnlyCopy: Bool,
-        _ what: String,
+        _ operation: String,
         hasSlot: Bool = true,
         _ body: @Sendable (_ isRepeat: Bool) async throws -> Void
     ) async -> Bool {
-        var delays = Backoff(from: .milliseconds(200), to: .seconds(10))
+        var backoff = Backoff(from: .milliseconds(200), to: .seconds(10))
         var isRepeat = false
         var isSlotLent = false
-        defer { if isSlotLent { takeBackSlot(of: delivery) } }
+        defer { if isSlotLent { reclaimSlot(of: delivery) } }
         while true {
             do {
                 try await body(isRepeat)
                 return true
             } catch {
-                troubles.note(what, error)
+                troubles.note(operation, error)
                 if hasSlot, delivery.hasSlot, !isSlotLent, ErrorKind(error).needsOperator {
                     isSlotLent = true
                     lendSlot(of: delivery)
@@ -46,25 +53,26 @@ struct Retrier: Sendable {
             }
             isRepeat = true
             guard delivery.isCurrent || isOnlyCopy else { return false }
-            await delays.sleep(pool.clock)
+            await backoff.sleep(pool.clock)
         }
     }
 
-    /// Repeats `body` for a few seconds. It is for cleanup, which expires by itself after a longer outage.
+    /// Retries `body` for a few seconds, or until `stops` returns true. It is for the cleanup of data that expires by
+    /// itself after a longer outage.
     func briefly(
-        _ what: String,
+        _ operation: String,
         until stops: @Sendable () -> Bool = { false },
         _ body: @Sendable () async throws -> Void
     ) async {
-        var delays = Backoff(from: .milliseconds(100), to: .seconds(1))
-        for _ in 0..<6 {
+        var backoff = Backoff(from: .milliseconds(100), to: .seconds(1))
+        for _ in 0..<Self.briefAttempts {
             do {
                 return try await body()
             } catch {
-                troubles.note(what, error, isBypassed: true)
+                troubles.note(operation, error, isBypassed: true)
             }
             if stops() { return }
-            await delays.sleep(pool.clock)
+            await backoff.sleep(pool.clock)
         }
     }
 
@@ -73,7 +81,7 @@ struct Retrier: Sendable {
         pool.keeps(1, delivery.lane)
     }
 
-    private func takeBackSlot(of delivery: Delivery) {
+    private func reclaimSlot(of delivery: Delivery) {
         pool.runners.resumed(lane: delivery.lane.index)
         pool.keeps(-1, delivery.lane)
     }

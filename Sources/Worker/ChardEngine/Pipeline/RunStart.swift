@@ -1,7 +1,10 @@
 import Synchronization
 
-/// What happens at the moment when a task's code starts.
+/// Performs the steps that come just before a task's code starts: the early acknowledgement, the events and the log.
 struct RunStart: WorkerComponent {
+    /// How long after its expiry a task may still start, if it expired while its acknowledgement was being confirmed.
+    private static let expiryToleranceMicroseconds: Int64 = 1_000_000
+
     let context: WorkerContext
     let runs: Runs
     let events: EventSink
@@ -29,14 +32,15 @@ struct RunStart: WorkerComponent {
             announceAtOnce(run)
             return start(true)
         }
+
         run.pause()
         var item = Outbox.Item(run, .acknowledge)
-        // As under Celery, a task does not expire while it waits for a child. Nor does a normal round trip decide it.
+        // As under Celery, a task does not expire while it waits for a child, so an expiry in the past is ignored.
         let expiry = run.message.expires.map(\.microsecondsSince1970).flatMap { $0 >= clock.wallTime ? $0 : nil }
         item.start = { isConfirmed in
-            // It may have been terminated meanwhile.
+            // The task may have been terminated meanwhile.
             guard isConfirmed, !run.state.withLock(\.isSettled) else { return start(false) }
-            if let expiry, clock.wallTime - expiry > 1_000_000 {
+            if let expiry, clock.wallTime - expiry > Self.expiryToleranceMicroseconds {
                 run.state.withLock { $0.hasExpired = true }
                 return start(false)
             }
@@ -48,7 +52,8 @@ struct RunStart: WorkerComponent {
         outbox.flush()
     }
 
-    /// The same for a runner that leaves the log and the state STARTED to the worker. Returns whether the code may run.
+    /// Announces a run, logs it and stores the state STARTED, for a runner that does not do that itself. Returns
+    /// whether the task's code may run.
     @inline(__always)
     func announceAndRecord(_ run: TaskRun) async -> Bool {
         if !awaitsAcknowledgement(run) {
@@ -61,12 +66,14 @@ struct RunStart: WorkerComponent {
         return true
     }
 
-    /// How a run ends that was not allowed to start.
+    /// The report of a run that was not allowed to start.
     func report(ofUnstarted run: TaskRun) -> RunReport {
         RunReport(run.state.withLock(\.hasExpired) ? .revoked(reason: "expired") : .notStarted)
     }
 
-    /// Where deliveries outlive the connection, a worker that is cut off would run its whole prefetch, and then lose it.
+    /// Whether the task starts only after the broker has confirmed its early acknowledgement. Where deliveries outlive
+    /// the connection, a disconnected worker would otherwise run its whole prefetch, and then lose it to another
+    /// worker.
     @inline(__always)
     private func awaitsAcknowledgement(_ run: TaskRun) -> Bool {
         awaitsAcknowledgements && run.known.rules.delivery == .atMostOnce

@@ -1,9 +1,9 @@
 import Synchronization
 
-/// A run that is ended from outside is settled at once, but its code may go on for a while. What keeps other tasks from running
-/// beside it is released only when it has stopped.
+/// A run that is stopped from outside is settled at once, but its code may continue for a while. The slots and claims
+/// that keep other tasks from running beside it are released only when the code has stopped.
 extension Runs {
-    /// The code of a run has returned after the run was ended from outside.
+    /// Records that the code of a run has returned, after the run was stopped from outside.
     func codeStopped(of run: TaskRun) {
         stuck.ended(run)
         run.stopWaitingForCode()
@@ -12,12 +12,14 @@ extension Runs {
     /// Returns when the run's code has stopped, or a shutdown no longer waits for it. Returns at once if it excludes no
     /// task, unless it is a Python task that may be handling a signal.
     func waitForCode(of run: TaskRun) async {
-        let decidesItsEnd = (run.process as? PythonJob)?.state.withLock { !$0.isAbandoned } ?? false
-        guard run.excludesOthers || decidesItsEnd, run.state.withLock({ $0.isCodeAwaited }) else { return }
-        let lendsSlot = !decidesItsEnd && !run.delivery.lane.isPartition
+        let mayHandleSignal = (run.process as? PythonJob)?.state.withLock { !$0.isAbandoned } ?? false
+        guard run.excludesOthers || mayHandleSignal, run.state.withLock({ $0.isCodeAwaited }) else { return }
+
+        let lendsSlot = !mayHandleSignal && !run.delivery.lane.isPartition
         if lendsSlot, !run.state.withLock({ exchange(&$0.hasLentSlot, with: true) }) {
             pool.lendSlot(of: run.delivery.lane)
         }
+
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
             let isWaiting = run.state.withLock { state in
                 if state.isCodeAwaited { state.codeWaiter = continuation }
@@ -28,7 +30,8 @@ extension Runs {
         takeBackSlot(of: run)
     }
 
-    /// Whatever frees the run's slot next must find it taken.
+    /// Takes back the slot that a run has lent. Call it before the run's slot is freed, or that slot would be freed
+    /// twice.
     func takeBackSlot(of run: TaskRun) {
         if run.state.withLock({ exchange(&$0.hasLentSlot, with: false) }) { pool.takeBackSlot(of: run.delivery.lane) }
     }
@@ -37,7 +40,9 @@ extension Runs {
 extension TaskRun {
     /// Whether a partition, a limit or a claim keeps another task waiting for this one.
     var excludesOthers: Bool {
-        delivery.lane.isPartition || holds.map(\.current).map { $0.slot != nil || $0.claim != nil } == true
+        if delivery.lane.isPartition { return true }
+        guard let held = holds?.current else { return false }
+        return held.slot != nil || held.claim != nil
     }
 
     /// Whether completing the plan lets a task start that must not run beside this one.
@@ -45,10 +50,12 @@ extension TaskRun {
         excludesOthers && (holds?.isShared == true || delivery.lane.isPartition || plan.answer == .requeue)
     }
 
+    /// Resumes the caller of ``Runs/waitForCode(of:)``, if there is one.
     func stopWaitingForCode() {
-        state.withLock { state in
+        let waiter = state.withLock { state in
             state.isCodeAwaited = false
             return state.codeWaiter.take()
-        }?.resume()
+        }
+        waiter?.resume()
     }
 }

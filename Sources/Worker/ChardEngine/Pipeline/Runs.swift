@@ -4,14 +4,14 @@ import Logging
 import Synchronization
 import Tracing
 
-/// The active runs, and their cleanup.
+/// Tracks the runs that are active, stops them, and cleans up after them.
 package final class Runs: EngineComponent {
     package let resources: EngineResources
     package let running = RunningTasks()
     /// Runs that were settled without having ended.
     package let stuck: StuckRuns
     package let totals = WorkerTotals()
-    /// Whether the program has a tracer; without one no run pays for traces.
+    /// Whether the program has a tracer. Without one, runs do no work for traces.
     package let isTraced = !(InstrumentationSystem.instrument is NoOpInstrument)
     let release: HoldReleaser
     let lines: WaitingLines
@@ -25,7 +25,7 @@ package final class Runs: EngineComponent {
 
     /// Frees the run's slot and holds, whatever its outcome.
     func finish(_ run: TaskRun) {
-        // First, because a stopping worker exports its spans as soon as no run is left.
+        // The span ends first, because a stopping worker exports its spans as soon as no run is left.
         if isTraced { run.span?.end() }
         let (hasLentSlot, cleanup, isFinal) = run.state.withLock { state in
             state.isSettled = true
@@ -50,7 +50,7 @@ package final class Runs: EngineComponent {
         run.stop(reason)
     }
 
-    /// Another worker has taken over the run's expired lease. The run stops, and stores nothing.
+    /// Stops a run whose expired lease another worker has taken over. The run stores nothing.
     func loseLease(_ run: TaskRun) {
         guard let hold = run.delivery.hold, hold.isHeld else { return }
         hold.end()
@@ -60,6 +60,7 @@ package final class Runs: EngineComponent {
             has taken over, so this run is stopped
             """
         )
+
         guard run.claimSettlement() else { return }
         totals.interrupted.add(1, ordering: .relaxed)
         stop(run, .leaseLost)
@@ -73,8 +74,8 @@ package final class Runs: EngineComponent {
     // MARK: Traces
 
     func beginSpan(of run: TaskRun) {
-        let isApps = run.known.rules.isPython && python?.pool.isInstrumented.load(ordering: .relaxed) == true
-        let span = RunSpan(run, hostname: nodename, isRecordedByApp: isApps)
+        let isRecordedByApp = run.known.rules.isPython && python?.pool.isInstrumented.load(ordering: .relaxed) == true
+        let span = RunSpan(run, hostname: nodename, isRecordedByApp: isRecordedByApp)
         run.state.withLock { $0.span = span }
     }
 
@@ -86,6 +87,6 @@ package final class Runs: EngineComponent {
 }
 
 extension TaskRun {
-    /// Nil when nothing is traced.
+    /// The run's span. Nil if runs are not traced.
     var span: RunSpan? { state.withLock(\.span) }
 }

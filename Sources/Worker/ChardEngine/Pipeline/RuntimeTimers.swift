@@ -14,13 +14,13 @@ final class RuntimeTimers: Sendable {
     private let factory: any MetricsFactory
     private let timers = Mutex<[String: CoreMetrics.Timer]>([:])
 
-    /// Nil if the program has no backend.
+    /// Returns nil if the program has no metrics backend.
     init?(_ celery: Celery) {
         guard let factory = celery.metricsFactory else { return nil }
         self.factory = factory
     }
 
-    /// - Parameter nanoseconds: 0 for a run that ended before it began, which does not count.
+    /// Records one run time. A time of 0 means that the run never began, and is ignored.
     func record(_ nanoseconds: Int64, of task: String) {
         guard nanoseconds > 0 else { return }
         let timer = timers.withLock { timers in

@@ -10,7 +10,8 @@ extension Settlement {
 
     /// Stops a run and settles it now, whatever its body does.
     package func end(_ run: TaskRun, _ stop: TaskRun.Stop, as outcome: Outcome) {
-        // Claim it first, or a body that returns as soon as it is stopped would settle it with another outcome.
+        // The run is claimed first, or a body that returns as soon as it is stopped would settle it with another
+        // outcome.
         guard run.claimSettlement() else {
             // A Python task that has had a signal may still be running.
             let kills = stop == .shutdown || stop == .terminated(signal: SignalName.kill)
@@ -32,7 +33,7 @@ extension Settlement {
         for run in active { checkTimeLimits(of: run, elapsed: run.elapsed(at: now)) }
     }
 
-    /// - Parameter elapsed: Nanoseconds.
+    /// - Parameter elapsed: How long the task has run, in nanoseconds.
     func checkTimeLimits(of run: TaskRun, elapsed: Int64) {
         if let hard = run.hardTimeLimit, elapsed > hard.nanoseconds {
             exceedHardLimit(run, hard)
@@ -52,12 +53,14 @@ extension Settlement {
         let hint =
             run.known.rules.pool == .processes
             ? "" : "; the task was cancelled, but its thread stays busy until it returns"
-        // Celery writes the line for a Python task.
+        // Celery logs this line itself for a Python task.
         if !run.known.rules.isPython {
             logger.error("Hard time limit (\(limit.secondsText)s) exceeded for \(run.message.label)\(hint)")
         }
+
         let outcome = Outcome.failed(.timeLimitExceeded(limit.secondsValue), traceback: "")
         guard run.process is PythonJob else { return end(run, .hardTimeLimit, as: outcome) }
+        // A Python task's stack is read before the kill. The empty stack marks that an earlier check is reading it.
         let isFirst = run.state.withLock { state in
             defer { state.rare.stackAtLimit = state.rare.stackAtLimit ?? TaskStack() }
             return state.rare.stackAtLimit == nil
@@ -70,7 +73,7 @@ extension Settlement {
         }
     }
 
-    /// The broker redelivers the messages of the running tasks.
+    /// Cancels or reports the running tasks when the broker connection is lost. The broker redelivers their messages.
     package func connectionLost() {
         let runs = active.filter { $0.delivery.hold?.isHeld != true }
         guard !runs.isEmpty else { return }

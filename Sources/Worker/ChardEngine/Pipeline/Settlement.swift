@@ -1,6 +1,8 @@
 import ChardStores
 
-/// Ends a run. The order of the steps is the reliability contract, see ``SettlementPlan``.
+/// Settles a run: publishes what it triggers, stores its state, and acknowledges its message.
+///
+/// The order of these steps is the reliability contract. See ``SettlementPlan``.
 package final class Settlement: EngineComponent {
     package let resources: EngineResources
     let runs: Runs
@@ -16,7 +18,7 @@ package final class Settlement: EngineComponent {
         self.results = results
     }
 
-    /// Call it when the run's code has stopped.
+    /// Settles a run whose code has stopped, unless it was settled from outside before.
     func settle(_ run: TaskRun, _ report: RunReport) async {
         guard run.claimSettlement() else { return runs.codeStopped(of: run) }
         if !settleSimpleSuccess(run, report) { await carryOut(report, of: run, isCodeRunning: false) }
@@ -33,21 +35,24 @@ package final class Settlement: EngineComponent {
         return true
     }
 
-    /// Settles a run that the caller has claimed. A step fails if the message has gone back to the broker meanwhile.
-    func carryOut(_ ending: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
+    /// Settles a run that the caller has claimed. If the message is requeued during a step, the later steps are
+    /// skipped.
+    func carryOut(_ initialReport: RunReport, of run: TaskRun, isCodeRunning: Bool) async {
         runs.takeBackSlot(of: run)
         if isCodeRunning { await runs.release.markStopping(run) }
-        if let throttled = Throttled(ending.outcome) {
+        if let throttled = Throttled(initialReport.outcome) {
             await followUps.pauseThrottle(of: run, for: throttled.delay)
-            if run.waitsInPlace(resources) { return await keepMessage(of: run, ending, for: throttled.delay) }
+            if run.waitsInPlace(resources) { return await keepMessage(of: run, initialReport, for: throttled.delay) }
         }
-        guard let (report, plan) = await followUps.publishCanvas(after: ending, of: run) else { return }
+
+        guard let (report, plan) = await followUps.publishCanvas(after: initialReport, of: run) else { return }
         switch report.outcome {
         case .ignored, .replaced: await celery.noteDelegation(of: run.message)
         default: break
         }
         reporter.ended(run, report)
         guard await followUps.publishRetryOrDeadLetter(plan, of: run) else { return }
+
         // The caller gets the state now. The remaining steps would let the next task start beside this one's code.
         let waitsForCode = isCodeRunning && run.unblocksNextTask(with: plan)
         if waitsForCode {
@@ -55,13 +60,15 @@ package final class Settlement: EngineComponent {
             reporter.stored(run, report)
             await runs.waitForCode(of: run)
         }
-        guard await runs.release.settle(run, after: report, plan), await results.write(plan, report.outcome, of: run)
-        else { return }
+
+        guard await runs.release.settle(run, after: report, plan) else { return }
+        guard await results.write(plan, report.outcome, of: run) else { return }
         if !waitsForCode { reporter.stored(run, report) }
         if !report.outcome.returnsMessage { run.markFinal() }
     }
 
-    /// Reports a retry, but neither publishes nor acknowledges anything.
+    /// Keeps a throttled task's message at the front of its partition. Monitors see a retry, but nothing is published
+    /// or acknowledged.
     private func keepMessage(of run: TaskRun, _ report: RunReport, for delay: Duration) async {
         reporter.ended(run, report)
         await pool.runners.uncancelled {

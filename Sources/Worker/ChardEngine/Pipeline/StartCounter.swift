@@ -8,12 +8,13 @@ import Synchronization
 /// The broker's own count (`x-delivery-count`) also grows when a message merely waited at a worker that ended.
 struct StartQueue: Sendable {
     let name: String
-    /// It expires a day after the last start.
+    /// How long the queue exists after the last start.
     static let expiry = Duration.seconds(86_400)
 
     init(_ message: MessageIdentity) { name = QueueNames.fitting("chard.starts.", message.digestText) }
 
-    /// Has a message if the first delivery, which is never counted, did not end in a crash.
+    /// The name of a second queue, which has a message if the first delivery did not end in a crash. The first delivery
+    /// is never counted, so it cannot be subtracted from the count itself.
     var credit: String { name + ".credit" }
 }
 
@@ -21,19 +22,21 @@ struct StartQueue: Sendable {
 struct StartCounter: WorkerComponent {
     let context: WorkerContext
 
-    /// If so, the broker cannot count in its place, and a message that has arrived shows that an outage is ending.
+    /// Whether the result backend and the broker are one Redis server. The broker then cannot count in the store's
+    /// place, and a message that has arrived shows that an outage is ending.
     var isStoreTheBroker: Bool {
         guard let endpoint = configuration.resultBackend.url?.endpoint else { return false }
         return configuration.broker.urls.allSatisfy { $0.redis?.endpoint == endpoint }
     }
 
-    /// Throws at once during an outage that does not stop the broker, because tasks must not wait for its end.
+    /// Performs a request, but throws at once during an outage of the store alone, because tasks must not wait for its
+    /// end.
     func unlessStoreIsDown<Value: Sendable>(_ request: @Sendable () async throws -> Value) async throws -> Value {
         if isStoreTheBroker { return try await request() }
         return try await RedisClient.failingDuringOutage { try await request() }
     }
 
-    /// The number of this start of a redelivered message.
+    /// Counts a start of a redelivered message in a ``StartQueue``, and returns its number.
     func countAtBroker(_ run: TaskRun) async -> Int {
         let queue = StartQueue(run.identity)
         do throws(BrokerError) {
@@ -41,7 +44,7 @@ struct StartCounter: WorkerComponent {
             let credit = try await declare(queue.credit)
             run.state.withLock { $0.rare.startQueue = queue }
             try await add(to: queue.name)
-            // The first delivery is not counted.
+            // The queue holds neither this start nor the first delivery.
             return starts + 2 - min(credit, 1)
         } catch {
             // An extra run is better than a lost task.
@@ -50,7 +53,7 @@ struct StartCounter: WorkerComponent {
         }
     }
 
-    /// Notes that an attempt has sent its successor, so that a copy of it does not send another.
+    /// Records that an attempt has sent its retry, so that a copy of its message does not send another.
     func markRetried(_ run: TaskRun) async {
         guard let results = celery.resultStore else { return }
         do {
@@ -60,11 +63,13 @@ struct StartCounter: WorkerComponent {
         }
     }
 
-    /// The message goes back without a crash, which does not count against `max_deliveries`.
+    /// Subtracts the start of a message that is requeued without a crash, so that it does not count against
+    /// `max_deliveries`.
     func uncount(_ run: TaskRun) async {
         guard run.delivery.hold == nil, run.delivery.lane.queue.broadcast == nil,
             !run.state.withLock({ exchange(&$0.isUncounted, with: true) })
         else { return }
+
         do {
             try await withTimeout(.seconds(2), "waiting for the count of starts", clock: clock) {
                 guard let results = celery.resultStore, run.state.withLock(\.rare.startQueue) == nil else {
@@ -80,7 +85,8 @@ struct StartCounter: WorkerComponent {
         }
     }
 
-    /// An identical message, such as a dead letter that is requeued, starts from zero. What cannot be deleted now expires.
+    /// Deletes the count when the message is acknowledged, so that an identical message, such as a requeued dead
+    /// letter, starts from zero. A count that cannot be deleted expires.
     func forgetAfterAcknowledgement(_ run: TaskRun) {
         let identity = run.identity
         let queue = run.state.withLock(\.rare.startQueue)
@@ -102,13 +108,14 @@ struct StartCounter: WorkerComponent {
             if try await declare(credit) == 0 { try await add(to: credit) }
             return
         }
+        // A queue cannot drop a single message, so it is emptied and filled with one less.
         let starts = try await celery.publisher.perform { (queues) throws(BrokerError) in
             try queues.purge(queue.name)
         }
         for _ in 0..<max(0, starts - 1) { try await add(to: queue.name) }
     }
 
-    /// Returns how many messages the queue has.
+    /// Declares a queue, and returns how many messages it has.
     private func declare(_ name: String) async throws(BrokerError) -> Int {
         try await celery.publisher.perform { (queues) throws(BrokerError) in
             try queues.declare(name, expiringAfter: StartQueue.expiry).messages

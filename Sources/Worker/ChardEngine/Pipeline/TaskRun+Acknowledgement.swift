@@ -1,11 +1,12 @@
 import CeleryProtocol
 import Synchronization
 
-/// Called once. `true` means that the message will not be delivered again, so what is kept under its identity must go.
+/// Work that runs once after a message's acknowledgement. If `isConfirmed` is true, the message will not be delivered
+/// again, and the data that is stored under its identity must be removed.
 package typealias Cleanup = @Sendable (_ isConfirmed: Bool) async -> Void
 
 extension TaskRun {
-    /// Computed each time, because most runs need it at most once.
+    /// The identity of the run's message. It is computed each time, because most runs need it at most once.
     var identity: MessageIdentity {
         var identity = MessageIdentity(message, queue: delivery.lane.queue.name)
         identity.tag = message.hasToken ? ownToken?.tag ?? 0 : delivery.frame.senderTag
@@ -18,7 +19,8 @@ extension TaskRun {
         return delivery.frame.senderTag == 0 ? nil : MessageToken(senderTag: delivery.frame.senderTag)
     }
 
-    /// It tells the copies of one send apart, but is not part of the message's identity.
+    /// The token that distinguishes the copies of a message that was sent again. It is not part of the message's
+    /// identity.
     var resendToken: MessageToken? {
         guard message.isAgain, !message.hasToken else { return nil }
         return MessageToken(text: message.header(TaskMessage.resendTokenHeader)?.stringValue)
@@ -27,12 +29,13 @@ extension TaskRun {
     /// Whether what the run sends may have been sent by an earlier delivery of its message.
     var mayRepeat: Bool { isRepeat && !state.withLock { $0.isIDReused } }
 
-    /// Runs `cleanup` when the broker has handled the message's acknowledgement. If that was sent earlier, it runs when the run ends.
+    /// Runs `cleanup` when the broker has handled the message's acknowledgement. If that was sent earlier, it runs when
+    /// the run ends.
     func afterAcknowledgement(_ cleanup: @escaping Cleanup) { state.withLock { $0.cleanups.append(cleanup) } }
 
     func takeCleanup() -> Cleanup? { state.withLock { $0.takeCleanup() } }
 
-    /// For a message that was acknowledged when it started: its cleanup does not wait for the broker.
+    /// Marks a message that was acknowledged when its task started, so that its cleanup does not wait for the broker.
     func markFinal() {
         if delivery.hold != nil || delivery.isCurrent { state.withLock { $0.isFinal = true } }
     }
@@ -42,7 +45,9 @@ extension TaskRun.State {
     mutating func takeCleanup() -> Cleanup? {
         guard !cleanups.isEmpty else { return nil }
         let all = exchange(&cleanups, with: [])
-        return { isConfirmed in for cleanup in all { await cleanup(isConfirmed) } }
+        return { isConfirmed in
+            for cleanup in all { await cleanup(isConfirmed) }
+        }
     }
 }
 
@@ -55,6 +60,6 @@ extension Outbox.Item {
         if hasReceipt, run.delivery.lane.queue.broadcast == nil { receipt = run.identity.receipt }
     }
 
-    /// For a message whose channel has closed. It only lets the cleanup run.
+    /// This item without its ack or nack, for a message whose channel has closed. Its cleanup still runs.
     var withdrawn: Self { Self(lane: lane, epoch: epoch, tag: tag, answer: .none, cleanup: cleanup) }
 }

@@ -1,5 +1,6 @@
 extension TaskRun {
-    /// Whether it keeps its message after `Throttled`. A retry would be behind the partition's later tasks.
+    /// Whether the run keeps its message after `Throttled`, because a retry would be queued behind the partition's
+    /// later tasks.
     ///
     /// A message that is acknowledged already is sent again instead, because a crash would lose the only copy.
     func waitsInPlace(_ resources: EngineResources) -> Bool {

@@ -7,7 +7,7 @@ protocol TaskRunner: Sendable {
 
     /// Lets a runner that keeps its tasks' states handle an outcome that the task's code could not, such as a kill.
     ///
-    /// - Returns: What is left to settle; nil if the message went back to the broker meanwhile.
+    /// - Returns: What is left to settle, or nil if the message was requeued meanwhile.
     func record(_ outcome: Outcome, of run: TaskRun) async -> RunReport?
 }
 
@@ -17,8 +17,8 @@ extension TaskRunner {
 
 /// A runner's report of a finished run.
 struct RunReport: Sendable {
-    /// The runner has stored the state, continued the workflow and written the log. Only the value of a success is left to store,
-    /// if it is not empty.
+    /// The details of a run whose runner has stored the state, continued the workflow and written the log itself. The
+    /// worker only stores the value of a success, if that is not empty.
     struct Record: Sendable {
         /// The result or the exception, as events show it.
         var text = ""
@@ -28,7 +28,7 @@ struct RunReport: Sendable {
     }
 
     var outcome: Outcome
-    /// Nil if all of that is left to the worker.
+    /// Nil if the worker must store the state, continue the workflow and write the log.
     var record: Record?
 
     init(_ outcome: Outcome, record: Record? = nil) {
@@ -51,12 +51,15 @@ struct TaskRunners: Sendable {
         processes = embedding == nil ? ProcessRunner(start: start, pool: services.pool.processes) : nil
         let executor: (any PythonExecutor)? =
             embedding?.python ?? services.python.map { PythonPoolExecutor($0, services) }
-        python = executor.flatMap { executor in
-            PythonFailureHandler(services.resources).map { PythonRunner(executor, $0, start) }
+        if let executor, let failures = PythonFailureHandler(services.resources) {
+            python = PythonRunner(executor, failures, start)
+        } else {
+            python = nil
         }
     }
 
-    /// Nil for `threads`, which the caller uses directly: most runs have no time for a dynamic call.
+    /// The runner of a task, or nil if that is `threads`. The caller uses `threads` directly, which saves most runs a
+    /// dynamic call.
     @inline(__always)
     func other(for known: KnownTask) -> (any TaskRunner)? {
         if known.rules.isPython { return python }

@@ -7,10 +7,18 @@ import Synchronization
 /// The queues that a worker consumes, and how many of their tasks run at once.
 package final class WorkerPool: WorkerComponent {
     private struct Size {
-        /// How many tasks may run at once in all, after pool control; nil: as many as the queues allow.
+        /// How many tasks may run at once in all queues, after pool control. Nil if only the queues' own limits apply.
         var total: Int?
         var autoscale: Autoscale?
     }
+
+    /// The largest prefetch count that AMQP allows, which is also the largest size of the pool.
+    private static let maxPrefetch = 65_535
+    private static let maxRunners = 1024
+    /// How many messages may be held in memory for a queue whose prefetch is unlimited.
+    private static let maxHeldWithoutWindow = 1000
+    /// How many messages a queue with a fairness rule prefetches beyond its concurrency.
+    private static let readAheadCount = 4
 
     package let context: WorkerContext
     /// All queues, including those that are no longer consumed.
@@ -23,10 +31,11 @@ package final class WorkerPool: WorkerComponent {
     package let lentSlots = Atomic<Int>(0)
     /// How many messages wait in memory, until their time or in a line.
     package let heldCount = Atomic<Int>(0)
-    /// Celery's `worker_disable_prefetch`, and the Python tasks that run while it is set.
+    /// Celery's `worker_disable_prefetch`.
     private let disablesPrefetch: Bool
+    /// How many Python tasks are running. They are counted only if `disablesPrefetch` is set.
     private let pythonTasks = Atomic<Int>(0)
-    /// How many messages may be here at once; 65535 for no limit.
+    /// The smallest prefetch of the consumed queues, or 65535 for no limit.
     package let prefetch: Int
     /// Whether more results wait for Redis than should be in memory.
     package let hasBacklog = Atomic<Bool>(false)
@@ -44,7 +53,8 @@ package final class WorkerPool: WorkerComponent {
             Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }
         self.lanes = LaneTable(lanes)
-        prefetch = lanes.map { $0.queue.prefetch == 0 ? 65_535 : $0.queue.prefetch }.min() ?? 1
+        prefetch = lanes.map { $0.queue.prefetch == 0 ? Self.maxPrefetch : $0.queue.prefetch }.min() ?? 1
+
         let slots = lanes.reduce(0) { $0 + $1.queue.concurrency }
         let autoscale = configuration.worker.autoscale
         let initialSize = autoscale?.minimum ?? configuration.worker.concurrency
@@ -54,10 +64,11 @@ package final class WorkerPool: WorkerComponent {
             // The size of a Python pool must not limit the reports, which need no child.
             totalSlots: configuration.isPythonProcessDriver ? nil : initialSize,
             kombuOrder: configuration.python?.keepsKombuOrder == true ? configuration.broker.redis : nil,
-            maxRunners: min(slots + 4, 1024),
+            maxRunners: min(slots + 4, Self.maxRunners),
             hasThreads: hasThreads,
             now: { [clock = context.clock] in clock.now }
         )
+
         processes = ProcessPool(configuration.worker, source: configuration.source, logger: context.logger) {
             events.passOn($0, $1)
         }
@@ -87,8 +98,11 @@ package final class WorkerPool: WorkerComponent {
             runners.addLane(priority: queue.priority, slots: queue.concurrency)
             return Lane(index: index, queue: queue, registry: celery.registry, catalogue: configuration.catalogue)
         }
-        if isNew { prepare(lane) }
-        if !isNew { lane.isConsumed.store(true, ordering: .relaxed) }
+        if isNew {
+            prepare(lane)
+        } else {
+            lane.isConsumed.store(true, ordering: .relaxed)
+        }
         lane.wasCancelledByPause.store(false, ordering: .relaxed)
         broker.submit(.adjust(lane))
     }
@@ -102,12 +116,13 @@ package final class WorkerPool: WorkerComponent {
     /// Whether the worker takes no new tasks, for example because it is draining.
     package var isSuspended: Bool { suspended.load(ordering: .relaxed) }
 
-    /// Partitions are not affected here, because they must be handed over in order.
+    /// Stops or resumes consuming. Partitions are not affected, because they must be handed over in order.
     package func setSuspended(_ isSuspended: Bool) {
         suspended.store(isSuspended, ordering: .relaxed)
         adjustAll()
     }
 
+    /// Whether a Swift task runs in the process pool.
     package var hasProcessTasks: Bool {
         celery.registry.all.contains { task in
             task.python == nil
@@ -126,10 +141,10 @@ package final class WorkerPool: WorkerComponent {
             ?? lanes.all.reduce(0) { $0 + ($1.queue.isForStartup ? 0 : $1.queue.concurrency) }
     }
 
-    /// Sets the total concurrency, to at least one. Running tasks continue. Each queue keeps its own limit, raised by as much as
-    /// the pool exceeds its configured size.
+    /// Sets the total concurrency, to at least one. Running tasks continue. Each queue keeps its own limit, raised by
+    /// as much as the pool exceeds its configured size.
     package func resize(to size: Int) {
-        let size = max(1, min(size, 65_535))
+        let size = max(1, min(size, Self.maxPrefetch))
         let lanes = lanes.all
         let extra = max(0, size - configuredSize)
         state.withLock { $0.total = size }
@@ -142,9 +157,9 @@ package final class WorkerPool: WorkerComponent {
 
     // MARK: Consumers
 
-    /// Whoever changes one of these submits `adjust` afterwards.
+    /// The facts that determine a queue's consumer. Code that changes one of them must submit `adjust` afterwards.
     func facts(of lane: Lane) -> QueueFacts {
-        // First, so that the end of a yield is never seen together with the earlier window.
+        // This is read first, so that the end of a yield is never seen together with the earlier window.
         let isYielding = lane.isYielding.load(ordering: .acquiring)
         return QueueFacts(
             kind: lane.kind,
@@ -164,19 +179,19 @@ package final class WorkerPool: WorkerComponent {
         )
     }
 
-    /// Whether the lane must not consume now, because a message or its result would wait here for long.
+    /// Whether the queue must not be consumed now, because a message or its result would wait here for long.
     package func isHeldUp(_ lane: Lane) -> Bool { facts(of: lane).isHeldUp }
 
-    /// Whether the lane should have a consumer now.
+    /// Whether the queue should have a consumer now.
     package func takesMessages(_ lane: Lane) -> Bool { facts(of: lane).goal.consumer != nil }
 
-    /// Cancels the lane's consumer until `subscribe`. Its prefetched messages stay.
+    /// Cancels the queue's consumer until `subscribe`. Its prefetched messages stay in this worker.
     func yield(_ lane: Lane) {
         lane.isYielding.store(true, ordering: .relaxed)
         broker.submit(.adjust(lane))
     }
 
-    /// Gives the lane a new, empty window: a narrow one, or the whole prefetch for 0.
+    /// Gives the queue a new consumer with a prefetch of `narrowWindow`, or with its whole prefetch if that is 0.
     func subscribe(_ lane: Lane, narrowWindow: Int) {
         lane.narrowWindow.store(narrowWindow, ordering: .relaxed)
         lane.generation.add(1, ordering: .relaxed)
@@ -184,7 +199,7 @@ package final class WorkerPool: WorkerComponent {
         broker.submit(.adjust(lane))
     }
 
-    /// Requeues the lane's prefetched messages. It has no consumer meanwhile, which would take them again.
+    /// Requeues the queue's prefetched messages. Its consumer is cancelled meanwhile, or it would receive them again.
     func returnPrefetched(of lane: Lane) async {
         lane.isReturning.store(true, ordering: .relaxed)
         // The second time is for messages that were on their way.
@@ -196,34 +211,41 @@ package final class WorkerPool: WorkerComponent {
         broker.submit(.adjust(lane))
     }
 
-    /// As under Celery, a Python app's queues have one prefetch limit together, unless `queues.yaml` gives one its own.
+    /// Whether a queue uses the shared prefetch limit. As under Celery, a Python app's queues have one limit together,
+    /// unless `queues.yaml` gives a queue its own.
     package func sharesPrefetch(_ lane: Lane) -> Bool {
         guard python != nil, lane.isShared, let multiplier = configuration.worker.prefetchMultiplier else {
             return false
         }
         return lane.queue.concurrency == configuredSize
-            && lane.queue.prefetch == min(multiplier * configuredSize, 65_535)
+            && lane.queue.prefetch == min(multiplier * configuredSize, Self.maxPrefetch)
     }
 
+    /// The shared prefetch limit, raised by the messages that wait here for long. It is 0 if there is no limit.
     package var sharedPrefetch: UInt16 {
         let lanes = lanes.all.filter(sharesPrefetch)
-        guard let most = lanes.map({ Int($0.prefetch) - $0.keptPlaces }).max(), most > 0 else { return 0 }
-        return UInt16(clamping: lanes.reduce(most) { $0 + $1.keptPlaces })
+        guard let largestPrefetch = lanes.map({ Int($0.prefetch) - $0.keptPlaces }).max(), largestPrefetch > 0 else {
+            return 0
+        }
+        return UInt16(clamping: lanes.reduce(largestPrefetch) { $0 + $1.keptPlaces })
     }
 
-    /// A held message takes a place of the prefetch. If held messages took all places, other tasks could not arrive.
+    /// Whether another message may wait in memory. Held messages count against the prefetch, so they may use only half
+    /// of it, or other tasks could not arrive.
     func mayHold(in lane: Lane) -> Bool {
         let window = Int(lane.window)
-        return heldCount.load(ordering: .relaxed) < (window == 0 ? 1000 : window / 2)
+        return heldCount.load(ordering: .relaxed) < (window == 0 ? Self.maxHeldWithoutWindow : window / 2)
     }
 
-    /// Workers of 0.3.0 and earlier move parked messages to the turn queue, so that is consumed too.
+    /// Records that a queue has waiting lines, and consumes its turn queue. Workers of version 0.3.0 and earlier move
+    /// parked messages there.
     func noteLines(in lane: Lane) {
         guard lane.isShared else { return }
         lane.hasLines.store(true, ordering: .relaxed)
         if !lane.takesTurns.exchange(true, ordering: .relaxed) { broker.submit(.adjust(lane)) }
     }
 
+    /// Records that a queue has a fairness rule, and lets it read ahead if its messages may be parked.
     func noteFairness(in lane: Lane) {
         guard !lane.isFair.load(ordering: .relaxed), lane.isShared, !lane.isFair.exchange(true, ordering: .relaxed)
         else { return }
@@ -232,24 +254,25 @@ package final class WorkerPool: WorkerComponent {
         if lane.mayYield { setReadsAhead(true, in: lane) }
     }
 
-    /// Fairness has to see what comes next, so the lane prefetches a few messages whatever its settings say. They are
-    /// parked if they wait for long, where all Chard workers can start them.
+    /// Lets a queue prefetch a few messages whatever its settings say, because fairness has to see what comes next.
+    /// Messages that wait for long are parked, where all Chard workers can start them.
     func setReadsAhead(_ isOn: Bool, in lane: Lane) {
         guard lane.readsAhead.exchange(isOn, ordering: .relaxed) != isOn else { return }
-        if (1..<lane.queue.concurrency + 4).contains(lane.queue.prefetch) { keeps(isOn ? 4 : -4, lane) }
+        let hasSmallPrefetch = (1..<lane.queue.concurrency + Self.readAheadCount).contains(lane.queue.prefetch)
+        if hasSmallPrefetch { keeps(isOn ? Self.readAheadCount : -Self.readAheadCount, lane) }
         broker.submit(.adjust(lane))
     }
 
     /// Whether prefetching is disabled and every Python child has a task, so that no message may wait here.
     package var areChildrenBusy: Bool { disablesPrefetch && pythonTasks.load(ordering: .relaxed) >= size }
 
-    /// Whether tasks with leases have all slots of the lane, so that a message would wait here for long.
+    /// Whether tasks with leases have all slots of the queue, so that a message would wait here for long.
     package func isFull(_ lane: Lane) -> Bool {
         guard lane.hasLeases else { return false }
         return lane.leased.load(ordering: .relaxed) >= min(lane.slots, state.withLock(\.total) ?? .max)
     }
 
-    /// The slot of a run with a lease is free.
+    /// Records that a run with a lease has freed its slot, and resumes the consumer if the queue was full.
     func released(_ hold: LeaseHold, _ lane: Lane) {
         guard hold.isCounted.exchange(false, ordering: .acquiringAndReleasing) else { return }
         let isFull = isFull(lane)
@@ -257,7 +280,8 @@ package final class WorkerPool: WorkerComponent {
         if isFull { broker.submit(.adjust(lane)) }
     }
 
-    /// A Python task has begun or ended. With prefetching disabled, a worker whose children are all busy does not consume.
+    /// Counts a Python task that has begun (1) or ended (-1). With prefetching disabled, a worker whose children are
+    /// all busy does not consume.
     func countPythonTask(_ change: Int) {
         guard disablesPrefetch else { return }
         let (before, after) = pythonTasks.add(change, ordering: .relaxed)
@@ -277,7 +301,7 @@ package final class WorkerPool: WorkerComponent {
         lentSlots.subtract(1, ordering: .relaxed)
     }
 
-    /// Counts the messages that wait here for long, and raises the prefetch by that number.
+    /// Changes the count of messages that wait here for long by `count`. The prefetch is raised by that count.
     func keeps(_ count: Int, _ lane: Lane) {
         let (before, after) = lane.kept.add(count, ordering: .relaxed)
         if PrefetchFacts.places(for: before) != PrefetchFacts.places(for: after) { broker.submit(.adjust(lane)) }
@@ -285,13 +309,13 @@ package final class WorkerPool: WorkerComponent {
 
     // MARK: Scaling
 
-    /// Nil without autoscaling.
+    /// The range of the pool's size. Nil without autoscaling.
     package var autoscale: Autoscale? {
         get { state.withLock(\.autoscale) }
         set { state.withLock { $0.autoscale = newValue } }
     }
 
-    /// The autoscaler's state (`celery/worker/autoscale.py`, `Autoscaler`); nil without autoscaling.
+    /// The autoscaler's state (`celery/worker/autoscale.py`, `Autoscaler`). Nil without autoscaling.
     package var autoscaler: AutoscalerState? {
         guard let range = autoscale else { return nil }
         let counts = runners.counts
@@ -303,7 +327,8 @@ package final class WorkerPool: WorkerComponent {
         )
     }
 
-    /// Changes the range, and the size at once if it lies outside; a bound that is nil stays.
+    /// Changes the autoscaler's range, and resizes the pool at once if its size is outside. A nil bound stays
+    /// unchanged.
     package func setAutoscale(maximum: Int?, minimum: Int?) {
         let range = state.withLock { state -> Autoscale? in
             guard let old = state.autoscale else { return nil }

@@ -10,6 +10,7 @@ package final class WorkerTotals: Sendable {
     package let revoked = Atomic<Int>(0)
     /// Runs that were stopped because the worker ended.
     package let interrupted = Atomic<Int>(0)
+    /// Messages that were rejected without running.
     package let turnedAway = Atomic<Int>(0)
     /// Deliveries of tasks that had succeeded before.
     package let duplicates = Atomic<Int>(0)
@@ -27,10 +28,12 @@ package final class WorkerTotals: Sendable {
         }
     }
 
+    /// How many runs have ended by themselves, with any outcome.
     package var finished: Int {
-        [
-            succeeded.load(ordering: .relaxed), failed.load(ordering: .relaxed), retried.load(ordering: .relaxed),
-            rejected.load(ordering: .relaxed), ignored.load(ordering: .relaxed),
-        ].reduce(0, +)
+        succeeded.load(ordering: .relaxed)
+            + failed.load(ordering: .relaxed)
+            + retried.load(ordering: .relaxed)
+            + rejected.load(ordering: .relaxed)
+            + ignored.load(ordering: .relaxed)
     }
 }

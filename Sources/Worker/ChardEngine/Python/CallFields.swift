@@ -2,6 +2,7 @@ import CeleryProtocol
 
 /// The fields of a call from Python. A value of the wrong type is an error, and never becomes a default.
 struct CallFields {
+    /// A field is missing, or has a value that the worker cannot use.
     struct Invalid: Error, CustomStringConvertible {
         let description: String
     }
@@ -10,15 +11,16 @@ struct CallFields {
 
     init(_ call: CeleryValue) { self.call = call }
 
-    /// Nil if the field is missing or null.
+    /// Converts a field with `read`. Returns nil if the field is missing or null, and throws if `read` returns nil.
     func optional<Value>(_ name: String, _ read: (CeleryValue) -> Value?) throws(Invalid) -> Value? {
         guard let value = call[name], !value.isNull else { return nil }
-        guard let found = read(value) else {
+        guard let converted = read(value) else {
             throw Invalid(description: "the worker cannot use this \(value.pythonTypeName) as \(name)")
         }
-        return found
+        return converted
     }
 
+    /// Converts a field with `read`, and throws if the field is missing or `read` returns nil.
     func required<Value>(_ name: String, _ read: (CeleryValue) -> Value?) throws(Invalid) -> Value {
         guard let value = try optional(name, read) else {
             throw Invalid(description: "the call has no \(name); use the chard_worker package of this worker's version")
@@ -30,6 +32,7 @@ struct CallFields {
 
     func flag(_ name: String) throws(Invalid) -> Bool { try required(name) { $0.boolValue } }
 
+    /// Reads a string field as a case of an enum.
     func choice<Value: RawRepresentable<String>>(_ name: String) throws(Invalid) -> Value {
         try required(name) { $0.stringValue.flatMap(Value.init(rawValue:)) }
     }

@@ -4,20 +4,22 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Serves what one running Python task asks of Chard: messages to publish, checkpoints, `once`, sessions, and log lines for the monitor.
+/// Serves the calls of one running Python task: publishing, checkpoints, `once`, sessions and the monitor's log lines.
 ///
-/// A call is `{"name", "id", …}`. Its reply is `{"id"}` with `value`, or with `error` and `text`.
+/// A call is a JSON object with a `name`, an `id` and its arguments. The reply has the same `id`, and either a `value`,
+/// or an `error` and its `text`.
 final class PythonCalls: Sendable {
     typealias Reply = @Sendable (CeleryValue) -> Void
 
     private struct State {
-        /// The calls that have no reply yet. The task of one is nil while it is being started.
+        /// The calls that have no reply yet, by ID. The value is nil while the call's Swift task is being created.
         var tasks: [Int: Task<Void, Never>?] = [:]
         var hasEnded = false
+        /// The error that reported that another worker has taken over the task's session.
         var takeover: SharedStateError?
-        /// How long the task had run when its backend became unavailable.
+        /// How many nanoseconds the task had run when its time limits were paused. Nil while they are not paused.
         var elapsed: Int64?
-        /// Nil until the task sends its retry or a next step.
+        /// The tokens for the messages that the task sends. Nil until it sends its retry or a next step.
         var tokens: SendTokens?
     }
 
@@ -35,6 +37,7 @@ final class PythonCalls: Sendable {
     /// Why the task was stopped, if another worker has taken over its session.
     var takeover: SharedStateError? { state.withLock { $0.takeover } }
 
+    /// Handles one call without blocking. Calls that only report something get no reply.
     func handle(_ call: CeleryValue, _ attachments: [[UInt8]], reply: @escaping Reply) {
         let id = call["id"]?.intValue ?? 0
         switch call["name"]?.stringValue {
@@ -50,7 +53,7 @@ final class PythonCalls: Sendable {
         case "connection_awaited": pauseTimeLimits()
         case "backend_available", "connection_granted": resumeTimeLimits()
         case "publish":
-            // It only queues the message before it suspends, which is quicker than waking another thread.
+            // Publishing only queues the message before it suspends, which is quicker than waking another thread.
             serve(id, isImmediate: true, reply: reply) { [self] in
                 try await publish(PythonPublisher.Message(CallFields(call), attachments))
             }
@@ -68,25 +71,15 @@ final class PythonCalls: Sendable {
         reply: @escaping Reply,
         _ work: @escaping @Sendable () async throws -> CeleryValue
     ) {
-        @Sendable func answer() async {
-            var fields: CeleryMap = ["id": .int(id)]
-            do {
-                fields["value"] = try await work()
-            } catch let error as SharedStateError {
-                let calls = PythonStateCalls(context: context)
-                if calls.requeues(after: error) { state.withLock { $0.takeover = error } }
-                fields["error"] = .string(calls.kind(of: error))
-                fields["text"] = .string(error.description)
-                fields["version"] = error.currentVersion.map { .int($0) }
-            } catch {
-                fields["error"] = .string(Self.kind(of: error))
-                fields["text"] = .string("\(error)")
-            }
+        @Sendable func performAndReply() async {
+            let fields = await replyFields(forCall: id, work)
             state.withLock { _ = $0.tasks.removeValue(forKey: id) }
             reply(.map(fields))
         }
+
+        // The entry exists before the Swift task does, because that task may finish at once and remove it.
         state.withLock { _ = $0.tasks.updateValue(nil, forKey: id) }
-        let task = isImmediate ? Task.immediate { await answer() } : Task { await answer() }
+        let task = isImmediate ? Task.immediate { await performAndReply() } : Task { await performAndReply() }
         let hasEnded = state.withLock { state in
             if state.tasks[id] != nil { state.tasks[id] = task }
             return state.hasEnded
@@ -94,7 +87,25 @@ final class PythonCalls: Sendable {
         if hasEnded { task.cancel() }
     }
 
-    /// The task has ended. A step that is still open is in doubt.
+    /// Runs `work`, and describes its value or its error for Python.
+    private func replyFields(forCall id: Int, _ work: @Sendable () async throws -> CeleryValue) async -> CeleryMap {
+        var fields: CeleryMap = ["id": .int(id)]
+        do {
+            fields["value"] = try await work()
+        } catch let error as SharedStateError {
+            let calls = PythonStateCalls(context: context)
+            if calls.requeues(after: error) { state.withLock { $0.takeover = error } }
+            fields["error"] = .string(calls.kind(of: error))
+            fields["text"] = .string(error.description)
+            fields["version"] = error.currentVersion.map { .int($0) }
+        } catch {
+            fields["error"] = .string(Self.kind(of: error))
+            fields["text"] = .string("\(error)")
+        }
+        return fields
+    }
+
+    /// Cancels the pending calls when the task has ended. A `once` step that is still open is marked as in doubt.
     func end() {
         let tasks = state.withLock { state in
             state.hasEnded = true
@@ -104,7 +115,8 @@ final class PythonCalls: Sendable {
         steps.end()
     }
 
-    /// The child keeps the task's outcome until the app's backend is back. That time does not count against time limits.
+    /// The child keeps the task's outcome until the app's backend is back. That time does not count against time
+    /// limits.
     private func pauseForBackend(_ reason: String) {
         pauseTimeLimits()
         let failure = PythonHelper.Failure(description: reason, isTransient: true, isOutage: true)
@@ -121,24 +133,28 @@ final class PythonCalls: Sendable {
         if let elapsed = state.withLock({ $0.elapsed.take() }) { context.run.resume(elapsed: elapsed) }
     }
 
-    /// An outage does not count against time limits.
+    /// Publishes a message of the task. The time limits are paused, so that a broker outage does not count against
+    /// them.
     private func publish(_ message: PythonPublisher.Message) async throws -> CeleryValue {
         let run = context.run
         pauseTimeLimits()
         defer { resumeTimeLimits() }
-        // What an earlier run has sent under this ID may have ended, and this run has replaced its state.
+
+        // A message with the task's own ID gets no token, because it must be sent again: the message that an earlier
+        // run sent may have finished, and this run has replaced its state.
         guard message.id != run.message.id else { return try await publisher.publish(message, of: run) }
-        var known = state.withLock { $0.tokens }
-        if known == nil { known = await publisher.resources.tokens.tokens(causedBy: run) }
-        let token = state.withLock { [known] state in
-            var tokens = state.tokens ?? known ?? SendTokens()
+
+        var initialTokens = state.withLock { $0.tokens }
+        if initialTokens == nil { initialTokens = await publisher.resources.tokens.tokens(causedBy: run) }
+        let token = state.withLock { [initialTokens] state in
+            var tokens = state.tokens ?? initialTokens ?? SendTokens()
             defer { state.tokens = tokens }
             return tokens.next(id: message.id, task: message.task, retries: message.retries)
         }
         return try await publisher.publish(message, of: run, token: token)
     }
 
-    /// Values travel as JSON text, so that Python's encoding is stored unchanged.
+    /// Performs a checkpoint or state call. Values travel as JSON text, so that Python's encoding is stored unchanged.
     private func perform(_ name: String?, _ call: CallFields) async throws -> CeleryValue {
         switch name {
         case "checkpoint":
@@ -152,6 +168,7 @@ final class PythonCalls: Sendable {
         }
     }
 
+    /// Returns stored JSON as a string for Python. `subject` names the value in the error for invalid UTF-8.
     static func json(_ bytes: [UInt8], of subject: String) throws -> String {
         guard let text = String(validating: bytes, as: UTF8.self) else {
             throw CeleryError.notRunning("\(subject) is not JSON, so Python cannot read it")
@@ -159,6 +176,7 @@ final class PythonCalls: Sendable {
         return text
     }
 
+    /// The name from which Python chooses the exception to raise.
     private static func kind(of error: any Error) -> String {
         switch error {
         case is CallFields.Invalid: "invalid"

@@ -2,25 +2,29 @@ import ChardChildProcesses
 import DequeModule
 import Synchronization
 
-/// The children of one role, and the jobs that wait for them. Decides only; ``PythonPool`` acts.
+/// The Python children of one role, and the jobs that wait for them. This type has no I/O: ``PythonPool`` starts,
+/// signals and stops the processes.
 struct PythonChildGroup {
+    /// One child, from its fork until its exit.
     struct Child {
         let id: Int
         let fork: Fork
+        /// The main process that has forked the child.
         let main: PythonMainProcess
         /// Celery's process index (`%i` in log file names), which a replacement reuses.
         let index: Int
-        /// Nil if it runs no tasks.
+        /// Reads the stacks of the child's tasks. Nil for the helper, which runs no tasks.
         var stacks: StackProbe?
         var isReady = false
-        /// Whether it gets no more jobs, and exits when it has none.
+        /// Whether the child gets no more jobs, and exits when it has none.
         var isRetiring = false
+        /// Whether the child's socket has been closed, or is kept open only until the child is killed.
         var isClosed = false
-        /// Whether only its exit handlers are left, which its successor does not wait for.
+        /// Whether only the child's exit handlers are left, which its successor does not wait for.
         var hasFinished = false
-        /// Whether it was killed for memory, and has yet to exit.
+        /// Whether the child was killed to free memory, and has not exited yet.
         var isKilled = false
-        /// Its bytes when it became ready. Nil unless a memory limit is guarded.
+        /// The child's memory in bytes when it became ready. Nil unless the worker guards a memory limit.
         var initialSize: Int?
         var jobs: [UInt32: PythonJob] = [:]
         var jobsDone = 0
@@ -28,8 +32,8 @@ struct PythonChildGroup {
         var overdue: Set<UInt32> = []
 
         var takesJobs: Bool { isReady && !isRetiring && !isKilled && overdue.isEmpty }
-        /// After its exit, whether that was planned.
-        var wasReplaced: Bool { isRetiring || isKilled && !fork.death.isOutOfMemory }
+        /// Whether the worker has caused the child's exit. Read it only after the child has exited.
+        var wasReplaced: Bool { isRetiring || (isKilled && !fork.death.isOutOfMemory) }
     }
 
     /// How many children there should be.
@@ -38,7 +42,7 @@ struct PythonChildGroup {
     let isExclusive: Bool
     /// Whether a child is replaced only when it has exited. It may hold a port or a GPU that its successor needs.
     let replacesAfterExit: Bool
-    /// How many jobs may run in all.
+    /// How many jobs may run at once in all children together.
     let maxJobs: Int
     /// Whether jobs wait, because the app is starting or stopping.
     var isHeld = true
@@ -53,14 +57,19 @@ struct PythonChildGroup {
         self.maxJobs = maxJobs
     }
 
-    var missingCount: Int { size - children.count(where: keepsPlace) }
-    var isServing: Bool { size == 0 || children.contains { $0.takesJobs || replacesAfterExit && !$0.jobs.isEmpty } }
+    /// How many children must be started to reach `size`.
+    var missingCount: Int { size - children.count(where: countsTowardsSize) }
 
-    private func keepsPlace(_ child: Child) -> Bool { replacesAfterExit && !child.hasFinished || !child.isRetiring }
+    /// Whether the group is working: it has a child that accepts jobs or is finishing one, or it needs no children.
+    var isServing: Bool { size == 0 || children.contains { $0.takesJobs || (replacesAfterExit && !$0.jobs.isEmpty) } }
 
-    /// The lowest index that no child keeps.
+    private func countsTowardsSize(_ child: Child) -> Bool {
+        (replacesAfterExit && !child.hasFinished) || !child.isRetiring
+    }
+
+    /// The lowest process index that is not in use.
     var freeIndex: Int {
-        let used = Set(children.filter(keepsPlace).map(\.index))
+        let used = Set(children.filter(countsTowardsSize).map(\.index))
         return (0...).first { !used.contains($0) } ?? 0
     }
 
@@ -90,7 +99,8 @@ struct PythonChildGroup {
         return children.remove(at: position)
     }
 
-    /// A child that is recycled stays until its other jobs have ended. This keeps those from piling up.
+    /// Whether a child may be recycled now. A recycled child stays until its other jobs have ended, so the number of
+    /// such children is limited.
     ///
     /// - Parameter ending: How many of the child's jobs are about to be removed.
     func mayRecycle(at position: Int, ending: Int = 0) -> Bool {
@@ -100,7 +110,8 @@ struct PythonChildGroup {
     /// Retires the children beyond `size`, idle ones first.
     mutating func retireSurplus() {
         let active = children.indices.filter { !children[$0].isRetiring }
-        for position in active.sorted(by: { children[$0].jobs.count > children[$1].jobs.count }).dropFirst(size) {
+        let busiestFirst = active.sorted { children[$0].jobs.count > children[$1].jobs.count }
+        for position in busiestFirst.dropFirst(size) {
             children[position].isRetiring = true
         }
     }
@@ -116,6 +127,7 @@ struct PythonChildGroup {
         return finished
     }
 
+    /// The position of the child that should get the next job, or nil if no child can take one.
     private var leastBusy: Int? {
         var best: Int?
         for position in children.indices where children[position].takesJobs {

@@ -7,6 +7,7 @@ import Synchronization
 
 /// Sends requests to the app's main process (`python/chard_worker/_main/helper.py`).
 package struct PythonHelper: Sendable {
+    /// A request to the main process has failed.
     struct Failure: ErrorWithRemedy, CustomStringConvertible {
         let description: String
         /// Whether the same request may succeed later.
@@ -24,7 +25,7 @@ package struct PythonHelper: Sendable {
     package let pool: PythonPool
     let logger: Logger
     package let sharesBackend: Bool
-    /// The signals that have receivers.
+    /// The Celery signals for which the app has receivers.
     package let signals: Set<String>
 
     init(_ pool: PythonPool, _ context: WorkerContext) {
@@ -34,7 +35,7 @@ package struct PythonHelper: Sendable {
         signals = pool.app.manifest.signals
     }
 
-    /// Sends a request and returns its end.
+    /// Sends a request and waits for its result.
     func request(
         _ name: String,
         _ arguments: CeleryMap = [:],
@@ -44,18 +45,21 @@ package struct PythonHelper: Sendable {
         let job = PythonJob(.helper, in: pool, observer: watchdog) { number in
             PythonFrame.order(.request, job: number, body: message?.body ?? []) { json in
                 JSONWriter.write([.string(name), .map(arguments), .null], into: &json)
+                // The message takes the place of the array's last element.
                 guard let message else { return }
                 json.removeLast("null]".utf8.count)
                 message.writeJSON(into: &json)
                 json.append(UInt8(ascii: "]"))
             }
         }
+
         let completion = await pool.perform(job)
         watchdog.cancel()
+
         switch completion {
-        case .reported(let end) where end.kind == .unstored:
-            throw Failure(description: end.text, isTransient: true, isOutage: end.answer == .requeue)
-        case .reported(let end): return end
+        case .reported(let result) where result.kind == .unstored:
+            throw Failure(description: result.text, isTransient: true, isOutage: result.answer == .requeue)
+        case .reported(let result): return result
         case .lost(let status):
             throw Failure(description: "the app's main process exited with \(status)", isTransient: true)
         case .withdrawn, .notAcknowledged: throw Failure(description: "the worker is shutting down", isTransient: false)
@@ -68,9 +72,9 @@ package struct PythonHelper: Sendable {
         _ arguments: CeleryMap = [:],
         about message: PythonMessage? = nil
     ) async throws -> CeleryValue {
-        let end = try await request(name, arguments, about: message)
-        guard end.kind == .succeeded else { throw Failure(description: end.text, isTransient: false) }
-        return try JSONParser.parse(end.result)
+        let reply = try await request(name, arguments, about: message)
+        guard reply.kind == .succeeded else { throw Failure(description: reply.text, isTransient: false) }
+        return try JSONParser.parse(reply.result)
     }
 
     /// Sends a request and only logs a failure.
@@ -82,7 +86,7 @@ package struct PythonHelper: Sendable {
         }
     }
 
-    /// Writes a line to the app's log. Returns whether that has worked.
+    /// Writes a line to the app's log, and returns whether that succeeded.
     func logError(_ line: String) async -> Bool {
         (try? await request("log_error", ["line": .string(line)]))?.kind == .succeeded
     }
@@ -92,11 +96,10 @@ package struct PythonHelper: Sendable {
         _ = try await request("copy_result", ["task": .string(task), "source": .string(id), "target": .string(other)])
     }
 
-    /// Nil if the app's backend has none.
+    /// The final state of a task in the app's backend, or nil if the backend has none.
     func finalState(of id: String, task: String) async throws -> TaskState? {
-        try await value("final_state", ["task": .string(task), "task_id": .string(id)]).stringValue.map(
-            TaskState.init(rawValue:)
-        )
+        let state = try await value("final_state", ["task": .string(task), "task_id": .string(id)])
+        return state.stringValue.map(TaskState.init(rawValue:))
     }
 
     /// Calls a Python task as the inline errback of a task that is not Python's.
@@ -105,7 +108,7 @@ package struct PythonHelper: Sendable {
         _ = try await value("errback", ["task": .string(task), "args": .array(args), "kwargs": .map(kwargs)])
     }
 
-    /// The arguments of a message for keys and pauses. Python reads a body that Swift cannot.
+    /// The arguments of a message, for flow control keys and pauses. Python decodes a body that Swift cannot read.
     func flowArguments(_ delivery: Delivery, _ message: TaskMessage, _ task: PythonTask) async throws -> FlowArguments {
         var arguments: FlowArguments
         if !message.isOpaque, let values = try? message.body.values() {
@@ -113,26 +116,34 @@ package struct PythonHelper: Sendable {
             arguments.isAlone = !message.body.continuesWorkflow
         } else {
             let reply = try await value("arguments", about: PythonMessage(delivery, message))
-            let (args, kwargs) = (reply["args"]?.arrayValue ?? [], reply["kwargs"]?.mapValue ?? [:])
+            let args = reply["args"]?.arrayValue ?? []
+            let kwargs = reply["kwargs"]?.mapValue ?? [:]
             arguments = FlowArguments(args: args, kwargs: kwargs, parameters: task.parameters)
             arguments.isAlone = reply["alone"]?.boolValue ?? false
         }
         return arguments.adding(defaults: task.defaults)
     }
 
-    /// The main process serves one request at a time, so a handler that hangs must not go unnoticed.
+    /// Reports a request that takes too long. The main process serves one request at a time, so a handler that hangs
+    /// blocks all others.
     private final class Watchdog: PythonJob.Observer {
         private let timer = Mutex<Task<Void, Never>?>(nil)
 
         func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void) {
             defer { begin(true) }
             timer.withLock {
-                $0 = Task { [since = MonotonicTime.now] in
-                    guard (try? await Task.sleep(for: PythonPool.handlerLimit)) != nil else { return }
-                    job.pool.reportBlocked(since: since)
-                    while (try? await Task.sleep(for: .seconds(3600))) != nil {}
-                    job.pool.state.withLock { if $0.blockedSince == since { $0.blockedSince = nil } }
-                }
+                $0 = Task { [since = MonotonicTime.now] in await Self.watch(job, since: since) }
+            }
+        }
+
+        private static func watch(_ job: PythonJob, since: MonotonicTime) async {
+            guard (try? await Task.sleep(for: PythonPool.handlerLimit)) != nil else { return }
+            job.pool.reportBlocked(since: since)
+
+            // The end of the request cancels this task.
+            while (try? await Task.sleep(for: .seconds(3600))) != nil {}
+            job.pool.state.withLock { state in
+                if state.blockedSince == since { state.blockedSince = nil }
             }
         }
 

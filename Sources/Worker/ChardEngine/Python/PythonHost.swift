@@ -1,11 +1,12 @@
 import CeleryProtocol
 import ChardPython
 
-/// What the engine asks of a Python app's main process. The simulation has a second implementation.
+/// The requests that the engine sends to a Python app's main process. ``PythonHelper`` implements and documents them,
+/// and the simulation has a second implementation.
 protocol PythonHost: Sendable {
     /// Whether Chard and the app store results in the same place and format.
     var sharesBackend: Bool { get }
-    /// The signals that have receivers.
+    /// The Celery signals for which the app has receivers.
     var signals: Set<String> { get }
 
     func request(
@@ -23,7 +24,7 @@ extension PythonHelper: PythonHost {}
 
 /// The processes, threads or event loops in which a Python app's tasks run.
 protocol PythonExecutor: Sendable {
-    /// Returns when the task's code has stopped. Cancellation interrupts it.
+    /// Runs a task, and returns when its code has stopped. Cancellation interrupts the task.
     ///
     /// - Parameter start: Announces the run when a child is ready for it.
     func run(_ run: TaskRun, flags: PythonFrame.Flags, start: RunStart) async -> PythonTaskExit
@@ -32,11 +33,11 @@ protocol PythonExecutor: Sendable {
 /// How a task's code has stopped in Python.
 enum PythonTaskExit: Sendable {
     case reported(PythonJobResult)
-    /// Its process has exited. The text is that of Celery's `WorkerLostError`.
+    /// The task's process has exited. The string is the message of Celery's `WorkerLostError`.
     case lost(String)
     /// Like `lost`, but for a lack of memory that would have ended Celery's whole worker.
     case outOfMemory(String)
-    /// Another worker has taken over its session.
+    /// Another worker has taken over the task's session.
     case takenOver(String)
     case notStarted
 }

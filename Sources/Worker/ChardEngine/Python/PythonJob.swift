@@ -18,13 +18,14 @@ enum PythonRole: UInt32, CaseIterable {
 
 /// A task or a request for the helper, from the time it waits for a child until the child has reported its end.
 final class PythonJob: Sendable {
+    /// How a job has ended.
     enum Completion: Sendable {
         case reported(PythonJobResult)
-        /// The child exited under the job.
+        /// The child exited while it had the job. The string describes its exit status.
         case lost(String)
-        /// No child has had it.
+        /// The job was withdrawn before a child received it.
         case withdrawn
-        /// A child was ready for it, but its observer has not let it begin.
+        /// A child was ready for the job, but the observer did not let it begin.
         case notAcknowledged
     }
 
@@ -38,26 +39,27 @@ final class PythonJob: Sendable {
 
     struct State {
         var continuation: CheckedContinuation<Completion, Never>?
-        /// Set when a child has the job.
+        /// The child that has received the job. Nil while the job waits.
         var fork: Fork?
         var handedAt = MonotonicTime(nanoseconds: 0)
-        /// The last signal that was meant to end it.
+        /// The last signal that was sent to end the job.
         var signal: Int32?
-        /// Whether the child need not be kept for it, because its outcome no longer counts.
+        /// Whether the job's outcome no longer counts, so that its child need not be kept for it.
         var isAbandoned = false
-        /// Whether its soft time limit has been raised.
+        /// Whether the job's soft time limit has been raised.
         var hasExceededSoftLimit = false
-        /// Whether its child has sent a call for it since this was last cleared.
+        /// Whether the child has sent a call for the job since the last interruption, which shows that it responds.
         var hasCalled = false
-        /// Whether its task has ended, while work that the task has started is still running.
+        /// Whether the task has ended, while work that it has started is still running.
         var hasTaskEnded = false
         var calls: PythonCalls?
     }
 
     let number: UInt32
     let role: PythonRole
+    /// The encoded order that starts the job in a child.
     let frame: [UInt8]
-    /// Nil for the helper's requests.
+    /// The task's run. Nil for requests to the helper.
     let run: TaskRun?
     let observer: (any Observer)?
     let pool: PythonPool
@@ -80,38 +82,45 @@ final class PythonJob: Sendable {
 
     var fork: Fork? { state.withLock(\.fork) }
 
-    /// Kills its child. What earlier tasks have left running there goes on, as under Celery.
+    /// Kills the job's child and the programs that the job has started. Programs that earlier tasks have left running
+    /// continue, as under Celery.
     func killChild() {
         let (fork, start) = state.withLock { ($0.fork, $0.handedAt) }
         fork?.kill(withProgramsYoungerThan: .nanoseconds(MonotonicTime.now.nanoseconds(since: start)))
     }
 
-    /// Keeps what its run has used in that process, for the run's last event and the metrics.
+    /// Records the resources that the run has used in its child, for the run's last event and the metrics.
     func record(_ measurement: RunMeasurement, in fork: Fork) {
-        run?.state.withLock { ($0.measurement, $0.child) = (measurement, fork.pid) }
+        run?.state.withLock { state in
+            state.measurement = measurement
+            state.child = fork.pid
+        }
         run?.known.task.usage.add(measurement)
     }
 
-    /// Resumes the waiter, once.
+    /// Resumes the caller of ``PythonPool/perform(_:)``. Later calls have no effect.
     func finish(_ completion: Completion) {
-        state.withLock { state in
+        let continuation = state.withLock { state in
             defer { state.continuation = nil }
             return state.continuation
-        }?.resume(returning: completion)
+        }
+        continuation?.resume(returning: completion)
     }
 
-    /// Passes on why the run was stopped. The task may still handle a soft limit and return a result.
+    /// Interrupts the job because its run was stopped. The task may still handle a soft limit and return a result.
     func interrupt() {
         let isSoft = run?.state.withLock(\.stop) == .softTimeLimit
         if isSoft { state.withLock { $0.hasExceededSoftLimit = true } }
         pool.interrupt(self, isSoft ? .softLimit : .stop)
     }
 
-    /// Time limits still apply to a task that goes on after a revocation's signal.
+    /// Applies a time limit to a task that has continued after the signal of a revocation.
     func exceedLimit(isHard: Bool) {
         guard state.withLock({ $0.signal != nil && !$0.isAbandoned }) else { return }
         if isHard { return pool.kill(self) }
-        if !state.withLock({ exchange(&$0.hasExceededSoftLimit, with: true) }) { pool.send(.softLimit, to: self) }
+
+        let hadExceeded = state.withLock { exchange(&$0.hasExceededSoftLimit, with: true) }
+        if !hadExceeded { pool.send(.softLimit, to: self) }
     }
 }
 

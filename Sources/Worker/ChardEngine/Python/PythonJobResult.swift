@@ -1,7 +1,7 @@
 import CeleryProtocol
 import ChardIO
 
-/// The frame in which Python reports the end of a job. Outside this folder it is a ``RunReport``.
+/// The result of a job, as a Python process reports it. The rest of the engine sees it as a ``RunReport``.
 package struct PythonJobResult: Sendable {
     enum Kind: UInt8 {
         case succeeded = 1
@@ -16,7 +16,7 @@ package struct PythonJobResult: Sendable {
         case exited
         /// The outcome could not be stored or published.
         case unstored
-        /// It raised `Throttled`. Its delay is in milliseconds.
+        /// The task raised `Throttled`. The frame has its delay in milliseconds, not seconds.
         case throttled
     }
 
@@ -29,12 +29,12 @@ package struct PythonJobResult: Sendable {
 
     var kind: Kind
     var answer = Answer.acknowledge
-    /// Until the next attempt of a retried task.
+    /// The time until the next attempt of a retried or throttled task.
     var delay = Duration.zero
     /// Python's `repr` of the result or the exception.
     var text = ""
     var traceback = ""
-    /// JSON: the result that the worker is to store, or the helper's reply. Empty for none.
+    /// The JSON of the result that the worker must store, or of the helper's reply. Empty if there is none.
     var result: [UInt8] = []
     var measurement: RunMeasurement?
 
@@ -44,11 +44,16 @@ package struct PythonJobResult: Sendable {
         self.text = text
     }
 
+    /// Decodes a result. Returns nil if the frame is malformed.
     init?(_ frame: inout PoolFrameReader) {
-        guard let kind = frame.byte().flatMap(Kind.init), let answer = frame.byte().flatMap(Answer.init),
-            let delay = frame.uint32(), let text = frame.text(), let traceback = frame.text(),
+        guard let kind = frame.byte().flatMap(Kind.init),
+            let answer = frame.byte().flatMap(Answer.init),
+            let delay = frame.uint32(),
+            let text = frame.text(),
+            let traceback = frame.text(),
             let result = frame.content()
         else { return nil }
+
         self.init(kind, answer: answer, text: text)
         self.delay = kind == .throttled ? .milliseconds(delay) : .seconds(delay)
         self.traceback = traceback
@@ -56,7 +61,8 @@ package struct PythonJobResult: Sendable {
         measurement = RunMeasurement(&frame)
     }
 
-    /// Python has stored the state, continued the workflow and written the log, except for a `result` that it hands over.
+    /// The report for the settlement. Python has already stored the state, continued the workflow and logged the
+    /// outcome, unless it has passed a `result` to the worker.
     var report: RunReport {
         let reason: DeadLetterReason = kind == .undecodable ? .undecodable : .rejected
         let record = RunReport.Record(text: text, traceback: traceback, deadLetter: answer == .reject ? reason : nil)

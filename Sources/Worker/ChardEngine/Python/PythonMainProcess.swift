@@ -11,10 +11,11 @@ import Synchronization
 /// It runs Celery's bootsteps, and waits for an ``Order`` wherever a step depends on the worker. It makes calls to
 /// report its progress and to read the worker's state.
 final class PythonMainProcess: Sendable {
+    /// The points in the worker's life that the main process waits for.
     enum Order: UInt8 {
         /// Start the bootsteps.
         case start = 2
-        /// The first children have been ordered.
+        /// The worker has requested the first children.
         case poolStarted
         /// Start the consumer's bootsteps. The argument is the heartbeat interval in milliseconds, or 0.
         case connected
@@ -23,8 +24,8 @@ final class PythonMainProcess: Sendable {
         case poolStopped
     }
 
-    /// Answers a call. Returns nil if there is nothing to report.
-    typealias Answer = @Sendable (PythonMainProcess, _ name: String, _ arguments: CeleryMap) -> CeleryValue?
+    /// Handles a call from the main process, and returns the reply's value if there is one.
+    typealias CallHandler = @Sendable (PythonMainProcess, _ name: String, _ arguments: CeleryMap) -> CeleryValue?
 
     struct State {
         /// Whether `worker_ready` has returned.
@@ -33,11 +34,13 @@ final class PythonMainProcess: Sendable {
         /// Whether the bootsteps have stopped and `worker_shutdown` has returned.
         var hasStopped = false
         var isClosed = false
+        /// The socket on which the process makes its calls.
         fileprivate var calls: Fork?
+        /// The notices that the process has not fetched yet.
         fileprivate var notices: [CeleryValue] = []
     }
 
-    /// Opens the socket for calls. `Role.CALLS` in `python/chard_worker/_protocol/channel.py`.
+    /// The role that opens the socket for calls. It is `Role.CALLS` in `python/chard_worker/_protocol/channel.py`.
     private static let callsRole: UInt32 = 3
 
     let loader: PythonLoader
@@ -47,15 +50,16 @@ final class PythonMainProcess: Sendable {
 
     var hasExited: Bool { loader.exit.hasBegun }
 
-    func acceptCalls(_ answer: @escaping Answer) throws(ProcessError) {
+    /// Opens the socket on which the process makes its calls.
+    func acceptCalls(_ handler: @escaping CallHandler) throws(ProcessError) {
         let callbacks = ForkServer.Callbacks(
             onFrame: { [self] bytes in
                 var frame = PoolFrameReader(bytes)
                 guard frame.byte() == PythonFrame.Report.call.rawValue, let number = frame.uint32(),
                     let json = frame.content()
                 else { return }
-                // Off the thread that hands out tasks, because listing the waiting messages may take a while.
-                Task { reply(to: try? JSONParser.parse(json), number, answer) }
+                // The reply leaves the thread that dispatches tasks, because listing the waiting messages can be slow.
+                Task { reply(to: try? JSONParser.parse(json), number, handler) }
             },
             onEnd: { [self] _ in state.withLock { $0.calls = nil } }
         )
@@ -63,13 +67,17 @@ final class PythonMainProcess: Sendable {
         state.withLock { $0.calls = fork }
     }
 
-    private func reply(to call: CeleryValue?, _ number: UInt32, _ answer: Answer) {
+    private func reply(to call: CeleryValue?, _ number: UInt32, _ handler: CallHandler) {
         let name = call?["name"]?.stringValue ?? ""
-        let value =
-            name == "notices"
-            ? .array(state.withLock { exchange(&$0.notices, with: []) }) : answer(self, name, call?.mapValue ?? [:])
-        state.withLock(\.calls)?
-            .send(PythonFrame.order(.reply, job: number) { JSONWriter.write(value ?? .null, into: &$0) })
+        let value: CeleryValue?
+        if name == "notices" {
+            value = .array(state.withLock { exchange(&$0.notices, with: []) })
+        } else {
+            value = handler(self, name, call?.mapValue ?? [:])
+        }
+
+        guard let socket = state.withLock(\.calls) else { return }
+        socket.send(PythonFrame.order(.reply, job: number) { JSONWriter.write(value ?? .null, into: &$0) })
     }
 
     func send(_ order: Order, _ argument: UInt32 = 0) { loader.server.order(order.rawValue, argument) }
@@ -84,7 +92,7 @@ final class PythonMainProcess: Sendable {
 
     func printStack() { notify(["name": "stack"]) }
 
-    /// A notice must get through while the app's code runs, so a signal has the process fetch it.
+    /// Queues a notice and signals the process to fetch it. The signal gets through even while the app's code runs.
     private func notify(_ notice: CeleryValue) {
         state.withLock { $0.notices.append(notice) }
         loader.server.signal(PythonSignal.fetchNotices)
@@ -100,8 +108,8 @@ final class PythonMainProcess: Sendable {
 
 /// Real-time signals, which Celery and apps do not use. They are also in `python/chard_worker/_protocol/channel.py`.
 enum PythonSignal {
-    /// A child that runs one task at a time is to read its socket.
+    /// Makes a child that runs one task at a time read its socket.
     static let readSocket: Int32 = 40
-    /// The main process is to fetch its notices.
+    /// Makes the main process fetch its notices.
     static let fetchNotices: Int32 = 41
 }

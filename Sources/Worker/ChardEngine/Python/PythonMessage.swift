@@ -1,6 +1,6 @@
 import CeleryProtocol
 
-/// A raw message, as Python gets it.
+/// A message in the form that is passed to Python: its encoded properties, its body and its route.
 package struct PythonMessage: Sendable {
     let bytes: [UInt8]
     let properties: Range<Int>
@@ -14,17 +14,20 @@ package struct PythonMessage: Sendable {
         self.info = info
     }
 
-    /// Holds the exchange and routing key of a message that Chard has sent on a detour. Python removes it.
+    /// The header that keeps the original exchange and routing key when Chard republishes a message. Python removes it.
     static let routeHeader = "chard-route"
 
-    /// Nil if the message came through the default exchange, or through one of the delay exchanges.
+    /// The route on which the sender published a message. Nil if the message came through the default exchange, or
+    /// through one of the delay exchanges.
     static func originalRoute(of delivery: Delivery) -> DeliveryInfo? {
         let info = delivery.info
-        let isDetour = info.exchange.hasPrefix("chard.") || info.exchange.hasPrefix("celery_delayed_")
-        return info.exchange.isEmpty || isDetour ? nil : info
+        let isInternal = info.exchange.hasPrefix("chard.") || info.exchange.hasPrefix("celery_delayed_")
+        return info.exchange.isEmpty || isInternal ? nil : info
     }
 
-    /// - Parameter message: With its envelopes opened; nil if it could not be decoded.
+    /// Prepares a delivery for Python.
+    ///
+    /// - Parameter message: The decoded message, with its envelopes opened. Nil if it could not be decoded.
     init(_ delivery: Delivery, _ message: TaskMessage?) {
         let direct = DeliveryInfo(
             exchange: "",

@@ -6,8 +6,10 @@ import Synchronization
 
 /// Starts and replaces the children.
 extension PythonPool {
-    /// More fork orders could fill the main process's socket.
+    /// How many children may be starting at once. More fork orders could fill the main process's socket.
     private static let maxStarting = 64
+    /// The longest delay, in seconds, before children are started again after a failed start.
+    private static let maxStartDelaySeconds = 30
 
     /// Replaces the children of the prefork pool, each when it is idle.
     package func restartChildren() {
@@ -16,6 +18,7 @@ extension PythonPool {
         maintain()
     }
 
+    /// Changes the number of children of the prefork pool.
     func resize(to size: Int) {
         guard kind.forks else { return }
         state.withLock { state in
@@ -25,13 +28,14 @@ extension PythonPool {
         maintain()
     }
 
+    /// Marks all children of these roles as retiring.
     static func retire(_ roles: [PythonRole], _ state: inout State) {
         for role in roles {
             for position in state[role].children.indices { state[role].children[position].isRetiring = true }
         }
     }
 
-    /// Closes what has finished, and starts the children that are missing.
+    /// Closes the children and old main processes that have finished, and starts the children that are missing.
     func maintain() {
         let (finished, unused) = state.withLock { state in
             let finished = PythonRole.allCases.flatMap { state[$0].takeFinished() }
@@ -39,6 +43,7 @@ extension PythonPool {
             let used = state.groups.flatMap(\.children).map(\.main)
             return (finished, state.oldMains.filter { old in !used.contains { $0 === old } })
         }
+
         for main in unused { close(main) }
         for child in finished {
             child.fork.close()
@@ -46,17 +51,19 @@ extension PythonPool {
         }
     }
 
-    /// Kills a child that only abandoned jobs keep alive. The app's shutdown handlers may take any time.
+    /// Kills a closed child that only abandoned jobs keep alive. A child without jobs is only reported, because the
+    /// app's shutdown handlers may take any time.
     private func watchExit(of child: PythonChildGroup.Child) async {
         guard kind.forks else { return }
         let hasTasks = !child.jobs.isEmpty
         try? await Task.sleep(for: hasTasks ? Self.exitLimit : Self.handlerLimit)
-        let (isLeft, isDraining) = state.withLock { state in
-            (PythonRole.taskRoles.contains { state[$0].position(of: child.id) != nil }, state.isDraining)
+        let (isRunning, isDraining) = state.withLock { state in
+            let isRunning = PythonRole.taskRoles.contains { state[$0].position(of: child.id) != nil }
+            return (isRunning, state.isDraining)
         }
-        guard isLeft else { return }
+        guard isRunning else { return }
         if hasTasks { return child.fork.kill() }
-        // A shutdown reports this itself.
+        // A shutdown logs its own warning about slow handlers.
         guard !isDraining else { return }
         logger.warning(
             """
@@ -66,14 +73,16 @@ extension PythonPool {
         )
     }
 
+    /// Forks the children that a role is missing. The caller holds the lock.
     func startMissing(_ role: PythonRole, _ state: inout State) {
         guard let main = state.main, !state.isStopped, role == .helper || !state.isDraining,
             MonotonicTime.now >= state.nextStart
         else { return }
+
         let starting = state[role].children.count { !$0.isReady }
         for _ in 0..<max(0, min(state[role].missingCount, Self.maxStarting - starting)) {
-            state.lastChild += 1
-            let id = state.lastChild
+            state.lastChildID += 1
+            let id = state.lastChildID
             let index = state[role].freeIndex
             let callbacks = ForkServer.Callbacks(
                 onFrame: { [self] in received($0, from: id, role) },
@@ -81,6 +90,7 @@ extension PythonPool {
             )
             do {
                 let stacks = role == .helper ? nil : StackProbe()
+                // The low byte is the role, and the others are the process index.
                 let argument = UInt32(index) << 8 | role.rawValue
                 let fork = try main.loader.server.fork(argument, side: stacks?.socket, callbacks)
                 state[role].children.append(.init(id: id, fork: fork, main: main, index: index, stacks: stacks))
@@ -92,12 +102,13 @@ extension PythonPool {
         }
     }
 
-    /// A slow start is allowed, but a child that hangs must not go unnoticed.
+    /// Logs a warning if a child is not ready after a minute. The child may still finish starting.
     private func reportIfSlow(_ id: Int, _ role: PythonRole) {
         Task { [weak self] in
             try? await Task.sleep(for: .seconds(60))
-            guard let self, let child = state.withLock({ $0[role].children.first { $0.id == id && !$0.isReady } })
-            else { return }
+            guard let self else { return }
+            let child = state.withLock { state in state[role].children.first { $0.id == id && !$0.isReady } }
+            guard let child else { return }
             guard let pid = child.fork.pid else {
                 return logger.warning("the app's main process has not started a child after 60 s; check its bootsteps")
             }
@@ -105,9 +116,10 @@ extension PythonPool {
         }
     }
 
+    /// Delays the next fork after a failed start, with exponential backoff.
     private func postponeStarts(_ state: inout State) {
         guard MonotonicTime.now >= state.nextStart else { return }
-        let delay = Duration.seconds(min(30, 1 << min(state.failedStarts, 5)))
+        let delay = Duration.seconds(min(Self.maxStartDelaySeconds, 1 << min(state.failedStarts, 5)))
         state.failedStarts += 1
         state.nextStart = MonotonicTime.now.advanced(by: delay)
         Task { [self] in
@@ -129,7 +141,8 @@ extension PythonPool {
         maintain()
     }
 
-    /// Flushing traces to a slow server must not hold up the next child.
+    /// Handles a child's report that only its exit handlers are left. Its successor starts after a second, so that
+    /// flushing traces to a slow server does not hold up tasks.
     func finished(_ id: Int, _ role: PythonRole) {
         Task { [self] in
             try? await Task.sleep(for: .seconds(1))
@@ -140,6 +153,7 @@ extension PythonPool {
         }
     }
 
+    /// Removes a child that has exited, fails its jobs, and starts its replacement.
     private func exited(_ id: Int, _ role: PythonRole, _ end: FramedChild.End) {
         let (child, isStopped) = state.withLock { state -> (PythonChildGroup.Child?, Bool) in
             guard let position = state[role].position(of: id) else { return (nil, state.isStopped) }
@@ -153,6 +167,7 @@ extension PythonPool {
             return (child, state.isStopped)
         }
         guard let child else { return }
+
         let status =
             switch end {
             case .ended(let status): "\(status)"
@@ -163,25 +178,36 @@ extension PythonPool {
             state.withLock { $0.peakOfMemoryKills = min($0.peakOfMemoryKills ?? .max, death.peakMemory ?? 0) }
         }
         if !child.wasReplaced || death.isOutOfMemory, !isStopped, role != .helper {
-            let name = "ForkPoolWorker-\(child.index + 1)"
-            let hint = child.isReady ? "" : " while it was starting; tasks wait until a child has started"
-            let recycling = kind.forks ? " If a task leaks, set worker_max_memory_per_child." : ""
-            let advice = " Raise the memory limit, or run fewer tasks at once." + recycling
-            let memory = death.sentence.isEmpty ? "" : "." + death.sentence + (death.isOutOfMemory ? advice : "")
-            logger.error("Process '\(name)' pid:\(child.fork.pid ?? 0) exited with '\(status)'\(hint)\(memory)")
+            logUnexpectedExit(of: child, status: status, death: death)
         }
+
         let measurement = RunMeasurement(death, isExclusive: role == .tasks && kind.runsOneTaskPerChild)
         for job in child.jobs.values {
             job.record(measurement, in: child.fork)
             job.finish(.lost(status))
         }
+
         maintain()
         dispatch(role)
     }
 
+    private func logUnexpectedExit(of child: PythonChildGroup.Child, status: String, death: ProcessDeath) {
+        let name = "ForkPoolWorker-\(child.index + 1)"
+        var line = "Process '\(name)' pid:\(child.fork.pid ?? 0) exited with '\(status)'"
+        if !child.isReady { line += " while it was starting; tasks wait until a child has started" }
+        if !death.sentence.isEmpty {
+            line += "." + death.sentence
+            if death.isOutOfMemory {
+                line += " Raise the memory limit, or run fewer tasks at once."
+                if kind.forks { line += " If a task leaks, set worker_max_memory_per_child." }
+            }
+        }
+        logger.error("\(line)")
+    }
+
     // MARK: Status
 
-    /// Why tasks cannot run; nil if they can.
+    /// Why tasks cannot run, or nil if they can.
     package var problem: String? {
         state.withLock { state in
             if state.isDraining { return nil }
@@ -209,7 +235,8 @@ extension PythonPool {
 
     package var metrics: [HealthMetric] {
         let (ready, counts) = state.withLock { state in
-            ((state[.tasks].children + state[.asyncTasks].children).count(where: \.takesJobs), state.counts)
+            let children = state[.tasks].children + state[.asyncTasks].children
+            return (children.count(where: \.takesJobs), state.counts)
         }
         return [
             HealthMetric("chard_worker_python_children", "Python children that accept tasks", Double(ready)),
@@ -222,7 +249,7 @@ extension PythonPool {
         ]
     }
 
-    /// The processes that run tasks.
+    /// The IDs of the processes that run tasks.
     package var processes: [Int32] {
         state.withLock { Set(($0[.tasks].children + $0[.asyncTasks].children).compactMap(\.fork.pid)).sorted() }
     }

@@ -13,7 +13,7 @@ extension PythonPool {
     package struct Host: Sendable {
         /// The app has begun a shutdown, or its startup has failed.
         var stop: @Sendable (_ isCold: Bool) -> Void
-        /// Answers the calls that read or change the worker's state.
+        /// Handles the calls that read or change the worker's state.
         var answer: @Sendable (_ name: String, _ arguments: CeleryMap) -> CeleryValue?
 
         package init(
@@ -28,27 +28,29 @@ extension PythonPool {
     /// After this time, a handler of the app is reported as slow.
     static let handlerLimit = Duration.seconds(60)
 
+    /// Starts the app's bootsteps and the first children, in the process that has loaded the app.
     package func start(_ host: Host) async {
         state.withLock { $0.host = host }
         await adopt(app.loader)
     }
 
-    /// Makes this the main process, after the present one has run its shutdown handlers. The children of that one
-    /// finish their tasks and exit.
+    /// Makes `loader` the main process, after the current one has run its shutdown handlers. The children of the old
+    /// process finish their tasks and exit.
     package func adopt(_ loader: PythonLoader) async {
         let main = PythonMainProcess(loader)
         do {
-            try main.acceptCalls { [self] in answer($0, $1, $2) }
+            try main.acceptCalls { [self] main, name, arguments in handleCall(name, arguments, from: main) }
         } catch {
             logger.error("starting the app's main process: \(error)")
             loader.server.kill()
         }
+
         while let old = state.withLock({ swap(main, &$0) }) { await retire(old) }
         guard state.withLock({ $0.main === main }) else { return loader.server.kill() }
         loader.exit.onBegin { [self] in exited(main) }
     }
 
-    /// Takes the present main process out of service and returns it. If there is none, starts the new one.
+    /// Takes the current main process out of service and returns it. If there is none, starts `main` and returns nil.
     private func swap(_ main: PythonMainProcess, _ state: inout State) -> PythonMainProcess? {
         guard !state.isStopped else { return nil }
         for role in PythonRole.allCases { state[role].isHeld = !state.isDraining }
@@ -57,11 +59,12 @@ extension PythonPool {
             state.oldMains.append(old)
             return old
         }
+
         state.main = main
         state.appVersion = main.loader.appVersion
         state.failedStarts = 0
         state.nextStart = .now
-        // During a shutdown it only serves requests.
+        // During a shutdown, the new process only serves requests.
         if state.isDraining { main.stop() }
         main.send(.start)
         for role in PythonRole.allCases { startMissing(role, &state) }
@@ -70,13 +73,14 @@ extension PythonPool {
         return nil
     }
 
+    /// Stops an old main process, and waits up to ``handlerLimit`` for its shutdown handlers.
     private func retire(_ old: PythonMainProcess) async {
         old.stop()
         old.send(.poolStopped)
         maintain()
-        let end = ContinuousClock.now + Self.handlerLimit
+        let deadline = ContinuousClock.now + Self.handlerLimit
         while !old.hasExited, !old.state.withLock(\.hasStopped) {
-            guard ContinuousClock.now < end else {
+            guard ContinuousClock.now < deadline else {
                 let limit = Self.handlerLimit.secondsText
                 return logger.error("the old code's shutdown handlers are still running after \(limit) s; not waiting")
             }
@@ -84,7 +88,7 @@ extension PythonPool {
         }
     }
 
-    /// Lets an old main process exit, because its last child has.
+    /// Lets an old main process exit after its last child, and kills it if that takes longer than ``handlerLimit``.
     func close(_ old: PythonMainProcess) {
         guard old.close() else { return }
         let timer = Task { [logger] in
@@ -103,9 +107,10 @@ extension PythonPool {
     /// The version of the code that new tasks run.
     package var appVersion: String? { state.withLock(\.appVersion) }
 
-    /// The present main process, and those of older code that have not exited.
+    /// The IDs of the current main process, and of those with older code that have not exited.
     package var mainProcesses: [Int32] {
-        state.withLock { [$0.main].compactMap(\.self) + $0.oldMains }.compactMap(\.loader.server.pid)
+        let mains = state.withLock { [$0.main].compactMap(\.self) + $0.oldMains }
+        return mains.compactMap(\.loader.server.pid)
     }
 
     /// Passes on a signal that the app may have a handler for.
@@ -147,7 +152,7 @@ extension PythonPool {
 
     // MARK: Calls
 
-    private func answer(_ main: PythonMainProcess, _ name: String, _ arguments: CeleryMap) -> CeleryValue? {
+    private func handleCall(_ name: String, _ arguments: CeleryMap, from main: PythonMainProcess) -> CeleryValue? {
         let (isCurrent, host) = state.withLock { ($0.main === main, $0.host) }
         switch name {
         case "ready":
@@ -160,8 +165,10 @@ extension PythonPool {
         case "stopping":
             main.state.withLock { $0.isStopping = true }
             guard isCurrent else { break }
-            // Before the call returns, so that no task starts after the app has asked for a shutdown.
-            state.withLock { for role in PythonRole.taskRoles { $0[role].isHeld = true } }
+            // Jobs are held before the call returns, so that no task starts after the app has asked for a shutdown.
+            state.withLock { state in
+                for role in PythonRole.taskRoles { state[role].isHeld = true }
+            }
             host?.stop(arguments["cold"]?.boolValue == true)
         case "stopped": main.state.withLock { $0.hasStopped = true }
         default: return host?.answer(name, arguments)
@@ -171,11 +178,13 @@ extension PythonPool {
 
     // MARK: Failures
 
+    /// Handles the exit of a main process. The current one is replaced, unless its startup code has failed.
     private func exited(_ main: PythonMainProcess) {
         let (isReady, isStopping) = main.state.withLock { ($0.isReady, $0.isStopping) }
         let status = main.loader.exitStatus ?? .code(1)
         // Another process would fail in the same startup code, unless this one replaced a working one and was killed.
         let hasFailed = !isReady && (main.loader === app.loader || status != .signal(SignalName.kill))
+
         let (isNeeded, host) = state.withLock { state -> (Bool, Host?) in
             guard state.main === main else { return (false, nil) }
             state.main = nil
@@ -183,10 +192,12 @@ extension PythonPool {
             return (!state.isStopped, state.host)
         }
         guard isNeeded else { return }
+
         guard !hasFailed else {
             logger.error("\(PythonExit(status))")
             kill()
-            return host?.stop(false) ?? ()
+            host?.stop(false)
+            return
         }
         logger.error("the app's main process exited with \(status); loading the app again")
         Task { [self] in await replace() }
@@ -207,6 +218,7 @@ extension PythonPool {
         return "the app's code has blocked its main process for \(seconds) s"
     }
 
+    /// Loads the app in a new main process, and retries with exponential backoff until that succeeds.
     private func replace() async {
         var delay = Duration.seconds(1)
         let isNeeded = { self.state.withLock { $0.main == nil && !$0.isStopped } }

@@ -6,7 +6,9 @@ import Synchronization
 
 /// Takes the Python processes through Celery's shutdown.
 extension PythonPool {
+    /// How often the log repeats that the shutdown is waiting for the app.
     private static let reminderInterval = Duration.seconds(30)
+    private static let pollInterval = Duration.milliseconds(5)
 
     /// Sets `celery.worker.state.should_stop`, sends `worker_shutting_down` for a signal, and stops the bootsteps that
     /// Celery stops before its pool.
@@ -26,45 +28,73 @@ extension PythonPool {
     package func stop(limitsThreads: Bool, isOverdue: () -> Bool) async {
         drain()
         beginShutdown(isCold: false)
-        let roles = PythonRole.taskRoles
+        killBusyChildren()
+        maintain()
+        await waitForChildren(isOverdue: isOverdue)
+        await stopMainProcesses(limitsThreads: limitsThreads, isOverdue: isOverdue)
+        kill()
+    }
+
+    /// Retires all children, and kills those whose task has not stopped.
+    private func killBusyChildren() {
         let busy = state.withLock { state in
-            Self.retire(roles, &state)
-            return roles.filter { kind.forks || state[$0].isExclusive }
-                .flatMap { state[$0].children }.filter { !$0.jobs.isEmpty }.map(\.fork)
+            Self.retire(PythonRole.taskRoles, &state)
+            let killableRoles = PythonRole.taskRoles.filter { kind.forks || state[$0].isExclusive }
+            let children = killableRoles.flatMap { state[$0].children }
+            return children.filter { !$0.jobs.isEmpty }.map(\.fork)
         }
+
         if !kind.forks, !busy.isEmpty {
-            state.withLock { ($0.isStopped, $0.isKilled) = (true, true) }
+            state.withLock { state in
+                state.isStopped = true
+                state.isKilled = true
+            }
             logger.error("killing the app's main process, whose task has not stopped; its shutdown handlers do not run")
         }
         for fork in busy { fork.kill() }
-        maintain()
-        let children = { self.kind.forks ? self.state.withLock { s in roles.flatMap { s[$0].children } } : [] }
-        if await !wait(for: "worker_process_shutdown receivers and exit handlers", isOverdue, { children().isEmpty }) {
-            for child in children() { child.fork.kill() }
+    }
+
+    /// The children that run tasks in processes of their own.
+    private var forkedChildren: [PythonChildGroup.Child] {
+        guard kind.forks else { return [] }
+        return state.withLock { state in PythonRole.taskRoles.flatMap { state[$0].children } }
+    }
+
+    /// Waits until the children have exited, and kills those that are overdue.
+    private func waitForChildren(isOverdue: () -> Bool) async {
+        let haveExited = await wait(for: "worker_process_shutdown receivers and exit handlers", isOverdue: isOverdue) {
+            forkedChildren.isEmpty
         }
+        guard !haveExited else { return }
+        for child in forkedChildren { child.fork.kill() }
+    }
+
+    /// Lets the main processes stop their bootsteps, and then waits for their exit.
+    private func stopMainProcesses(limitsThreads: Bool, isOverdue: () -> Bool) async {
         let mains = state.withLock { state in
             state.isStopped = true
             return state.oldMains + [state.main].compactMap(\.self)
         }
         for main in mains { main.send(.poolStopped) }
-        let haveStopped = { mains.allSatisfy { $0.hasExited || $0.state.withLock(\.hasStopped) } }
-        if await wait(for: "bootsteps and shutdown receivers", isOverdue, haveStopped) {
-            for main in mains { _ = main.close() }
-            let haveExited = { self.state.withLock { $0.main == nil } && mains.allSatisfy(\.hasExited) }
-            let end = ContinuousClock.now + Self.handlerLimit
-            _ = await wait(
-                for: "threads and exit handlers",
-                { isOverdue() || limitsThreads && .now >= end },
-                haveExited
-            )
+        let haveStopped = await wait(for: "bootsteps and shutdown receivers", isOverdue: isOverdue) {
+            mains.allSatisfy { $0.hasExited || $0.state.withLock(\.hasStopped) }
         }
-        kill()
+        guard haveStopped else { return }
+
+        for main in mains { _ = main.close() }
+        let deadline = ContinuousClock.now + Self.handlerLimit
+        _ = await wait(
+            for: "threads and exit handlers",
+            isOverdue: { isOverdue() || (limitsThreads && .now >= deadline) },
+            until: { state.withLock { $0.main == nil } && mains.allSatisfy(\.hasExited) }
+        )
     }
 
     /// How many children of the prefork pool are still running a task.
     package var busyChildCount: Int { kind.forks ? state.withLock { $0[.tasks].running } : 0 }
 
-    private func wait(for work: String, _ isOverdue: () -> Bool, _ isDone: () -> Bool) async -> Bool {
+    /// Polls `isDone`, and logs reminders that name `work`. Returns false if the wait was cut off.
+    private func wait(for work: String, isOverdue: () -> Bool, until isDone: () -> Bool) async -> Bool {
         let start = ContinuousClock.now
         var reminder = Self.exitLimit
         while !isDone() {
@@ -82,7 +112,7 @@ extension PythonPool {
                 logger.notice("still waiting for the app's \(work) after \(waited.components.seconds) s")
                 reminder += Self.reminderInterval
             }
-            try? await Task.sleep(for: .milliseconds(5))
+            try? await Task.sleep(for: Self.pollInterval)
         }
         return true
     }
@@ -100,6 +130,6 @@ extension PythonPool {
         for job in jobs { job.finish(.withdrawn) }
     }
 
-    /// The status with which the app's main process has ended the worker; 0 if it has not.
+    /// The exit status of the app's main process if its exit has ended the worker, and 0 otherwise.
     package var exitStatus: Int32 { state.withLock(\.exitStatus) }
 }

@@ -12,31 +12,36 @@ import Synchronization
 /// and a crash affects only the task that was running.
 package final class PythonPool: Sendable {
     struct State {
-        /// By the raw value of their role.
+        /// The children of each role, indexed by the role's raw value.
         var groups: [PythonChildGroup]
-        /// Nil while it is being replaced.
+        /// The current main process. Nil while it is being replaced.
         var main: PythonMainProcess?
         /// Main processes of older code that have not exited.
         var oldMains: [PythonMainProcess] = []
         var host: Host?
-        /// While the worker is connected, the argument of the `connected` order.
+        /// The heartbeat interval in milliseconds, which the `connected` order carries. Nil while the worker is
+        /// disconnected.
         var connection: UInt32?
-        var lastChild = 0
-        /// Since when the main process has not answered a request, once that is too long.
+        var lastChildID = 0
+        /// When the request began that is blocking the main process. Nil unless it has exceeded `handlerLimit`.
         var blockedSince: MonotonicTime?
         /// Whether the worker has been asked to stop.
         var isEnding = false
+        /// Whether the pool accepts no more tasks. It still serves requests to the helper.
         var isDraining = false
+        /// Whether the pool accepts no more jobs and starts no more processes.
         var isStopped = false
+        /// Whether the worker has killed the processes, so that their exit status is not the app's.
         var isKilled = false
         var exitStatus: Int32 = 0
-        /// That of the newest main process.
+        /// The version of the app's code in the newest main process.
         var appVersion: String?
-        /// Children in a row that exited before they were ready.
+        /// How many children in a row have exited before they were ready.
         var failedStarts = 0
+        /// The earliest time at which a child may be forked.
         var nextStart = MonotonicTime(nanoseconds: 0)
         var counts = ProcessPoolCounts()
-        /// The bytes of the smallest child that was killed for lack of memory since this was last taken.
+        /// The peak memory in bytes of the smallest child that was killed for lack of memory since the last check.
         var peakOfMemoryKills: Int?
 
         subscript(role: PythonRole) -> PythonChildGroup {
@@ -45,12 +50,12 @@ package final class PythonPool: Sendable {
         }
     }
 
-    /// How long cleanup may take once its time is up.
+    /// How long a task or the app's cleanup may continue after it should have stopped.
     static let exitLimit = Duration.seconds(10)
 
     package let app: PythonApp
     package let kind: PythonManifest.Pool
-    /// Nil if the worker guards its container's memory limit.
+    /// Why the worker does not guard its container's memory limit. Nil if it does.
     package let whyMemoryIsUnguarded: String?
     let settings: WorkerSettings
     let logger: Logger
@@ -59,7 +64,7 @@ package final class PythonPool: Sendable {
     let isInstrumented = Atomic<Bool>(false)
     private let lastJob = Atomic<UInt32>(0)
 
-    /// Nil unless the worker runs a Python app.
+    /// Returns nil unless the worker runs a Python app.
     ///
     /// - Parameter size: How many tasks may run at once.
     init?(_ configuration: WorkerConfiguration, size: Int, logger: Logger) {
@@ -70,10 +75,12 @@ package final class PythonPool: Sendable {
         self.kind = kind
         settings = configuration.worker
         self.logger = logger
+
         let group = ControlGroup.own
         whyMemoryIsUnguarded = Self.reasonNotToGuardMemory(app)
-        let loops = kind.forks ? min(size, group.cores(of: ProcessInfo.processInfo.activeProcessorCount)) : 1
+        let eventLoops = kind.forks ? min(size, group.cores(of: ProcessInfo.processInfo.activeProcessorCount)) : 1
         let hasAsyncTasks = python.tasks.contains { $0.asyncConcurrency != nil }
+        // The groups are in the order of `PythonRole`.
         let groups = [
             PythonChildGroup(
                 size: kind.forks ? size : 1,
@@ -81,7 +88,7 @@ package final class PythonPool: Sendable {
                 replacesAfterExit: kind.forks
             ),
             PythonChildGroup(
-                size: hasAsyncTasks ? loops : 0,
+                size: hasAsyncTasks ? eventLoops : 0,
                 isExclusive: false,
                 maxJobs: app.manifest.asyncConcurrency
             ),
@@ -96,26 +103,34 @@ package final class PythonPool: Sendable {
     func perform(_ job: PythonJob) async -> PythonJob.Completion {
         await withCheckedContinuation { continuation in
             job.state.withLock { $0.continuation = continuation }
-            let (next, isRefused) = state.withLock { state -> ((PythonJob, Fork)?, Bool) in
+            let (next, isRejected) = state.withLock { state -> ((PythonJob, Fork)?, Bool) in
                 guard !state.isStopped, job.run == nil || !state.isDraining else { return (nil, true) }
                 state[job.role].waiting.append(job)
                 return (state[job.role].assignNext(), false)
             }
-            if isRefused { return job.finish(.withdrawn) }
+            if isRejected { return job.finish(.withdrawn) }
             if let (job, fork) = next { begin(job, on: fork) }
         }
     }
 
+    /// Gives waiting jobs to the children that can take them.
     func dispatch(_ role: PythonRole) {
         while let (job, fork) = state.withLock({ $0[role].assignNext() }) { begin(job, on: fork) }
     }
 
     private func begin(_ job: PythonJob, on fork: Fork) {
         guard let observer = job.observer else { return hand(job, to: fork) }
-        observer.willBegin(job) { [self] mayBegin in if mayBegin { hand(job, to: fork) } else { takeBack(job) } }
+        observer.willBegin(job) { [self] mayBegin in
+            if mayBegin {
+                hand(job, to: fork)
+            } else {
+                unassign(job)
+            }
+        }
     }
 
-    private func takeBack(_ job: PythonJob) {
+    /// Frees the child that was reserved for a job that may not begin.
+    private func unassign(_ job: PythonJob) {
         state.withLock { state in
             if let position = state[job.role].position(of: job) {
                 _ = state[job.role].removeJob(job.number, at: position)
@@ -139,7 +154,7 @@ package final class PythonPool: Sendable {
         if job.run?.state.withLock({ $0.stop != nil }) == true { job.interrupt() }
     }
 
-    /// Returns the tasks that wait for a child, and accepts no more.
+    /// Withdraws the tasks that wait for a child, and accepts no more.
     package func drain() {
         let jobs = state.withLock { state in
             state.isDraining = true
@@ -153,37 +168,45 @@ package final class PythonPool: Sendable {
 
     // MARK: Reports of children
 
+    /// Handles a frame from the child with this ID.
     func received(_ bytes: [UInt8], from id: Int, _ role: PythonRole) {
         var frame = PoolFrameReader(bytes)
         guard let report = frame.byte().flatMap(PythonFrame.Report.init), let number = frame.uint32() else {
-            return discard(id, role)
+            return killForInvalidFrame(id, role)
         }
         switch report {
         case .ready:
+            // In this report, the number is 1 if the app records its own spans.
             if number == 1 { isInstrumented.store(true, ordering: .relaxed) }
             becameReady(id, role)
         case .finished: finished(id, role)
         case .signalled: signalled(id, during: number)
         case .end:
-            guard let end = PythonJobResult(&frame) else { return discard(id, role) }
-            ended(number, as: end, in: id, role)
+            guard let end = PythonJobResult(&frame) else { return killForInvalidFrame(id, role) }
+            jobEnded(number, as: end, in: id, role)
         case .outcome:
-            guard PythonJobResult(&frame) != nil else { return discard(id, role) }
-            decided(number, in: id, role)
-        case .call:
-            let job = state.withLock { state in
-                state[role].position(of: id).flatMap { state[role].children[$0].jobs[number] }
-            }
-            job?.state.withLock { $0.hasCalled = true }
-            guard let job, let json = frame.content() else { return }
-            var attachments: [[UInt8]] = []
-            while let attachment = frame.content() { attachments.append(attachment) }
-            job.observer?.job(job, didCall: json, attachments: attachments)
+            guard PythonJobResult(&frame) != nil else { return killForInvalidFrame(id, role) }
+            taskEnded(number, in: id, role)
+        case .call: receivedCall(&frame, forJob: number, in: id, role)
         }
     }
 
-    /// The job no longer blocks the event loop, so its child can take other jobs.
-    private func decided(_ number: UInt32, in id: Int, _ role: PythonRole) {
+    private func receivedCall(_ frame: inout PoolFrameReader, forJob number: UInt32, in id: Int, _ role: PythonRole) {
+        let job = state.withLock { state -> PythonJob? in
+            guard let position = state[role].position(of: id) else { return nil }
+            return state[role].children[position].jobs[number]
+        }
+        job?.state.withLock { $0.hasCalled = true }
+        guard let job, let json = frame.content() else { return }
+
+        var attachments: [[UInt8]] = []
+        while let attachment = frame.content() { attachments.append(attachment) }
+        job.observer?.job(job, didCall: json, attachments: attachments)
+    }
+
+    /// Handles the end of an async task whose background work still runs. The job no longer blocks the event loop, so
+    /// its child can take other jobs.
+    private func taskEnded(_ number: UInt32, in id: Int, _ role: PythonRole) {
         state.withLock { state in
             guard let position = state[role].position(of: id) else { return }
             state[role].children[position].jobs[number]?.state.withLock { $0.hasTaskEnded = true }
@@ -192,7 +215,8 @@ package final class PythonPool: Sendable {
         dispatch(role)
     }
 
-    private func ended(_ number: UInt32, as end: PythonJobResult, in id: Int, _ role: PythonRole) {
+    /// Finishes a job, recycles its child if that is due, and starts the next job.
+    private func jobEnded(_ number: UInt32, as end: PythonJobResult, in id: Int, _ role: PythonRole) {
         let recycles = kind.forks && role != .helper
         let isTooLarge = recycles && exceedsMemoryLimit(id, role)
         var child: Fork?
@@ -200,13 +224,15 @@ package final class PythonPool: Sendable {
             guard let position = state[role].position(of: id) else { return (nil, false, nil) }
             let job = state[role].removeJob(number, at: position)
             if end.measurement != nil { child = state[role].children[position].fork }
-            let isDue = isTooLarge || state[role].children[position].jobsDone >= settings.maxTasksPerChild ?? .max
-            let isUsedUp = isDue && state[role].mayRecycle(at: position)
+
+            let hasReachedTaskLimit = state[role].children[position].jobsDone >= settings.maxTasksPerChild ?? .max
+            let isDue = isTooLarge || hasReachedTaskLimit
+            let shouldRecycle = isDue && state[role].mayRecycle(at: position)
             // After `SystemExit` the state of a process is unknown.
             let hasExited = end.kind == .exited && state[role].isExclusive
-            if recycles, isUsedUp || hasExited, !state[role].children[position].isRetiring {
+            if recycles, shouldRecycle || hasExited, !state[role].children[position].isRetiring {
                 state[role].children[position].isRetiring = true
-                if isUsedUp {
+                if shouldRecycle {
                     state.counts.recycled += 1
                     let flags = PythonFrame.Interruption.recycle.flags
                     state[role].children[position].fork.send(PythonFrame.order(.interrupt, job: number, flags: flags))
@@ -214,6 +240,7 @@ package final class PythonPool: Sendable {
             }
             return (job, state[role].children[position].isRetiring, state[role].assignNext())
         }
+
         if let job, let measurement = end.measurement, let child { job.record(measurement, in: child) }
         job?.finish(.reported(end))
         if let (job, fork) = next { begin(job, on: fork) }
@@ -234,9 +261,10 @@ package final class PythonPool: Sendable {
         return true
     }
 
-    /// A task has written to the child's socket.
-    private func discard(_ id: Int, _ role: PythonRole) {
+    /// Kills a child that has sent an invalid frame, probably because a task has written to its socket.
+    private func killForInvalidFrame(_ id: Int, _ role: PythonRole) {
         logger.error("a Python child sent an invalid frame and is killed; a task may have used its socket")
-        state.withLock { $0[role].children.first { $0.id == id }?.fork }?.kill()
+        let fork = state.withLock { state in state[role].children.first { $0.id == id }?.fork }
+        fork?.kill()
     }
 }

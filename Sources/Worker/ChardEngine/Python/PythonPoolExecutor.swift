@@ -6,9 +6,11 @@ import Synchronization
 
 /// Hands a task to a child of the ``PythonPool``, and serves its calls while it runs.
 final class PythonPoolExecutor: PythonExecutor {
+    /// Passes a job's start and its calls to the executor.
     private struct Progress: PythonJob.Observer {
         let executor: PythonPoolExecutor
         let start: RunStart
+        /// Whether the time limits begin only when the child reports that the task has started.
         let awaitsReport: Bool
 
         func willBegin(_ job: PythonJob, then begin: @escaping @Sendable (Bool) -> Void) {
@@ -26,11 +28,16 @@ final class PythonPoolExecutor: PythonExecutor {
         }
     }
 
+    /// A gevent process that has responded within this many nanoseconds is assumed not to be blocked.
+    private static let responseValidity: Int64 = 50_000_000
+
     private let helper: PythonHelper
     private let pool: WorkerPool
     private let services: TaskServices
     private let publisher: PythonPublisher
+    /// Whether the app has receivers for `task_received`.
     private let reportsReceived: Bool
+    /// When the gevent process last responded, in nanoseconds of the monotonic clock.
     private let lastResponse = Atomic<Int64>(0)
 
     init(_ helper: PythonHelper, _ services: TaskServices) {
@@ -54,56 +61,77 @@ final class PythonPoolExecutor: PythonExecutor {
                 message.writeJSON(into: &$0)
             }
         }
+
         run.attach(job)
         defer { run.attach(nil) }
         // A message can arrive before the consumers are cancelled. It is requeued, and Celery would not have seen it.
         if reportsReceived, !helper.pool.isStopping { await helper.notify("received", about: message) }
         if mayBeBlocked { await waitUntilResponsive() }
         guard run.state.withLock({ $0.stop == nil }) else { return .notStarted }
+
         let completion = await withTaskCancellationHandler {
             await helper.pool.perform(job)
         } onCancel: {
             interrupt(job, run)
         }
         if mayBeBlocked, case .reported = completion { noteResponse() }
+
         let calls = job.state.withLock { $0.calls.take() }
         calls?.end()
         if case .withdrawn = completion { return .notStarted }
         if role == .tasks { pool.countPythonTask(-1) }
+        return taskExit(of: job, after: completion, calls: calls)
+    }
+
+    /// Describes how a job's task has stopped.
+    @inline(__always)
+    private func taskExit(
+        of job: PythonJob,
+        after completion: PythonJob.Completion,
+        calls: PythonCalls?
+    ) -> PythonTaskExit {
         let status: String
         var memory = ""
         switch completion {
         case .withdrawn, .notAcknowledged: return .notStarted
         case .reported(let end) where end.kind != .exited: return .reported(end)
         case .reported(let end): status = end.text
-        case .lost(let text): (status, memory) = (text, job.fork?.death.sentence ?? "")
+        case .lost(let text):
+            status = text
+            memory = job.fork?.death.sentence ?? ""
         }
+
         if let takeover = calls?.takeover { return .takenOver(takeover.description) }
         let text = "Worker exited prematurely: \(status) Job: \(job.number).\(memory)"
-        return job.fork.map { helper.pool.wouldHaveEndedCelery($0.death) } == true ? .outOfMemory(text) : .lost(text)
+        if let fork = job.fork, helper.pool.wouldHaveEndedCelery(fork.death) { return .outOfMemory(text) }
+        return .lost(text)
     }
 
-    /// A blocked process must not get a task, because that would be acknowledged and might never start.
+    /// Waits until the gevent process responds. A blocked process must not get a task, because the task would be
+    /// acknowledged and might never start.
     private func waitUntilResponsive() async {
-        guard MonotonicTime.now.nanoseconds - lastResponse.load(ordering: .relaxed) > 50_000_000 else { return }
+        let sinceResponse = MonotonicTime.now.nanoseconds - lastResponse.load(ordering: .relaxed)
+        guard sinceResponse > Self.responseValidity else { return }
         _ = try? await helper.request("ping")
         noteResponse()
     }
 
     private func noteResponse() { lastResponse.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }
 
+    /// Counts an ordinary task as running, or frees the worker's slot of an async task.
     private func began(_ job: PythonJob, _ run: TaskRun) {
         let lane = run.delivery.lane
         if job.role == .tasks { return pool.countPythonTask(1) }
         // An async task has a limit of its own. Partitions and leases depend on the slot, so they keep it.
         guard !lane.isPartition, run.delivery.hold == nil else { return }
-        let lends = run.state.withLock { state in
+        let lendsSlot = run.state.withLock { state in
             if !state.isSettled { state.hasLentSlot = true }
             return !state.isSettled
         }
-        if lends { pool.lendSlot(of: lane) }
+        if lendsSlot { pool.lendSlot(of: lane) }
     }
 
+    /// Interrupts a job. At a soft time limit, a task's custom `Request` class is notified too.
     private func interrupt(_ job: PythonJob, _ run: TaskRun) {
         job.interrupt()
         guard run.known.task.python?.hasOwnRequest == true, run.state.withLock(\.stop) == .softTimeLimit else { return }
@@ -130,7 +158,9 @@ final class PythonPoolExecutor: PythonExecutor {
 
 extension PythonPool {
     fileprivate func reply(_ value: CeleryValue, to job: PythonJob) {
-        let fork = state.withLock { state in state[job.role].position(of: job).map { state[job.role].children[$0].fork }
+        let fork = state.withLock { state -> Fork? in
+            guard let position = state[job.role].position(of: job) else { return nil }
+            return state[job.role].children[position].fork
         }
         fork?.send(PythonFrame.order(.reply, job: job.number) { JSONWriter.write(value, into: &$0) })
     }

@@ -4,8 +4,10 @@ import ChardStores
 import Logging
 import Synchronization
 
-/// Publishes a Python task's retry, its replacement and its next steps. `_child/publishing.py` routes and serializes them.
+/// Publishes a Python task's retry, its replacement and its next steps. `_child/publishing.py` routes and serializes
+/// them.
 final class PythonPublisher: EngineComponent {
+    /// A message that Python has built, decoded from a `publish` call.
     struct Message: Sendable {
         let id: String
         let task: String
@@ -28,6 +30,7 @@ final class PythonPublisher: EngineComponent {
                 let parts = reader.append(properties, from: "", to: &bytes)
                 properties = Array(bytes[parts.properties])
             }
+
             var message = BrokerMessage(
                 exchange: try call.text("exchange"),
                 routingKey: try call.text("routing_key"),
@@ -40,10 +43,14 @@ final class PythonPublisher: EngineComponent {
         }
     }
 
-    /// A full queue may be one that only this worker can empty, so a task waits for it only briefly.
+    /// How many nacks a message may get. A full queue may be one that only this worker can empty, so a task waits for
+    /// it only briefly.
     private static let attemptsAfterNack = 4
+    /// How many declarations are remembered. Some apps have a queue for each task.
+    private static let maxRememberedDeclarations = 10_000
 
     let resources: EngineResources
+    /// The JSON of the declarations that have been made.
     private let declared = Mutex<Set<String>>([])
     private let slowPublishes: SlowPublishWatch
 
@@ -52,28 +59,35 @@ final class PythonPublisher: EngineComponent {
         slowPublishes = SlowPublishWatch(clock: resources.context.clock, logger: resources.context.logger)
     }
 
-    /// It waits for the end of an outage, and fails only if a repeat would not help.
+    /// Publishes a message. It waits for the end of an outage, and throws only if another attempt would not help.
     ///
     /// - Returns: Whether a queue has received the message.
-    func publish(_ sent: Message, of run: TaskRun, token: MessageToken = MessageToken()) async throws -> CeleryValue {
-        var message = sent.message
+    func publish(
+        _ outgoing: Message,
+        of run: TaskRun,
+        token: MessageToken = MessageToken()
+    ) async throws -> CeleryValue {
+        var message = outgoing.message
         var nacks = 0
-        var delays = Backoff(from: .milliseconds(100), to: .seconds(2))
-        var isDeclared = false
+        var backoff = Backoff(from: .milliseconds(100), to: .seconds(2))
+        var mustRedeclare = false
         message.request(token)
+
         let watched = slowPublishes.begin(
-            warning: "Task \(run.message.label) waits for the broker to accept its message \(sent.task)"
+            warning: "Task \(run.message.label) waits for the broker to accept its message \(outgoing.task)"
         )
         defer { slowPublishes.end(watched) }
+
         while true {
             do throws(BrokerError) {
-                try await declare(sent.declarations, again: isDeclared)
+                try await declare(outgoing.declarations, again: mustRedeclare)
                 try await celery.publish([message])
                 return true
             } catch {
                 if error.kind == .unroutable || error.isMissingExchange {
-                    // The broker may have lost a binding.
-                    guard !exchange(&isDeclared, with: true) else { return false }
+                    // The broker may have lost a binding, so the message gets one more attempt with new declarations.
+                    guard !mustRedeclare else { return false }
+                    mustRedeclare = true
                     continue
                 }
                 if error.kind == .rejected { nacks += 1 }
@@ -81,23 +95,25 @@ final class PythonPublisher: EngineComponent {
                 troubles.note("sending a task's message", error)
             }
             message = message.repeated
-            await delays.sleep(clock)
+            await backoff.sleep(clock)
             try Task.checkCancellation()
         }
     }
 
-    /// A declaration that the broker rejects does not matter if the message has a route anyway.
+    /// Makes a message's declarations, unless they were made before. A declaration that the broker rejects is only
+    /// logged, because the message may have a route anyway.
     private func declare(_ json: String, again: Bool) async throws(BrokerError) {
         guard again || !declared.withLock({ $0.contains(json) }), let fields = try? JSONParser.parse(Array(json.utf8))
         else { return }
+
         do throws(BrokerError) {
             try await MessageTopology(declarations: fields).declare(with: celery)
         } catch  where error.closesChannel || error.kind == .invalid {
             logger.warning("\(error)")
         }
+
         declared.withLock { declared in
-            // Some apps have a queue for each task.
-            if declared.count >= 10_000 { declared = [] }
+            if declared.count >= Self.maxRememberedDeclarations { declared = [] }
             declared.insert(json)
         }
     }

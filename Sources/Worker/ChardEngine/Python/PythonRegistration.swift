@@ -4,17 +4,20 @@ import Logging
 import OrderedCollections
 
 extension TaskRules {
-    /// The queue's time limits come from the app's settings, so the task's own limits take precedence, as in Celery.
+    /// The rules of a Python task in a queue. The queue's time limits come from the app's settings, so the task's own
+    /// limits take precedence, as in Celery.
     init(queue: QueueSettings, python task: PythonTask, settings: TaskSettings?) {
         var queue = queue
         queue.maxDeliveries = task.maxDeliveries ?? queue.maxDeliveries
         if let limit = task.options.softTimeLimit { queue.softTimeLimit = limit == .zero ? nil : limit }
         if let limit = task.options.hardTimeLimit { queue.timeLimit = limit == .zero ? nil : limit }
         if task.disablesFairness { queue.fair = nil }
+
         var options = task.options
         options.softTimeLimit = nil
         options.hardTimeLimit = nil
         self.init(queue: queue, task: options, settings: settings)
+
         isPython = true
         blocks = false
         sendsEvents = task.sendsEvents
@@ -27,7 +30,7 @@ extension TaskRules {
 }
 
 extension Celery {
-    /// Throws what a worker would at startup, if a rule's key is no parameter of the app's task.
+    /// Throws the error that a worker would at startup, if a rule's key is not a parameter of the app's task.
     package func checkKeysOfPythonTasks() throws(CeleryError) {
         registerPythonTasks()
         try FlowKeyCheck.check(registry, configuration.catalogue)
@@ -47,7 +50,7 @@ extension Celery {
                 parameterNames: task.parameters,
                 python: task
             ) { context in
-                // Reached only as the inline errback of a Swift or command task.
+                // This closure runs only when the task is the inline errback of a Swift or command task.
                 try await context.services.python?.callErrback(task.name, context.arguments)
                 return Array("null".utf8)
             }

@@ -3,7 +3,7 @@ import Foundation
 import OrderedCollections
 
 extension TaskInfo {
-    /// What the app's main process builds a `Request` of `celery.worker.state` from.
+    /// The data from which the app's main process builds a `Request` for `celery.worker.state`.
     package func forPython(_ message: TaskMessage, run: TaskRun?) -> CeleryValue {
         let raw = PythonMessage(RawMessage(message), message.deliveryInfo)
         var fields: [UInt8] = []

@@ -16,20 +16,22 @@ final class PythonRunner: TaskRunner {
         sharesBackend = failures.host.sharesBackend
     }
 
-    /// The task counts as started, and its time limits begin, only when a child has it.
+    /// Runs a task in Python. The task counts as started, and its time limits begin, only when a child has received it.
     func execute(_ run: TaskRun) async -> RunReport {
         run.pause()
-        let isLate = run.known.rules.delivery == .atLeastOnce
+        let acksLate = run.known.rules.delivery == .atLeastOnce
         switch await executor.run(run, flags: flags(of: run), start: start) {
-        case .reported(let end) where end.kind == .unstored:
-            return RunReport(isLate ? .crashed(end.text) : .failed(.runtimeError(end.text), traceback: end.traceback))
-        case .reported(let end):
-            if !end.result.isEmpty { storeIfTerminationWasHandled(end.result, run) }
-            return end.report
+        case .reported(let result) where result.kind == .unstored:
+            return RunReport(
+                acksLate ? .crashed(result.text) : .failed(.runtimeError(result.text), traceback: result.traceback)
+            )
+        case .reported(let job):
+            if !job.result.isEmpty { storeIfTerminationWasHandled(job.result, run) }
+            return job.report
         case .notStarted: return start.report(ofUnstarted: run)
         case .takenOver(let reason): return RunReport(.rejected(TaskRejected(reason, requeue: true)))
         case .lost where run.state.withLock({ $0.stop == .shutdown }): return RunReport(.interrupted)
-        case .outOfMemory(let text) where isLate: return RunReport(.crashed(text))
+        case .outOfMemory(let text) where acksLate: return RunReport(.crashed(text))
         case .lost(let text), .outOfMemory(let text): return RunReport(.failed(.workerLost(text), traceback: ""))
         }
     }
@@ -48,14 +50,15 @@ final class PythonRunner: TaskRunner {
         return flags
     }
 
-    /// A task may catch `revoke(terminate=True, signal="SIGUSR1")` and return. As in Celery, its SUCCESS replaces the REVOKED.
+    /// A task may catch `revoke(terminate=True, signal="SIGUSR1")` and return. As in Celery, its SUCCESS replaces the
+    /// REVOKED.
     private func storeIfTerminationWasHandled(_ result: [UInt8], _ run: TaskRun) {
         guard run.state.withLock({ $0.isSettled }) else { return }
         let services = start.services
         let runs = start.runs
         let document = services.documents.document(run, status: .success, result: result)
         services.broker.inBackground(services.clock) {
-            // Celery's backend does not store REVOKED atomically, so that must be over.
+            // Celery's backend does not store REVOKED atomically, so wait until the revocation has been settled.
             while runs.running.contains(run) { try? await services.clock.sleep(for: .milliseconds(10)) }
             guard case .terminated = run.state.withLock({ $0.stop }) else { return }
             await services.retrier.briefly("storing the result of \(run.message.label)") {

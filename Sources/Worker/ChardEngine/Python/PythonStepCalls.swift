@@ -4,60 +4,77 @@ import Synchronization
 
 /// Serves one Python task's calls for `once`. No call waits for another run, so Python can wait without a thread.
 ///
-/// `_runtime/steps.py` is the other side. `attempt` identifies a call of `once`, and `action` is `begin`,
+/// The caller is `_runtime/steps.py`. In its calls, `attempt` identifies one use of `once`, and `action` is `begin`,
 /// `finish`, `leave` or `doubt`.
 final class PythonStepCalls: Sendable {
-    private struct Open {
+    /// A step that has begun and has not ended.
+    private struct OpenStep {
         let attempt: StepAttempt
-        /// An interrupted task sends its next call without waiting for the last reply, so calls are queued.
-        var last: Task<CeleryValue, any Error>?
+        /// The step's latest call. An interrupted task sends its next call without waiting for the last reply, so each
+        /// call waits for the one before it.
+        var lastCall: Task<CeleryValue, any Error>?
     }
 
     private enum Action: String { case begin, finish, leave, doubt }
 
     private let context: TaskContext
-    /// Nil when the task has ended.
-    private let open = Mutex<[Int: Open]?>([:])
+    /// The open steps by the number of their attempt. Nil when the task has ended.
+    private let openSteps = Mutex<[Int: OpenStep]?>([:])
 
     init(_ context: TaskContext) { self.context = context }
 
-    /// Call it in the order in which the calls arrive.
+    /// Starts a call and returns the Swift task that produces its reply. Call it in the order in which the calls
+    /// arrive.
     func start(_ call: CallFields) throws -> Task<CeleryValue, any Error> {
-        let (number, action): (Int, Action) = (try call.required("attempt") { $0.intValue }, try call.choice("action"))
-        guard let known = open.withLock({ $0.map { $0[number] } }) else { throw CancellationError() }
+        let number = try call.required("attempt") { $0.intValue }
+        let action: Action = try call.choice("action")
+        let existing = try openSteps.withLock { steps -> OpenStep? in
+            guard let steps else { throw CancellationError() }
+            return steps[number]
+        }
+
         // Python was interrupted before its `begin`, or after its `finish`.
-        if known == nil, action == .leave || action == .doubt { return Task { .null } }
-        let attempt = try known?.attempt ?? makeAttempt(call)
+        if existing == nil, action == .leave || action == .doubt { return Task { .null } }
+
+        let attempt = try existing?.attempt ?? makeAttempt(call)
         let task = Task { [self] () async throws -> CeleryValue in
-            _ = await known?.last?.result
+            _ = await existing?.lastCall?.result
             let reply = try await Self.perform(action, call, attempt)
-            if action != .begin || reply["state"] == "done" { open.withLock { $0?[number] = nil } }
+            if action != .begin || reply["state"] == "done" { openSteps.withLock { $0?[number] = nil } }
             return reply
         }
-        let hasEnded = open.withLock { open in
+
+        let hasEnded = openSteps.withLock { openSteps in
             // The call may have ended the step already.
-            if known == nil || open?[number] != nil { open?[number] = Open(attempt: attempt, last: task) }
-            return open == nil
+            if existing == nil || openSteps?[number] != nil {
+                openSteps?[number] = OpenStep(attempt: attempt, lastCall: task)
+            }
+            return openSteps == nil
         }
-        if hasEnded { Self.abandon(Open(attempt: attempt, last: task)) }
+        if hasEnded { Self.abandon(OpenStep(attempt: attempt, lastCall: task)) }
         return task
     }
 
-    /// A step that is still running is in doubt.
+    /// Marks the steps that are still open as in doubt, because the task has ended.
     func end() {
-        let steps: [Int: Open]? = open.withLock { exchange(&$0, with: nil) }
+        let steps: [Int: OpenStep]? = openSteps.withLock { exchange(&$0, with: nil) }
         for step in (steps ?? [:]).values { Self.abandon(step) }
     }
 
-    private static func abandon(_ step: Open) {
+    private static func abandon(_ step: OpenStep) {
         Task {
-            _ = await step.last?.result
+            _ = await step.lastCall?.result
             await step.attempt.doubt(cause: nil)
         }
     }
 
+    private static let maxLifetimeSeconds = 1e9
+
     private func makeAttempt(_ call: CallFields) throws -> StepAttempt {
-        let seconds = try call.required("lifetime") { $0.doubleValue.flatMap { $0 > 0 ? min($0, 1e9) : nil } }
+        let seconds = try call.required("lifetime") { value -> Double? in
+            guard let seconds = value.doubleValue, seconds > 0 else { return nil }
+            return min(seconds, Self.maxLifetimeSeconds)
+        }
         return try StepAttempt(call.text("step"), lifetime: .seconds(seconds), scope: call.choice("scope"), in: context)
     }
 
@@ -72,16 +89,16 @@ final class PythonStepCalls: Sendable {
             case .mayRun: return ["state": "run"]
             case .isRunning: return ["state": "wait"]
             case .inDoubt: return ["state": "doubt"]
-            case .done(let answer): return try done(answer)
+            case .done(let result): return try doneReply(result)
             }
-        case .finish: return try done(await attempt.finish(Array(call.text("json").utf8)))
+        case .finish: return try doneReply(await attempt.finish(Array(call.text("json").utf8)))
         case .leave: await attempt.leave()
         case .doubt: await attempt.doubt(cause: try call.text("cause"))
         }
         return .null
     }
 
-    private static func done(_ answer: [UInt8]) throws -> CeleryValue {
-        ["state": "done", "json": .string(try PythonCalls.json(answer, of: "the step's result"))]
+    private static func doneReply(_ result: [UInt8]) throws -> CeleryValue {
+        ["state": "done", "json": .string(try PythonCalls.json(result, of: "the step's result"))]
     }
 }

@@ -13,13 +13,13 @@ final class SlowPublishWatch: Sendable {
     }
 
     private struct State {
-        /// The oldest first.
+        /// The publishes that are under way by number, oldest first.
         var pending: OrderedDictionary<Int, Publish> = [:]
         var lastNumber = 0
         var isWatching = false
     }
 
-    private static let patience = Duration.seconds(2)
+    private static let warningDelay = Duration.seconds(2)
 
     private let clock: any EngineClock
     private let logger: Logger
@@ -30,11 +30,11 @@ final class SlowPublishWatch: Sendable {
         self.logger = logger
     }
 
-    /// Returns the number for `end`.
+    /// Starts watching a publish, and returns the number to pass to `end`.
     func begin(warning: @autoclosure @escaping @Sendable () -> String) -> Int {
         let (number, wasWatching) = state.withLock { state in
             state.lastNumber += 1
-            state.pending[state.lastNumber] = Publish(due: clock.now.advanced(by: Self.patience), warning: warning)
+            state.pending[state.lastNumber] = Publish(due: clock.now.advanced(by: Self.warningDelay), warning: warning)
             return (state.lastNumber, exchange(&state.isWatching, with: true))
         }
         if !wasWatching { clock.spawn { await self.watch() } }
@@ -43,8 +43,9 @@ final class SlowPublishWatch: Sendable {
 
     func end(_ number: Int) { state.withLock { $0.pending[number] = nil } }
 
+    /// Logs the overdue publishes, and returns when none is pending.
     private func watch() async {
-        var due: MonotonicTime? = clock.now.advanced(by: Self.patience)
+        var due: MonotonicTime? = clock.now.advanced(by: Self.warningDelay)
         while let next = due {
             try? await clock.sleep(for: .nanoseconds(next.nanoseconds(since: clock.now)))
             let now = clock.now

@@ -6,7 +6,7 @@ import Synchronization
 struct ResultDocuments: WorkerComponent {
     let context: WorkerContext
 
-    /// Nil if the plan stores nothing.
+    /// The state that a plan stores, or nil if it stores none.
     func document(_ plan: SettlementPlan, _ run: TaskRun) -> ResultDocument? {
         guard case .state(let state, let result, let traceback) = plan.storing else { return nil }
         return document(run, status: state, result: result, traceback: traceback)
@@ -23,11 +23,13 @@ struct ResultDocuments: WorkerComponent {
             parentID: run.message.parentID,
             extended: context.configuration.resultBackend.extended ? extended(run) : nil
         )
-        // While Redis is unavailable, the next attempt may end before this state is stored.
+        // The start time orders unfinished states. While Redis is unavailable, the next attempt may end before this
+        // state is stored.
         if !status.isReady { document.runBegan = WallClock.microseconds - run.elapsed(at: .now) / 1000 }
         return document
     }
 
+    /// The fields that `result_extended` adds.
     private func extended(_ run: TaskRun) -> ResultDocument.Extended {
         let values = try? run.message.body.values(limits: context.limits)
         return ResultDocument.Extended(

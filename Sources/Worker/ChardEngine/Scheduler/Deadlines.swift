@@ -1,7 +1,8 @@
 import ChardIO
 import HeapModule
 
-/// When the scheduler has to look at something again. A look that comes too early does no harm.
+/// The times at which the scheduler must check a line, a resource or a queue again. A check that comes early does no
+/// harm.
 struct Deadlines {
     enum Subject: Hashable {
         case line(LineKey)
@@ -11,6 +12,7 @@ struct Deadlines {
 
     private struct Item: Comparable {
         let time: MonotonicTime
+        /// Orders the items that have the same time by when they were added.
         let number: Int
         let subject: Subject
 
@@ -18,12 +20,14 @@ struct Deadlines {
     }
 
     private var heap = Heap<Item>()
+    /// The current deadline of each subject. Items of the heap with another time are obsolete.
     private var times: [Subject: MonotonicTime] = [:]
     private var added = 0
 
     var next: MonotonicTime? { heap.min?.time }
 
-    /// Does nothing if the subject has an earlier deadline. It sets the later one again then.
+    /// Sets a subject's deadline, unless it has an earlier one. The check at that earlier time sets the later deadline
+    /// again.
     mutating func set(_ subject: Subject, to time: MonotonicTime) {
         guard time < times[subject] ?? .distantFuture else { return }
         times[subject] = time
@@ -31,6 +35,7 @@ struct Deadlines {
         heap.insert(Item(time: time, number: added, subject: subject))
     }
 
+    /// Removes and returns the subject with the earliest deadline, if that has passed.
     mutating func takeDue(at now: MonotonicTime) -> Subject? {
         while let item = heap.min, item.time <= now {
             heap.removeMin()

@@ -1,51 +1,64 @@
 import ChardIO
 import DequeModule
 
-/// What waits for the slots of one queue: messages without needs, and the turns of lines.
+/// The entries that wait for the slots of one queue: messages without needs, and the turns of lines.
+///
+/// ``PriorityDispatch`` chooses the queue, and this type then chooses the queue's next entry.
 struct DispatchLane {
     typealias Entry = PriorityDispatch.Entry
 
-    /// Which of `waiting` may start.
+    /// Which messages in `waiting` may start.
     enum Access {
         case all
-        /// The others may have needs.
+        /// Only the screened messages may start, because the others may have needs.
         case screened
-        /// An earlier message of the partition waits in a line.
+        /// No message may start, because an earlier message of the partition waits in a line.
         case none
     }
 
+    /// A task's own priority counts for more than any difference between the priorities of queues.
+    private static let taskRankWeight = 256
+
     var priority: Int
     var slots: Int
-    /// In kombu's order: the rank of its next task, and whether another lane has an earlier fetch.
+    /// The rank of the queue's next task. It is set only when queues are served in kombu's order.
     var taskRank = 0
+    /// Whether another queue has messages from an earlier fetch. It is set only in kombu's order.
     var isBehind = false
     var access = Access.all
-    /// False if its messages must leave it in their order.
+    /// Whether the queue's messages are screened. False if they must start in their order.
     var isScreened = true
 
+    /// The messages from the queue, in the order of their arrival.
     var waiting: Deque<Entry> = []
-    /// Messages and turns.
+    /// The messages whose delay has ended, and the turns of their lines.
     var due: Deque<Entry> = []
-    /// By `Turn.Place`.
+    /// The other turns, with one list for each `Turn.Place`.
     var queuedTurns: Deque<Entry> = []
     var parkedTurns: Deque<Entry> = []
     var fairTurns: Deque<Entry> = []
-    /// Of all five, and the turns among them.
+    /// How many entries the five lists above have.
     var count = 0
+    /// How many of those entries are turns.
     var turnCount = 0
-    /// How many at the front of `waiting` monitors have been told of, and have been screened.
+    /// How many messages at the front of `waiting` have been announced to monitors.
     var announced = 0
+    /// How many messages at the front of `waiting` have been screened.
     var screened = 0
 
     var running = 0
-    /// Starts that it has waited for, since its own last one, and since the last one of its priority.
+    /// How many tasks have started while this queue was waiting, since its own last start.
     var passedOver = 0
+    /// How many tasks have started while this queue was waiting, since the last start of a queue of the same rank.
     var outranked = 0
+    /// How many entries have been added. It is the source of their numbers.
     var added = 0
     var starts = 0
     var share = DueShare()
     var shares = FairShares()
+    /// Whether a parked line goes next if it ties with a queued message.
     private var isParkedNext = true
+    /// How often in a row the turn of a parked line has lost to a higher priority.
     private var outrankedTurns = 0
 
     init(priority: Int, slots: Int) {
@@ -53,16 +66,26 @@ struct DispatchLane {
         self.slots = max(1, slots)
     }
 
-    var rank: Int { priority + 256 * taskRank }
+    var rank: Int { priority + Self.taskRankWeight * taskRank }
+
+    /// Whether the queue has a free slot, and an entry that may use it.
     var canStart: Bool { count > 0 && running < slots && (hasMessage || count > waiting.count) }
-    private var hasMessage: Bool { access == .all ? !waiting.isEmpty : access == .screened && screened > 0 }
+
+    /// Whether the first message in `waiting` may start.
+    private var hasMessage: Bool {
+        switch access {
+        case .all: !waiting.isEmpty
+        case .screened: screened > 0
+        case .none: false
+        }
+    }
 
     /// The oldest message that is not due or parked, or the turn of its line.
     var firstQueued: Entry? { isMessageFirst ? waiting.first : queuedTurns.first }
 
     private var isMessageFirst: Bool { hasMessage && waiting[0].number < queuedTurns.first?.number ?? .max }
 
-    /// When the oldest of its messages was fetched, or a parked line got its turn.
+    /// When the queue's oldest message was fetched, or a parked line got its turn.
     var firstArrival: MonotonicTime {
         let message = min(firstQueued?.receivedAt ?? .distantFuture, due.first?.receivedAt ?? .distantFuture)
         return min(message, (parkedTurns.first ?? fairTurns.first)?.turn?.time ?? .distantFuture)
@@ -73,12 +96,12 @@ struct DispatchLane {
         [waiting.first?.receivedAt, queuedTurns.first?.receivedAt, fairTurns.first?.receivedAt].compactMap(\.self).min()
     }
 
-    /// Whether its next task need not wait for earlier fetches.
+    /// Whether the queue's next task need not wait for the earlier fetches of other queues.
     var mayPass: Bool {
         !due.isEmpty || !parkedTurns.isEmpty || !fairTurns.isEmpty || waiting.first?.isForFreeSlot == true
     }
 
-    /// Celery starts a due task whatever its priority.
+    /// The rank of the queue's next task. A due task has rank 0, because Celery starts it whatever its priority.
     func nextTaskRank(on scale: PriorityScale) -> Int {
         guard due.isEmpty else { return 0 }
         let ofMessage = hasMessage ? scale.rank(waiting[0].batch, waiting[0].index) : nil
@@ -93,7 +116,12 @@ struct DispatchLane {
         entry.number = added
         switch entry.rank {
         case .queued: waiting.append(entry)
-        case .due: if access == .screened { waiting.append(entry) } else { due.append(entry) }
+        case .due:
+            if access == .screened {
+                waiting.append(entry)
+            } else {
+                due.append(entry)
+            }
         case .turn: addTurn(entry)
         case .first:
             waiting.prepend(entry)
@@ -106,7 +134,8 @@ struct DispatchLane {
         switch entry.turn?.place {
         case .queued(let number):
             entry.number = number
-            queuedTurns.insert(entry, at: queuedTurns.lastIndex { $0.number < number }.map { $0 + 1 } ?? 0)
+            let predecessor = queuedTurns.lastIndex { $0.number < number }
+            queuedTurns.insert(entry, at: predecessor.map { $0 + 1 } ?? 0)
         case .due: due.append(entry)
         case .fair:
             if let turn = entry.turn { shares.addTurn(of: turn.share, at: turn.time) }
@@ -115,7 +144,7 @@ struct DispatchLane {
         }
     }
 
-    /// Only a turn that has the place of a message.
+    /// Removes a line's turn if it has the position of a message, and returns whether it had.
     mutating func removeTurn(of key: LineKey) -> Bool {
         if let index = queuedTurns.firstIndex(where: { $0.turn?.key == key }) {
             queuedTurns.remove(at: index)
@@ -131,7 +160,7 @@ struct DispatchLane {
 
     // MARK: The next start
 
-    /// Due messages go first, within their share of the run time.
+    /// Removes the entry that starts next. Due messages go first, within their share of the run time.
     mutating func removeNext(now: () -> MonotonicTime, slots: Int) -> Entry {
         count -= 1
         guard !due.isEmpty else {
@@ -139,6 +168,7 @@ struct DispatchLane {
             return turnCount == 0 ? removeMessage() : removeOther(now)
         }
         guard hasMessage || count >= waiting.count + due.count else { return removeDue() }
+
         let isDue = !share.letsOtherPass(slots: slots)
         var entry = isDue ? removeDue() : removeOther(now)
         entry.contest = Entry.Contest(start: now(), isDue: isDue, share: entry.contest?.share)
@@ -171,22 +201,26 @@ struct DispatchLane {
         return isMessageFirst ? removeMessage() : queuedTurns.removeFirst()
     }
 
-    /// A parked line may have a higher priority than this worker knows of, so it is not passed over for ever.
+    /// Whether the first parked line goes before the first queued entry. The line may have a higher priority than this
+    /// worker knows of, so it is not passed over forever.
     private mutating func isParkedFirst() -> Bool {
         guard let turn = parkedTurns.first?.turn, let next = firstQueued else { return true }
         let lead = turn.lead(over: next)
         guard lead < 0 else { return lead > 0 || turn.goesFirst || isParkedNext }
+
         outrankedTurns = (outrankedTurns + 1) % PriorityDispatch.patience
         if outrankedTurns > 0 { parkedTurns.append(parkedTurns.removeFirst()) }
         return outrankedTurns == 0
     }
 
-    /// Everything without fairness competes as one more key.
+    /// Removes the turn of the fairness key that has had the least run time. All entries without fairness compete as
+    /// one more key.
     private mutating func removeFairly(now: MonotonicTime) -> Entry {
         let others = shareOfOthers()
         let rivals = others.map { [$0] } ?? []
-        let turns = fairTurns.prefix(PriorityDispatch.mostRivals).compactMap { $0.turn?.share }
+        let turns = fairTurns.prefix(PriorityDispatch.maxRivals).compactMap { $0.turn?.share }
         let index = (shares.first(of: rivals + turns, at: now) ?? 0) - rivals.count
+
         let share = index < 0 ? rivals[0] : turns[index]
         var entry = index < 0 ? removeInOrder() : fairTurns.remove(at: index)
         shares.begin(share, at: now)
@@ -194,10 +228,11 @@ struct DispatchLane {
         return entry
     }
 
+    /// The share of all entries without fairness, or nil if there are none.
     private func shareOfOthers() -> Share? {
         let entries = [firstQueued, parkedTurns.first].compactMap(\.self)
         guard !entries.isEmpty else { return nil }
-        // As in `isParkedFirst`. An unknown priority counts as the highest.
+        // A parked line regularly counts as having an unknown priority, which is the highest. See `isParkedFirst`.
         if !parkedTurns.isEmpty, starts.isMultiple(of: PriorityDispatch.patience) { return Share(key: nil) }
         return Share(key: nil, rank: entries.compactMap { fairTurns[0].turn?.rank(of: $0) }.max())
     }

@@ -1,6 +1,7 @@
 import ChardIO
 import DequeModule
 
+/// Identifies a ``Line`` by the index of its queue and by what its messages need.
 struct LineKey: Sendable, Hashable {
     var lane: Int
     var line: FlowLine
@@ -12,17 +13,17 @@ struct Line {
 
     enum State: Equatable {
         case idle
-        /// It has a turn that waits for a slot of the worker.
+        /// The line has a turn that waits for a slot of the worker.
         case ready
-        /// It is among the waiters of this resource.
+        /// The line is among the waiters of this resource.
         case waiting(for: FlowLine)
     }
 
-    /// Its messages in memory, by what they wait for.
+    /// The numbers of a line's messages in memory, by what they wait for.
     struct Counts: Equatable {
-        /// Another worker could start them now.
+        /// The messages that wait for a slot of this worker. Another worker could start them now.
         var forSlot = 0
-        /// Those of limited lines, some of which may be in `forSlot` too.
+        /// The messages of a line that a limit has held up. Some of them may be in `forSlot` too.
         var forLimit = 0
         /// The part of `forLimit` that is never parked.
         var inWindow = 0
@@ -30,63 +31,74 @@ struct Line {
 
     let key: LineKey
     let resources: [FlowLine]
-    /// The order in which this worker has met its lines.
+    /// Orders the lines by when this worker created them.
     let number: Int
     var state = State.idle
 
     // MARK: Messages
 
-    /// Those that came from the queue, in their order.
+    /// The messages that came from the queue, in their order.
     var held: Deque<Entry> = []
-    /// Those that came from the holding queue. They go first.
+    /// The messages that came from the holding queue. They go before `held`.
     var fetched: Deque<Entry> = []
-    /// Of the last message that arrived. Nil if the line was only found in the broker.
+    /// The needs of the last message that arrived. Nil if the line was only found in the broker.
     var needs: Needs?
-    /// The priority of its first parked message, as far as this worker knows.
+    /// The priority of the first parked message, as far as this worker knows.
     var rank: Int?
-    /// Of its fairness key, as of the last message that this worker has seen.
+    /// The weight of the fairness key, as of the last message that this worker has seen.
     var weight = 1.0
-    /// Since it was last empty: whether a resource has held it up, and how many messages have joined it.
+    /// Whether a resource has held up the line since it was last empty.
     var isLimited = false
+    /// How many messages have joined the line since it was last empty.
     var joined = 0
-    /// Set while its lane's reviews include it: its number among those lines, and its last review.
+    /// The line's number in its queue's list of lines to review, and the time of its last review. Nil if it is not
+    /// listed.
     var review: (number: Int, time: MonotonicTime)?
+    /// The value of `counts` that the scheduler's totals include.
     var counted = Counts()
 
     // MARK: Parked messages
 
-    /// Set while it may have parked messages.
+    /// The number of the line's holding queue. Nil if the line has no parked messages.
     var holdingQueue: Int?
-    /// The messages on their way there, and the number of batches that have arrived.
+    /// How many messages are on their way to the holding queue.
     var parkingCount = 0
+    /// How many batches of messages have arrived in the holding queue.
     var arrivals = 0
-    /// The holding queue of the last fetch, and how many fetched messages have a slot.
+    /// The holding queue of the last fetch.
     var source = 0
+    /// How many fetched messages have a slot.
     var fetchedRunning = 0
+    /// How many fetches for later turns are under way.
     var fetchesAhead = 0
-    /// How many messages of other lines it has fetched in a row. Lines share holding queues if there are many.
+    /// How many messages of other lines were fetched in a row. Lines share holding queues if there are many.
     var strangers = 0
-    /// Until then, the store still lists it although it is empty.
+    /// Until this time, the store may still list the line although it is empty.
     var emptyUntil = MonotonicTime(nanoseconds: 0)
+    /// Whether the last message that started was from `held`.
     var tookHeld = false
 
     // MARK: Turns
 
-    /// Whether its last turn has taken the place of its first message. That place is lost when the message leaves.
+    /// Whether the last turn has the position of the line's first message. It loses that position when the message
+    /// leaves.
     var hasPlaceOfMessage = false
-    /// The requests for a permit that are under way, and how many may be. That grows with each permit.
+    /// How many requests for a permit are under way.
     var asking = 0
+    /// How many requests may be under way. A denial sets it to one, and each permit raises it.
     var mostAsking = Int.max / 2
-    /// After an error, it makes no turn before this time.
+    /// After an error, the line gets no turn before this time.
     var retryAt = MonotonicTime(nanoseconds: 0)
-    /// Its place among waiters, and since when it has had one. It keeps both until it gets a permit.
+    /// The line's position among the waiters of resources, and since when it has waited. It keeps both until it gets a
+    /// permit.
     var place: (number: Int, since: MonotonicTime)?
-    /// Its rate limit makes up for the starts that it has missed since then.
+    /// The time from which the line's rate limit makes up for missed starts.
     var catchesUpFrom: MonotonicTime?
+    /// When the last fetched message started.
     var lastStart: MonotonicTime?
     var lastEnd = MonotonicTime(nanoseconds: 0)
     var wasLastRunShort = false
-    /// Until then, it keeps a slot of the worker between two tokens of its rate limit.
+    /// Until this time, the line keeps a slot of the worker between two tokens of its rate limit.
     var keepsSlotUntil = MonotonicTime(nanoseconds: 0)
 
     init(_ key: LineKey, number: Int) {
@@ -98,16 +110,21 @@ struct Line {
     var isFair: Bool { key.line.keyed?.fair != nil }
     var isParked: Bool { holdingQueue != nil || parkingCount > 0 }
     var isEmpty: Bool { held.isEmpty && fetched.isEmpty && !isParked }
+
+    /// The message that starts next. Nil if the line is empty, or that message is parked.
     var first: Entry? { fetched.first ?? (isParkedNext ? nil : held.first) }
 
-    /// A line that cannot park may have messages that others have parked. The two kinds alternate.
+    /// Whether the next message comes from the holding queue. A line that cannot park may have messages that other
+    /// workers have parked. Those alternate with the held ones.
     var isParkedNext: Bool { holdingQueue != nil && (held.isEmpty || tookHeld) }
 
-    /// Whether it has a message that no request is under way for.
+    /// Whether the line has a message for which no request is under way.
     func wantsTurn(at now: MonotonicTime) -> Bool {
-        now >= retryAt && asking < min(mostAsking, held.count + fetched.count + (holdingQueue == nil ? 0 : 1))
+        let available = held.count + fetched.count + (holdingQueue == nil ? 0 : 1)
+        return now >= retryAt && asking < min(mostAsking, available)
     }
 
+    /// Whether the scheduler can forget the line.
     func isUnused(at now: MonotonicTime) -> Bool {
         isEmpty && state == .idle && asking + fetchedRunning + fetchesAhead == 0 && now >= emptyUntil
     }
@@ -120,6 +137,7 @@ struct Line {
         )
     }
 
+    /// How the line's next turn competes for a slot.
     var placeOfTurn: Turn.Place {
         if isFair { return .fair }
         guard fetched.isEmpty, let first else { return .parked }
@@ -134,9 +152,10 @@ struct Line {
         return Counts(forSlot: state == .ready ? held.count : 0, forLimit: held.count)
     }
 
+    /// Adds a message to `held`, in the order of arrival.
     mutating func hold(_ entry: Entry) {
-        let before = held.lastIndex { $0.number < entry.number }
-        held.insert(entry, at: before.map { $0 + 1 } ?? 0)
+        let predecessor = held.lastIndex { $0.number < entry.number }
+        held.insert(entry, at: predecessor.map { $0 + 1 } ?? 0)
         joined += 1
         needs = entry.needs ?? needs
         weight = needs?.weight ?? weight

@@ -1,18 +1,18 @@
-/// What a message needs before it may start. `Classifier` finds it out once.
+/// What a message needs before it may start. `Classifier` computes it once for each message.
 final class Needs: Sendable {
-    /// It names the resources, and the fairness key.
+    /// The message's line, which names its resources and its fairness key.
     let line: FlowLine
-    /// What the task uses of its throttle.
+    /// How much of its throttle the task uses.
     let cost: Int
-    /// Its concurrency limit.
+    /// The size of the task's concurrency limit.
     let limit: Int?
     /// How many tasks of the line can start soon, at best.
     let burst: Int
-    /// Of its fairness key.
+    /// The weight of the task's fairness key.
     let weight: Double
-    /// See `PriorityScale`.
+    /// The message's priority on its queue's `PriorityScale`.
     let rank: Int?
-    /// Whether it keeps its place in the prefetch window, as under Celery.
+    /// Whether the message waits in the prefetch window, as under Celery, and is never parked.
     let waitsInWindow: Bool
 
     init(
@@ -36,13 +36,14 @@ final class Needs: Sendable {
 
 /// A resource is named by the line that would wait for it alone.
 extension FlowLine {
+    /// The resource of a throttle's budget.
     static func budget(_ scope: KeyedLine.Scope) -> FlowLine {
         var line = KeyedLine()
         line.throttle = scope.shared
         return .keyed(line)
     }
 
-    /// Everything that may refuse a task of this line.
+    /// The resources that a task of this line needs a permit from.
     var resources: [FlowLine] {
         switch self {
         case .stray: []
@@ -54,8 +55,11 @@ extension FlowLine {
         }
     }
 
-    /// The resource of its concurrency limit.
-    var slots: FlowLine? { if case .limit = self { self } else { keyed?.slots } }
+    /// The resource of the line's concurrency limit, if it has one.
+    var slots: FlowLine? {
+        if case .limit = self { return self }
+        return keyed?.slots
+    }
 
     var isPause: Bool { if case .pause = self { true } else { false } }
 }

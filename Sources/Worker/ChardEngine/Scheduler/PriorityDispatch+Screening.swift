@@ -1,7 +1,7 @@
 import ChardIO
 import DequeModule
 
-/// The screened messages of a lane are the front of its `waiting`.
+/// Tracks which messages have been screened. In each queue, they are the front of `waiting`.
 extension PriorityDispatch {
     func isScreened(lane: Int) -> Bool { lanes[lane].isScreened }
     func requiresScreening(lane: Int) -> Bool { lanes[lane].access == .screened }
@@ -9,16 +9,17 @@ extension PriorityDispatch {
 
     mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
 
-    /// When the first message was received that has no free slot, and has not been screened.
+    /// When the oldest message was received that has no free slot and has not been screened.
     var oldestUnscreened: MonotonicTime? {
         lanes.indices.lazy.compactMap { freeSlots($0) == 0 ? firstUnscreened($0) : nil }.min()
     }
 
-    /// A lane that requires it, or one with such a message that was received by this time.
+    /// The most urgent queue with a message to screen. Unless the queue requires screening, that message must have been
+    /// received by `time`, and have no free slot.
     func laneToScreen(receivedBy time: MonotonicTime) -> Int? {
         order.first { lane in
             guard let received = firstUnscreened(lane) else { return false }
-            return lanes[lane].access == .screened || received <= time && freeSlots(lane) == 0
+            return lanes[lane].access == .screened || (received <= time && freeSlots(lane) == 0)
         }
     }
 
@@ -31,9 +32,11 @@ extension PriorityDispatch {
         Array(lanes[lane].waiting[lanes[lane].screened...].prefix(limit))
     }
 
+    /// Marks messages as screened, and removes those that go elsewhere.
+    ///
     /// - Parameters:
-    ///   - numbers: Of the entries from `unscreened`. Those that have left meanwhile are skipped.
-    ///   - stays: Gets the index of the number.
+    ///   - numbers: The numbers of the entries from `unscreened`. Entries that have left meanwhile are skipped.
+    ///   - stays: Called with an index into `numbers` and its entry. It returns whether the entry stays in the queue.
     mutating func finishScreening(_ numbers: [Int], lane: Int, stays: (Int, inout Entry) -> Bool) {
         let start = lanes[lane].screened
         var end = start
@@ -51,24 +54,29 @@ extension PriorityDispatch {
                 kept.append(entry)
             }
         }
+
         lanes[lane].waiting.replaceSubrange(start..<end, with: kept)
         lanes[lane].screened += kept.count
         if kept.count < end - start { lanes[lane].announced = min(lanes[lane].announced, start) }
     }
 
+    /// Marks all messages of a queue as not screened, after a change of the rules.
+    ///
     /// - Parameters:
-    ///   - entries: Messages that have left for a line. They get their places back.
+    ///   - entries: Messages that have left for a line. They return to their former positions.
     ///   - isRequired: Whether only screened messages start from now on.
     mutating func screenAgain(adding entries: [Entry], isRequired: Bool, lane: Int) {
         guard lanes[lane].isScreened else { return }
         lanes[lane].access = isRequired ? .screened : .all
         lanes[lane].screened = 0
+
         var returning = entries
         if isRequired {
             returning += lanes[lane].due.filter { $0.rank != .turn }
             lanes[lane].due.removeAll { $0.rank != .turn }
         }
         guard !returning.isEmpty else { return }
+
         for index in returning.indices { returning[index].needs = nil }
         lanes[lane].waiting = Deque((lanes[lane].waiting + returning).sorted { $0.number < $1.number })
         lanes[lane].announced = 0

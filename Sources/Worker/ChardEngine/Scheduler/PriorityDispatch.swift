@@ -2,50 +2,58 @@ import ChardIO
 import DequeModule
 import Synchronization
 
-/// Which delivery runs next: a pure decision over the queues that a worker consumes.
+/// Decides which delivery of a worker's queues starts next. It has no lock and no I/O.
 ///
-/// Each queue is a lane with slots of its own, so that ten training tasks never take the slot of an inference task.
-/// Among the lanes that have both a delivery and a free slot the one with the highest priority is served; but a priority
-/// that has waited for `patience` starts of others goes first, so that the lowest is slow and never starved. In kombu's
-/// order, messages start in the order of their fetches, and in one fetch their own priorities count before their lanes'.
+/// Each queue has slots of its own, so that ten training tasks never take the slot of an inference task. Among the
+/// queues that have both a delivery and a free slot, the one with the highest priority is served. A priority that has
+/// waited for `patience` starts of others goes first, so that the lowest is slow but never starved.
+///
+/// In kombu's order, messages start in the order of their fetches. Within one fetch, a message's own priority counts
+/// before that of its queue.
+///
+/// A `lane` parameter is the index of a queue.
 package struct PriorityDispatch {
     /// A delivery in its batch, or the turn of a line.
     package struct Entry: Sendable {
         enum Rank: Sendable {
+            /// A message that starts in the order of its arrival.
             case queued
-            /// Its delay has ended, so it is older than those that are queued.
+            /// A message whose delay has ended, so that it is older than the queued ones.
             case due
-            /// It starts again before the others of its partition.
+            /// A message that starts again before the others of its partition.
             case first
+            /// The turn of a line, which has no message yet.
             case turn
         }
 
         /// The start of a task that has won its slot against others, and is charged for its time there.
         struct Contest: Sendable {
             var start: MonotonicTime
-            /// Nil unless a due task and another were both waiting.
+            /// Whether the winner was a due task. Nil unless a due task and another task were both waiting.
             var isDue: Bool?
+            /// The fairness share that is charged. Nil unless fair turns were waiting.
             var share: Share?
-            /// How long its turn took to get the message.
+            /// How long the turn took to get its message, which is not charged.
             var unused = Duration.zero
         }
 
         package var batch: DeliveryBatch
         package var index: Int
-        /// The connection that brought it; an acknowledgement is good on that one only.
+        /// Identifies the channel that delivered the message. An acknowledgement is valid only on that channel.
         package var epoch: Int
-        /// When this worker received it.
+        /// When this worker received the message.
         var receivedAt: MonotonicTime?
         var rank = Rank.queued
-        /// Whether monitors have been told that it is here.
+        /// Whether `task-received` has been sent for the message.
         var isAnnounced = false
-        /// Whether it waited already when somebody looked.
+        /// Whether the message was already waiting at the last call of `announceWaiting`.
         var wasSeen = false
-        /// Whether its lane takes only what it can start. Behind other lanes' messages, it would be given away again and again.
+        /// Whether the message's queue takes only what it can start. If the message waited behind those of other
+        /// queues, it would be moved to other workers again and again.
         var isForFreeSlot = false
-        /// Grows within its lane.
+        /// Orders the entries of one queue by their arrival.
         var number = 0
-        /// The one that it was fetched from.
+        /// The holding queue that the message was fetched from.
         var holdingQueue: Int32?
         private var rare = OutOfLine<Rare>()
 
@@ -57,7 +65,7 @@ package struct PriorityDispatch {
             var message: TaskMessage?
         }
 
-        /// Kept if it was decoded while it waited.
+        /// The decoded message, if it was decoded while it waited.
         var message: TaskMessage? {
             get { rare.isUntouched ? nil : rare.fields.message }
             set { rare.fields.message = newValue }
@@ -78,7 +86,7 @@ package struct PriorityDispatch {
             set { rare.fields.turn = newValue }
         }
 
-        /// Set while it belongs to a line.
+        /// The message's needs, while it belongs to a line.
         var needs: Needs? {
             get { rare.isUntouched ? nil : rare.fields.needs }
             set { rare.fields.needs = newValue }
@@ -93,14 +101,16 @@ package struct PriorityDispatch {
             self.receivedAt = receivedAt
         }
 
-        /// - Parameter receivedAt: Of the line's first message, if that is in memory.
+        /// Creates the entry of a turn.
+        ///
+        /// - Parameter receivedAt: When the line's first message was received, if that message is in memory.
         init(_ turn: Turn, receivedAt: MonotonicTime?) {
             self.init(batch: Self.noBatch, index: 0, epoch: 0, receivedAt: receivedAt)
             rank = .turn
             self.turn = turn
         }
 
-        /// For a message that has waited elsewhere in this worker.
+        /// Creates the entry of a message that has waited elsewhere in this worker.
         init(_ run: TaskRun) {
             let delivery = run.delivery
             self.init(
@@ -116,25 +126,31 @@ package struct PriorityDispatch {
         }
     }
 
+    /// A snapshot of one queue's messages and slots.
     struct LaneLoad {
-        /// Messages, and when the first of them was received.
+        /// How many messages wait for a slot.
         var waiting: Int
+        /// When the first of those messages was received.
         var oldest: MonotonicTime?
         var running: Int
         var freeSlots: Int
         var starts: Int
-        /// Changes whenever a slot that the lane could use is taken.
+        /// A counter that changes whenever a slot that the queue could use is taken.
         var progress: Int
     }
 
+    /// After this many starts of higher priorities, a waiting priority goes first.
     static let patience = 32
     /// How many lines compete at most. It bounds the cost of a start.
-    static let mostRivals = 1024
+    static let maxRivals = 1024
+
+    /// How many messages of a queue `announceWaiting` examines for each one that it may announce.
+    private static let scansPerAnnouncement = 50
 
     var lanes: [DispatchLane]
-    /// Lane numbers from the highest priority to the lowest.
+    /// The indices of the queues, from the highest priority to the lowest.
     private(set) var order: [Int] = []
-    /// Nil unless the lanes are served in kombu's order.
+    /// The scale of message priorities. Nil unless the queues are served in kombu's order.
     private let kombuOrder: PriorityScale?
     private(set) var totalSlots: Int
     var waitingCount = 0
@@ -142,9 +158,9 @@ package struct PriorityDispatch {
     private var startCount = 0
 
     /// - Parameters:
-    ///   - lanes: Priority (larger is first) and number of slots of each lane.
-    ///   - totalSlots: How many may run at once in all lanes together; nil for as many as the lanes have.
-    ///   - kombuOrder: The broker's settings, if the lanes are served in kombu's order.
+    ///   - lanes: The priority (larger goes first) and the number of slots of each queue.
+    ///   - totalSlots: How many tasks may run at once in all queues together. Nil for no limit beyond their own.
+    ///   - kombuOrder: The broker's settings, if the queues are served in kombu's order.
     init(lanes: [(priority: Int, slots: Int)], totalSlots: Int? = nil, kombuOrder: RedisBrokerSettings? = nil) {
         self.kombuOrder = kombuOrder.map(PriorityScale.init)
         self.totalSlots = totalSlots ?? .max
@@ -152,7 +168,7 @@ package struct PriorityDispatch {
         sortLanes()
     }
 
-    /// Adds a lane; its number is the next one.
+    /// Adds a queue, which gets the next index.
     mutating func addLane(priority: Int, slots: Int) {
         lanes.append(DispatchLane(priority: priority, slots: slots))
         sortLanes()
@@ -167,7 +183,7 @@ package struct PriorityDispatch {
         lanes[lane].add(entry)
     }
 
-    /// For messages that were first before, and keep their numbers.
+    /// Puts messages back at the front of their queue. They keep their numbers.
     mutating func prepend(_ entries: [Entry], lane: Int) {
         lanes[lane].waiting.prepend(contentsOf: entries)
         lanes[lane].count += entries.count
@@ -175,26 +191,28 @@ package struct PriorityDispatch {
         waitingCount += entries.count
     }
 
-    /// Takes back the turn of a line whose messages have left the memory. False if it has its slot already.
+    /// Removes the turn of a line whose messages have left memory. Returns false if the turn has a slot already.
     mutating func removeTurn(of key: LineKey) -> Bool {
         guard lanes[key.lane].removeTurn(of: key) else { return false }
         waitingCount -= 1
         return true
     }
 
-    /// For a message that does not wait here.
+    /// Returns the next entry number of a queue, for a message that waits elsewhere.
     mutating func nextNumber(lane: Int) -> Int {
         lanes[lane].added += 1
         return lanes[lane].added
     }
 
-    /// Whether only queued messages wait that the turn may pass.
+    /// Whether a line may keep a free slot, because only queued entries are waiting, and its turn may pass them.
     func mayKeepSlot(for turn: Turn) -> Bool {
         let own = lanes[turn.key.lane]
-        return own.firstQueued.map(turn.lead) ?? 0 >= 0 && !own.queuedTurns.contains { $0.turn?.key == turn.key }
-            && lanes.allSatisfy {
-                $0.count == ($0.priority > own.priority ? 0 : $0.waiting.count + $0.queuedTurns.count)
-            }
+        if let first = own.firstQueued, turn.lead(over: first) < 0 { return false }
+        if own.queuedTurns.contains(where: { $0.turn?.key == turn.key }) { return false }
+        return lanes.allSatisfy { other in
+            let passable = other.priority > own.priority ? 0 : other.waiting.count + other.queuedTurns.count
+            return other.count == passable
+        }
     }
 
     func freeSlots(_ lane: Int) -> Int {
@@ -202,7 +220,7 @@ package struct PriorityDispatch {
     }
 
     func load(lane index: Int) -> LaneLoad {
-        // It is asked in every turn, so it copies no lane.
+        // This runs in every iteration of the consumer loop, so it avoids copying the `DispatchLane`.
         let isFull = lanes[index].running >= lanes[index].slots
         return LaneLoad(
             waiting: waiting(lane: index),
@@ -219,16 +237,18 @@ package struct PriorityDispatch {
         waitingCount > 0 && runningCount < totalSlots && lanes.contains { $0.canStart }
     }
 
-    /// Takes the delivery that is to start now, and a slot of its lane.
+    /// Removes the delivery that starts now, and takes a slot of its queue.
     mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
         guard waitingCount > 0, runningCount < totalSlots else { return nil }
         if lanes.count > 1, let kombuOrder { rankLanes(by: kombuOrder) }
         guard let lane = choose() else { return nil }
+
         for other in lanes.indices {
             let step = lanes[other].count > 0 ? 1 : 0
             lanes[other].passedOver += step
             lanes[other].outranked = lanes[other].rank == lanes[lane].rank ? 0 : lanes[other].outranked + step
         }
+
         lanes[lane].passedOver = 0
         lanes[lane].running += 1
         lanes[lane].starts += 1
@@ -238,6 +258,7 @@ package struct PriorityDispatch {
         return (lanes[lane].removeNext(now: now, slots: min(lanes[lane].slots, totalSlots)), lane)
     }
 
+    /// Charges a task's time in its slot to the shares that it has competed for.
     mutating func charge(_ contest: Entry.Contest, lane: Int, now: MonotonicTime) {
         if let isDue = contest.isDue { lanes[lane].share.charge(now.nanoseconds(since: contest.start), isDue: isDue) }
         guard let share = contest.share else { return }
@@ -245,18 +266,18 @@ package struct PriorityDispatch {
         lanes[lane].shares.end(share, unused: contest.unused, waiting: waiting, at: now)
     }
 
-    /// The place of the share that would get a slot first.
+    /// The index of the share that would get a slot first.
     func first(of shares: [Share], lane: Int, now: MonotonicTime) -> Int? {
         lanes[lane].shares.first(of: shares, at: now)
     }
 
-    /// Gives a slot back.
+    /// Frees a slot.
     mutating func finished(lane: Int) {
         lanes[lane].running -= 1
         runningCount -= 1
     }
 
-    /// Takes a slot for what had given its own back, even if there is none.
+    /// Takes a slot for a run that had lent its own, even if none is free.
     mutating func resumed(lane: Int) {
         lanes[lane].running += 1
         runningCount += 1
@@ -277,7 +298,7 @@ package struct PriorityDispatch {
     func slots(lane: Int) -> Int { lanes[lane].slots }
     func running(lane: Int) -> Int { lanes[lane].running }
 
-    /// What has not started, in the order in which it came, of one lane after the other.
+    /// The messages that have not started, queue by queue. Due messages come first, and then the others in their order.
     func waitingEntries(limit: Int) -> [(entry: Entry, lane: Int)] {
         var entries: [(entry: Entry, lane: Int)] = []
         for lane in lanes.indices where entries.count < limit {
@@ -287,14 +308,14 @@ package struct PriorityDispatch {
         return entries
     }
 
-    /// Tells of those that have waited since the last call and were not announced, at most `limit` of them. Looks at no
-    /// more than `50 * limit` in each lane, for a million may wait.
-    mutating func announceWaiting(limit: Int, _ tell: (inout Entry, _ lane: Int) -> Void) {
+    /// Calls `announce` for at most `limit` messages that have waited since the last call and were not announced. It
+    /// examines a limited number of messages in each queue, because a million may be waiting.
+    mutating func announceWaiting(limit: Int, _ announce: (inout Entry, _ lane: Int) -> Void) {
         var count = 0
         for lane in lanes.indices {
-            // Where it is required, `Screening` announces some itself.
+            // In a queue that requires screening, `Screening` announces some messages itself.
             let end = lanes[lane].access == .screened ? lanes[lane].screened : lanes[lane].waiting.count
-            for index in (min(lanes[lane].announced, end)..<end).prefix(50 * limit) {
+            for index in (min(lanes[lane].announced, end)..<end).prefix(Self.scansPerAnnouncement * limit) {
                 if !lanes[lane].waiting[index].isAnnounced {
                     guard lanes[lane].waiting[index].wasSeen else {
                         lanes[lane].waiting[index].wasSeen = true
@@ -303,14 +324,14 @@ package struct PriorityDispatch {
                     guard count < limit else { return }
                     count += 1
                     lanes[lane].waiting[index].isAnnounced = true
-                    tell(&lanes[lane].waiting[index], lane)
+                    announce(&lanes[lane].waiting[index], lane)
                 }
                 if index == lanes[lane].announced { lanes[lane].announced += 1 }
             }
         }
     }
 
-    /// Takes out the messages that have not started, of one lane or of all.
+    /// Removes the messages that have not started, of one queue or of all. Turns stay.
     mutating func removeWaiting(lane only: Int?) -> [(entry: Entry, lane: Int)] {
         var removed: [(entry: Entry, lane: Int)] = []
         for lane in lanes.indices where only == nil || only == lane {
@@ -325,6 +346,7 @@ package struct PriorityDispatch {
         return removed
     }
 
+    /// Updates the rank of each queue's next task, and whether the queue must wait for an earlier fetch.
     private mutating func rankLanes(by scale: PriorityScale) {
         let oldest = lanes.lazy.filter(\.canStart).map(\.firstArrival).min()
         for lane in lanes.indices where lanes[lane].canStart {
@@ -333,7 +355,8 @@ package struct PriorityDispatch {
         }
     }
 
-    /// Lanes of the same priority take turns, and have one patience together.
+    /// Whether a queue goes before one that is earlier in `order`. Queues of the same rank take turns, and share one
+    /// starvation limit.
     private func passes(_ lane: Int, _ earlier: Int) -> Bool {
         if lanes[lane].rank == lanes[earlier].rank { return lanes[lane].passedOver > lanes[earlier].passedOver }
         return lanes[lane].rank < lanes[earlier].rank
@@ -344,6 +367,7 @@ package struct PriorityDispatch {
         lanes[lower].outranked >= Self.patience && lanes[higher].outranked < Self.patience
     }
 
+    /// The queue whose entry starts next.
     private func choose() -> Int? {
         var best: Int?
         for lane in order where lanes[lane].canStart && !lanes[lane].isBehind {

@@ -10,13 +10,13 @@ struct PriorityScale: Sendable {
         highest = queue.maxPriority
     }
 
-    /// For all queues of a Redis broker.
+    /// The scale that all queues of a Redis broker share.
     init(_ redis: RedisBrokerSettings) {
         self.redis = redis
         highest = nil
     }
 
-    /// The higher rank goes first. Nil if the queue has no priorities.
+    /// The rank of a message in a batch. The higher rank goes first. Nil if the queue has no priorities.
     func rank(_ batch: DeliveryBatch, _ index: Int) -> Int? {
         guard redis != nil || highest != nil else { return nil }
         let priority = BasicProperties.priority(in: batch.bytes, range: batch.deliveries[index].properties) ?? 0

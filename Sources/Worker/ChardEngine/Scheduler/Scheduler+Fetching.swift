@@ -1,14 +1,17 @@
 import ChardIO
 import DequeModule
 
-/// Messages that come back from a holding queue, one for each turn.
+/// Fetches parked messages from holding queues, one for each turn.
 extension Scheduler {
-    private static let afterUnavailable = Duration.milliseconds(250)
-    /// A message that was fetched ahead goes back after this time, for other workers.
-    private static let longestAhead = Duration.seconds(1)
-    /// One that waits for its throttle is parked again, well before RabbitMQ's `consumer_timeout`.
-    private static let longestHold = Duration.seconds(600)
+    /// How long a line waits after a fetch has failed.
+    private static let fetchRetryDelay = Duration.milliseconds(250)
+    /// A message that was fetched ahead is requeued after this time, so that other workers can start it.
+    private static let maxFetchedAheadTime = Duration.seconds(1)
+    /// A fetched message that waits for a resource is parked again after this time, well before RabbitMQ's
+    /// `consumer_timeout`.
+    private static let maxHoldTime = Duration.seconds(600)
 
+    /// Records that another worker has parked messages of a line.
     mutating func found(_ key: LineKey, in holdingQueue: Int) {
         guard lines[key]?.holdingQueue == nil, !facts(of: key.lane).isOrdered else { return }
         var line = take(key)
@@ -16,10 +19,12 @@ extension Scheduler {
         settle(line)
     }
 
+    /// Handles the result of a fetch, and starts the message unless it was fetched ahead.
     mutating func receive(_ result: FetchResult, of fetch: Fetch) {
         if case .nothing = result { emptied(fetch, isShared: false) }
         var line = take(fetch.key)
         if fetch.isAhead { line.fetchesAhead -= 1 }
+
         switch result {
         case .message(var entry, let isStranger, let weight):
             line.weight = weight ?? line.weight
@@ -29,42 +34,52 @@ extension Scheduler {
             line.source = fetch.holdingQueue
             line.rank = facts(of: fetch.key.lane).scale?.rank(entry.batch, entry.index)
             line.strangers = isStranger ? line.strangers + 1 : 0
-            // It is empty once it has seen all of a shared holding queue.
+            // The line is empty once it has seen all of a shared holding queue. The queue is counted after 1, 2, 4…
+            // strangers.
             if line.strangers.nonzeroBitCount == 1 { actions.append(.count(fetch, strangers: line.strangers)) }
         case .nothing: break
-        case .unavailable: line.retryAt = now.advanced(by: Self.afterUnavailable)
+        case .unavailable: line.retryAt = now.advanced(by: Self.fetchRetryDelay)
         }
         if !fetch.isAhead, !line.fetched.isEmpty { startFirst(&line) }
         settle(line)
     }
 
+    /// Records that a line has no parked messages left, unless more have arrived since the fetch began.
     mutating func emptied(_ fetch: Fetch, isShared: Bool) {
-        guard let known = lines[fetch.key], known.arrivals == fetch.arrivals, known.holdingQueue == fetch.holdingQueue
-        else { return }
+        guard lines[fetch.key]?.arrivals == fetch.arrivals else { return }
+        guard lines[fetch.key]?.holdingQueue == fetch.holdingQueue else { return }
+
         var line = take(fetch.key)
         line.holdingQueue = nil
         line.strangers = 0
         line.emptyUntil = now.advanced(by: HoldLimits.openAfterArrival)
-        // A fetched message returns to the holding queue if this worker dies.
+        // The holding queue stays open while this worker has one of its messages, which returns there if the worker
+        // dies.
         if line.parkingCount == 0, isShared || line.fetchedRunning + line.fetched.count == 0 {
             actions.append(.close(line.key, holdingQueue: fetch.holdingQueue, isShared: isShared))
         }
         settle(line)
     }
 
-    /// A turn would otherwise keep its slot idle for a round trip. That matters for quick tasks that need no permit.
+    /// Fetches a message for a later turn, which would otherwise keep its slot idle for a round trip. That matters only
+    /// for quick tasks that need no permit.
     mutating func fetchAheadIfQuick(_ line: inout Line) {
-        let isQuick = exchange(&line.lastStart, with: now).map { now < $0.advanced(by: Self.shortTime) } ?? false
+        let previousStart = exchange(&line.lastStart, with: now)
+        let isQuick = previousStart.map { now < $0.advanced(by: Self.shortTime) } ?? false
         guard isQuick, line.wasLastRunShort, line.isFair, line.resources.isEmpty, let holdingQueue = line.holdingQueue,
             line.fetched.count + line.fetchesAhead < dispatch.slots(lane: line.key.lane)
         else { return }
+
         line.fetchesAhead += 1
         let fetch = Fetch(key: line.key, holdingQueue: holdingQueue, arrivals: line.arrivals, isAhead: true)
         actions.append(.fetchAhead(fetch))
     }
 
+    /// When the line's first fetched message must go back to the broker.
     func expiry(ofFetchedIn line: Line) -> MonotonicTime? {
-        line.fetched.first?.receivedAt?.advanced(by: line.resources.isEmpty ? Self.longestAhead : Self.longestHold)
+        line.fetched.first?.receivedAt?.advanced(
+            by: line.resources.isEmpty ? Self.maxFetchedAheadTime : Self.maxHoldTime
+        )
     }
 
     mutating func returnFetchedIfExpired(_ line: inout Line) {
@@ -77,7 +92,7 @@ extension Scheduler {
         }
     }
 
-    /// They go back to their holding queue.
+    /// Removes a line's fetched messages, which the caller returns to their holding queue.
     func removeFetched(of line: inout Line) -> [Entry] {
         if !line.fetched.isEmpty { line.holdingQueue = line.holdingQueue ?? line.source }
         return Array(exchange(&line.fetched, with: []))

@@ -1,9 +1,10 @@
 import ChardIO
 import DequeModule
 
-/// The messages that have not started, wherever they wait in memory.
+/// Counts, lists and removes the messages that have not started, wherever they wait in memory.
 extension Scheduler {
-    /// Those that wait for a slot of the worker, or turns if there are more of these.
+    /// How many entries wait for a slot of the worker. Lines count with their messages, or with their turns if those
+    /// are more.
     var waitingCount: Int { dispatch.waitingCount + (readyCount == 0 ? 0 : max(0, readyCount - dispatch.turnCount)) }
 
     func load(lane: Int) -> PriorityDispatch.LaneLoad {
@@ -21,12 +22,13 @@ extension Scheduler {
         return entries
     }
 
-    /// Takes out the messages of one lane or of all, in their order.
+    /// Removes the messages of one queue or of all, and returns them in their order.
     ///
-    /// - Parameter isAll: False leaves those that wait for a limit, and fetched ones.
+    /// - Parameter isAll: Whether to also remove fetched messages, and those that wait for a limit.
     mutating func removeWaiting(lane: Int?, isAll: Bool) -> [(entry: Entry, lane: Int)] {
         var removed = dispatch.removeWaiting(lane: lane)
         guard !lines.isEmpty || !resources.isEmpty else { return removed }
+
         for key in keys(in: lane) where isAll || lines[key]?.counts.forSlot ?? 0 > 0 {
             var line = take(key)
             let entries = isAll ? removeMessages(of: &line) : Array(exchange(&line.held, with: []))
@@ -34,7 +36,9 @@ extension Scheduler {
             if isAll { line.keepsSlotUntil = now }
             settle(line)
         }
-        if isAll, lane == nil { for name in resourceNames { freeSpares(of: name) } }
+        if isAll, lane == nil {
+            for name in resourceNames { freeSpares(of: name) }
+        }
         return removed.sorted { ($0.lane, $0.entry.number) < ($1.lane, $1.entry.number) }
     }
 
@@ -44,7 +48,7 @@ extension Scheduler {
         return held.compactMap { line in line.held.first.map { ($0, line.key.lane) } }
     }
 
-    /// Takes a partition's messages out of their lines, and makes them its first ones.
+    /// Takes a partition's messages out of their lines, and puts them at the front of its queue.
     mutating func returnHeld(lane: Int) {
         var entries: [Entry] = []
         for key in keys(in: lane) {
@@ -57,7 +61,7 @@ extension Scheduler {
         dispatch.prepend(entries.sorted { $0.number < $1.number }, lane: lane)
     }
 
-    /// Takes the newest messages out of each line that waits in the lane's window.
+    /// Removes the newest messages of each line that waits in the queue's prefetch window, keeping the fraction `part`.
     mutating func removeFromWindow(lane: Int, keeping part: Double) -> [Entry] {
         var removed: [Entry] = []
         for key in keys(in: lane) where lines[key]?.counts.inWindow ?? 0 > 0 {
@@ -70,7 +74,7 @@ extension Scheduler {
         return removed
     }
 
-    /// The name of a task that waits in the lane's window.
+    /// The name of a task that waits for its rate limit in the queue's prefetch window.
     func taskInWindow(lane: Int) -> String? {
         for key in keys(in: lane) where lines[key]?.counts.inWindow ?? 0 > 0 {
             if case .rate(let task, _) = key.line { return task }
@@ -80,13 +84,14 @@ extension Scheduler {
 
     func removeMessages(of line: inout Line) -> [Entry] { removeFetched(of: &line) + exchange(&line.held, with: []) }
 
-    /// The lines of which this worker has a fetched message, and where that would return to.
+    /// The lines of which this worker has a fetched message, each with the holding queue that the message would return
+    /// to.
     var linesWithFetched: [(key: LineKey, holdingQueue: Int)] {
-        lines.values.filter { $0.fetchedRunning + $0.fetched.count > 0 }.sorted { $0.number < $1.number }
-            .map { ($0.key, $0.source) }
+        let fetching = lines.values.filter { $0.fetchedRunning + $0.fetched.count > 0 }
+        return fetching.sorted { $0.number < $1.number }.map { ($0.key, $0.source) }
     }
 
-    /// The holding queues of the lane's fair lines that no limit holds up.
+    /// The holding queues of the queue's fair lines that no limit holds up.
     func fairBacklog(lane: Int) -> [Int] {
         keys(in: lane).compactMap { key in
             guard let line = lines[key], line.isFair else { return nil }
@@ -98,7 +103,8 @@ extension Scheduler {
     /// The rate limits and concurrency limits that hold up a line with a key, in no order.
     var exhaustedLimits: [FlowLine] {
         resources.compactMap { name, resource in
-            name.keyed == nil && resource.waiters.contains { $0.key.line.keyed != nil } ? name : nil
+            let holdsUpKeyedLine = name.keyed == nil && resource.waiters.contains { $0.key.line.keyed != nil }
+            return holdsUpKeyedLine ? name : nil
         }
     }
 }

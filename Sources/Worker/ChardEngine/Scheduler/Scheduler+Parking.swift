@@ -1,48 +1,58 @@
 import ChardIO
 import DequeModule
 
-/// When messages go to a holding queue. A move costs more than a short wait, so it must make room for other tasks.
+/// Decides when messages move to a holding queue. A move costs more than a short wait, so it happens only if it makes
+/// room for other tasks.
 extension Scheduler {
-    /// How a lane with lines has fared lately.
+    /// The recent history of a queue whose lines may have to be parked. A periodic review updates it.
     struct Backlog {
-        /// The last review.
+        /// The time of the last review.
         var time: MonotonicTime
+        /// How many tasks the queue had started at the last review.
         var starts: Int
-        /// Whether parking its messages would be quicker than running them.
+        /// Whether parking the queue's messages would be quicker than running them.
         var isSlow = false
         /// The lines with messages in memory that may have to be parked, in the order of their next reviews.
         var parkable: Deque<(key: LineKey, number: Int)> = []
         /// How long the messages of each fairness key have waited, all together.
         var waited: [String: Duration] = [:]
-        /// The messages that were parked by their keys, those on their way, and whether any were since the last review.
+        /// How many messages of per-key lines were parked since the window's width last changed.
         var parkedCount = 0
+        /// How many messages are on their way to a holding queue.
         var parkingCount = 0
+        /// Whether any message was parked since the last review.
         var hasParked = false
+        /// Whether the queue's prefetch is raised by `widePlaces`.
         var isWide = false
     }
 
     private static let reviewInterval = Duration.milliseconds(50)
-    /// It bounds the cost of a review. The next one goes on with the other lines.
+    /// Limits the cost of a review. The next review continues with the other lines.
     private static let linesPerReview = 64
-    /// What starts within this time is not worth a move.
-    private static let patience = Duration.seconds(1)
+    /// A message that can start within this time is not worth moving.
+    private static let maxWaitInMemory = Duration.seconds(1)
     /// A line that this many messages have joined is likely to have more in the queue.
     private static let longLine = 8
     /// About what it costs to park a message and to fetch it again.
     private static let moveTime = Duration.milliseconds(1)
     /// A fairness key has a large part of the backlog when its messages have waited this long, all together.
     private static let longWait = Duration.seconds(1)
-    /// Further keys stay in their queue, because each line costs a holding queue.
-    private static let mostFairLines = 500
-    private static let mostCountedKeys = 4096
-    /// Each window of parked messages costs a round trip, and the next customer waits until all have been read.
+    /// How many fair lines a queue may have. Further keys stay in the queue, because each line costs a holding queue.
+    private static let maxFairLines = 500
+    /// How many keys `Backlog.waited` may have before it is cleared.
+    private static let maxCountedKeys = 4096
+    /// How much a wide window adds to the prefetch. Each window of parked messages costs a round trip, and the next
+    /// customer waits until all of them have been read.
     static let widePlaces = 256
-    private static let afterFailure = Duration.seconds(10)
+    /// How long nothing is parked after parking has failed.
+    private static let parkingRetryDelay = Duration.seconds(10)
 
+    /// Parks a line's held messages if that is due, and otherwise lists the line for the queue's next review.
     mutating func parkIfDue(_ line: inout Line) {
         returnFetchedIfExpired(&line)
         let isParkable = !line.held.isEmpty && mayPark(line)
         if isParkable, isDueForParking(line) { park(Array(exchange(&line.held, with: [])), &line) }
+
         if !isParkable || line.held.isEmpty {
             line.review = nil
         } else if line.review == nil {
@@ -53,6 +63,7 @@ extension Scheduler {
         }
     }
 
+    /// Whether a line is of a kind that is ever parked in its current state.
     private func mayPark(_ line: Line) -> Bool {
         let facts = facts(of: line.key.lane)
         if line.key.line.isPause { return facts.mayPark }
@@ -65,24 +76,37 @@ extension Scheduler {
         let lane = line.key.lane
         let facts = facts(of: lane)
         guard now >= parksAgainAt || facts.isOrdered else { return false }
-        // Those behind parked ones must not pass them.
+        // Messages behind parked ones must not pass them.
         if line.isParked || line.key.line.isPause || !facts.hasTurns { return true }
         if line.isLimited, waitsTooLong(line) { return true }
+
         guard let state = lanes[lane], let backlog = state.backlog, backlog.isSlow else { return false }
+        return blocksWindow(line, state, facts) || dominatesBacklog(line, backlog, facts)
+    }
+
+    /// Whether a limited line keeps other tasks out of the prefetch window.
+    private func blocksWindow(_ line: Line, _ state: LaneState, _ facts: LaneFacts) -> Bool {
+        let lane = line.key.lane
         let isClogged = facts.window > 0 && state.counts.forLimit * 2 >= facts.window
+        guard line.isLimited, isClogged else { return false }
         let leavesSlotIdle =
             dispatch.freeSlots(lane) > 0 && dispatch.waiting(lane: lane) + dispatch.turns(lane: lane) == 0
-        if line.isLimited, isClogged, line.joined >= Self.longLine || leavesSlotIdle { return true }
+        return line.joined >= Self.longLine || leavesSlotIdle
+    }
+
+    /// Whether a fair line has so much of a busy queue's backlog that it hides the messages of other keys.
+    private func dominatesBacklog(_ line: Line, _ backlog: Backlog, _ facts: LaneFacts) -> Bool {
+        let lane = line.key.lane
         guard line.isFair, facts.readsAhead, dispatch.freeSlots(lane) == 0 else { return false }
         let waited = backlog.waited[line.share.key] ?? .zero
         return waited + Self.reviewInterval * line.held.count >= Self.longWait
-            && dispatch.fairTurns(lane: lane) < Self.mostFairLines
+            && dispatch.fairTurns(lane: lane) < Self.maxFairLines
     }
 
     private func waitsTooLong(_ line: Line) -> Bool {
         var start = now
         if case .waiting(let name) = line.state { start = max(now, resources[name]?.refusal?.expectedAt ?? now) }
-        return start > (line.held.first?.receivedAt ?? now).advanced(by: Self.patience)
+        return start > (line.held.first?.receivedAt ?? now).advanced(by: Self.maxWaitInMemory)
     }
 
     mutating func park(_ entries: [Entry], _ line: inout Line) {
@@ -97,6 +121,7 @@ extension Scheduler {
         lanes[lane]?.backlog?.parkedCount += entries.count
     }
 
+    /// Records that messages are no longer on their way to a holding queue.
     mutating func parked(_ key: LineKey, count: Int, in holdingQueue: Int?) {
         var line = take(key)
         line.parkingCount -= count
@@ -110,9 +135,10 @@ extension Scheduler {
         widenIfStreaming(key.lane)
     }
 
-    /// As under Celery, they then fill the prefetch window. But they still start, also while Redis is unavailable.
+    /// Keeps messages that could not be parked. They fill the prefetch window, as under Celery, but they can still
+    /// start, also while Redis is unavailable.
     mutating func keepInMemory(_ entries: [Entry], _ key: LineKey) {
-        parksAgainAt = now.advanced(by: Self.afterFailure)
+        parksAgainAt = now.advanced(by: Self.parkingRetryDelay)
         var line = take(key)
         line.parkingCount -= entries.count
         lanes[key.lane]?.backlog?.parkingCount -= entries.count
@@ -128,19 +154,22 @@ extension Scheduler {
         deadlines.set(.lane(lane), to: now.advanced(by: Self.reviewInterval))
     }
 
+    /// Updates a queue's backlog, reviews some of its lines, and schedules the next review if one is needed.
     mutating func reviewBacklog(of lane: Int) {
-        guard var last = lanes[lane]?.backlog else { return }
-        // Without these two, the changes below copy nothing.
-        let count = exchange(&last.parkable, with: []).count
-        let hasManyKeys = exchange(&last.waited, with: [:]).count > Self.mostCountedKeys
+        guard var previous = lanes[lane]?.backlog else { return }
+        // The copy drops its references to the two collections, so that the changes below do not copy them.
+        let count = exchange(&previous.parkable, with: []).count
+        let hasManyKeys = exchange(&previous.waited, with: [:]).count > Self.maxCountedKeys
+
         let starts = dispatch.load(lane: lane).starts
-        let wasParking = last.hasParked || last.parkingCount > 0
-        if last.isWide, !wasParking || isFull(lane) { setWide(false, lane: lane) }
-        lanes[lane]?.backlog?.isSlow = now > last.time.advanced(by: Self.moveTime * (starts - last.starts))
+        let wasParking = previous.hasParked || previous.parkingCount > 0
+        if previous.isWide, !wasParking || isFull(lane) { setWide(false, lane: lane) }
+        lanes[lane]?.backlog?.isSlow = now > previous.time.advanced(by: Self.moveTime * (starts - previous.starts))
         lanes[lane]?.backlog?.time = now
         lanes[lane]?.backlog?.starts = starts
         lanes[lane]?.backlog?.hasParked = false
         if hasManyKeys { lanes[lane]?.backlog?.waited = [:] }
+
         var reviewed = 0
         for _ in 0..<count where reviewed < Self.linesPerReview {
             guard let next = lanes[lane]?.backlog?.parkable.popFirst(), lines[next.key]?.review?.number == next.number
@@ -148,6 +177,7 @@ extension Scheduler {
             reviewed += 1
             review(next.key)
         }
+
         if wasParking || reviewed > 0 || lanes[lane]?.backlog?.parkable.isEmpty == false {
             deadlines.set(.lane(lane), to: now.advanced(by: Self.reviewInterval))
         } else {
@@ -155,6 +185,7 @@ extension Scheduler {
         }
     }
 
+    /// Parks a line if that is due, and otherwise adds to its key's waiting time.
     private mutating func review(_ key: LineKey) {
         var line = take(key)
         let time = Duration.nanoseconds(now.nanoseconds(since: line.review.take()?.time ?? now))
@@ -165,6 +196,7 @@ extension Scheduler {
 
     // MARK: The wide window
 
+    /// Widens a queue's window once a whole window of its messages has been parked.
     private mutating func widenIfStreaming(_ lane: Int) {
         guard let backlog = lanes[lane]?.backlog, !backlog.isWide, let prefetch = facts(of: lane).widensFrom else {
             return

@@ -1,21 +1,23 @@
 import ChardIO
 import DequeModule
 
-/// Lines that wait for a resource.
+/// Lets lines wait for a resource, and wakes them when it may have a permit.
 extension Scheduler {
-    /// Nobody reports what other workers give back, so a resource is asked again after this time. A long wait is checked
-    /// less and less often.
-    private static let recheck = Duration.seconds(1)
-    /// For this long, a concurrency slot passes from task to task without the store. Then other workers get their chance.
+    /// Other workers do not report the permits that they return, so a resource is asked again after this time. A long
+    /// wait is checked less and less often.
+    private static let recheckInterval = Duration.seconds(1)
+    /// For this long, a concurrency slot passes from task to task without the store. Then other workers get their
+    /// chance.
     private static let passingTime = Duration.milliseconds(250)
 
+    /// Changes a resource's state. A resource is stored only while it is in use.
     mutating func update(_ name: FlowLine, _ change: (inout Resource) -> Void) {
         var resource = resources.removeValue(forKey: name) ?? Resource()
         change(&resource)
         if !resource.isUnused { resources[name] = resource }
     }
 
-    /// The first resource of the line that would refuse it.
+    /// The first of a line's resources that would deny a permit.
     func obstacle(of line: Line) -> FlowLine? { line.resources.first { resources[$0]?.isAvailable == false } }
 
     mutating func addWaiter(_ line: inout Line, to name: FlowLine) {
@@ -26,7 +28,7 @@ extension Scheduler {
         if !name.isRate { line.catchesUpFrom = nil }
         let waiter = Resource.Waiter(key: line.key, share: line.share, place: place.number)
         update(name) { $0.add(waiter) }
-        // It competes for the resource by its run time, as a turn does for a slot.
+        // The line competes for the resource by its run time, as a turn does for a slot.
         if line.isFair { dispatch.lanes[line.key.lane].shares.addTurn(of: waiter.share, at: now) }
     }
 
@@ -41,17 +43,20 @@ extension Scheduler {
 
     // MARK: Refusals
 
+    /// Records why a line's request was denied, and when to ask again.
+    ///
+    /// - Parameter request: The sequence number of the request.
     mutating func apply(_ refusal: Refusal, to line: inout Line, askedAt request: Int) {
         line.mostAsking = 1
         let waited = Duration.nanoseconds(now.nanoseconds(since: line.place?.since ?? now))
         switch refusal {
         case .wait(let name, let time):
-            block(name, for: min(time, max(Self.recheck, waited)), expecting: time, askedAt: request)
+            block(name, for: min(time, max(Self.recheckInterval, waited)), expecting: time, askedAt: request)
         case .full(let name) where facts(of: line.key.lane).isOrdered || !facts(of: line.key.lane).mayPark:
             // The worker that frees the slot cannot run this message, so the slot stays free until this one asks.
-            block(name, for: min(max(.milliseconds(10), waited / 10), Self.recheck), askedAt: request)
+            block(name, for: min(max(.milliseconds(10), waited / 10), Self.recheckInterval), askedAt: request)
         case .full(let name):
-            block(name, for: Self.recheck / 2, askedAt: request)
+            block(name, for: Self.recheckInterval / 2, askedAt: request)
             // The store may be keeping the slot for another queue, whose line asks next.
             line.place = nil
         case .behind(let holdingQueue):
@@ -63,6 +68,7 @@ extension Scheduler {
         }
     }
 
+    /// Marks a resource as unavailable for some time, unless a permit was returned after the denied request was made.
     private mutating func block(_ name: FlowLine, for time: Duration, expecting: Duration? = nil, askedAt: Int) {
         guard askedAt > resources[name]?.givenBackAt ?? 0 else { return }
         let refusal = (retryAt: now.advanced(by: time), expectedAt: expecting.map { now.advanced(by: $0) })
@@ -70,7 +76,7 @@ extension Scheduler {
         deadlines.set(.resource(name), to: refusal.retryAt)
     }
 
-    /// Something was given back, or the rules have changed.
+    /// Clears a resource's denial, because a permit was returned or the rules have changed.
     mutating func reopen(_ name: FlowLine) {
         let sequence = sequence()
         update(name) { resource in
@@ -80,19 +86,23 @@ extension Scheduler {
         toWake.append(name)
     }
 
+    /// Frees a resource's expired spare slots, ends an expired denial, and sets the next deadline.
     mutating func passDeadline(of name: FlowLine) {
         freeSpares(of: name) { [now] in now >= Self.expiry(of: $0) }
-        update(name) { [now] in if now >= $0.refusal?.retryAt ?? now { $0.refusal = nil } }
-        let times =
-            [resources[name]?.refusal?.retryAt] + (resources[name]?.spares.map { Self.expiry(of: $0.slot) } ?? [])
-        if let next = times.compactMap(\.self).min() { deadlines.set(.resource(name), to: next) }
+        update(name) { [now] resource in
+            if now >= resource.refusal?.retryAt ?? now { resource.refusal = nil }
+        }
+
+        var times = resources[name]?.spares.map { Self.expiry(of: $0.slot) } ?? []
+        if let retryAt = resources[name]?.refusal?.retryAt { times.append(retryAt) }
+        if let next = times.min() { deadlines.set(.resource(name), to: next) }
         toWake.append(name)
     }
 
     // MARK: Waking
 
-    /// Wakes one line, which wakes the next when it has had its answer. A line without a free slot would hold up the other
-    /// queues, so one of each is woken then.
+    /// Wakes one line, which wakes the next when its request has a reply. If the line's queue has no free slot, a line
+    /// of another queue is woken too, so that the first does not hold it up.
     mutating func wakeWaiters(of name: FlowLine) {
         var busyLanes: Set<Int> = []
         while let key = nextWaiter(of: name, besides: busyLanes) {
@@ -103,25 +113,32 @@ extension Scheduler {
             if dispatch.freeSlots(key.lane) > 0 { break }
             busyLanes.insert(key.lane)
         }
-        // Another task may take that slot first.
+        // Another task may take the woken line's slot first, so the resource is checked again later.
         if let resource = resources[name], resource.isAvailable, !resource.waiters.isEmpty {
-            deadlines.set(.resource(name), to: now.advanced(by: Self.recheck))
+            deadlines.set(.resource(name), to: now.advanced(by: Self.recheckInterval))
         }
     }
 
-    /// Queues take turns. Within one, due tasks go before their rate limit's backlog, and then priority and fairness count.
+    /// The line to wake next. Queues take turns. Within a queue, due tasks go before their rate limit's backlog, and
+    /// then priority and fairness decide.
     private func nextWaiter(of name: FlowLine, besides lanes: Set<Int>) -> LineKey? {
         guard let resource = resources[name], resource.isAvailable,
             let lane = resource.waiters.first(where: { !lanes.contains($0.key.lane) })?.key.lane
         else { return nil }
-        let rivals = Array(resource.waiters.lazy.filter { $0.key.lane == lane }.prefix(PriorityDispatch.mostRivals))
-        let due = rivals.first { if case .rate(_, isDue: true) = $0.key.line { true } else { false } }
-        return (due ?? rivals[dispatch.first(of: rivals.map(\.share), lane: lane, now: now) ?? 0]).key
+
+        let rivals = Array(resource.waiters.lazy.filter { $0.key.lane == lane }.prefix(PriorityDispatch.maxRivals))
+        let due = rivals.first { waiter in
+            guard case .rate(_, let isDue) = waiter.key.line else { return false }
+            return isDue
+        }
+        if let due { return due.key }
+        let winner = dispatch.first(of: rivals.map(\.share), lane: lane, now: now) ?? 0
+        return rivals[winner].key
     }
 
     // MARK: Concurrency slots
 
-    /// Keeps the slot for a message that can use it, which saves two requests to the store.
+    /// Frees a concurrency slot, or keeps it for a message that can use it, which saves two requests to the store.
     mutating func release(_ slot: Holds.Slot, lane: Int) {
         let resource = resources[slot.line]
         let isWanted =
@@ -129,6 +146,7 @@ extension Scheduler {
             || lines[LineKey(lane: lane, line: slot.line)]?.wantsTurn(at: now) == true
         let mayPass = now < Self.expiry(of: slot) && slot.taken?.limit == resource?.limit && isOpen(lane)
         guard isWanted, mayPass else { return actions.append(.free(slot, lane: lane)) }
+
         update(slot.line) { resource in
             resource.tokens.insert(slot.token)
             resource.spares.append((slot, lane))
@@ -137,6 +155,7 @@ extension Scheduler {
         toWake.append(slot.line)
     }
 
+    /// Wakes the waiters of a slot that the store has freed.
     mutating func freed(_ slot: Holds.Slot, lane: Int, holdingQueue: Int?) {
         update(slot.line) { $0.tokens.remove(slot.token) }
         reopen(slot.line)
@@ -150,9 +169,13 @@ extension Scheduler {
         resources[name]?.spares.removeAll { isUnwanted($0.slot) }
     }
 
-    /// In a repeatable order.
-    var resourceNames: [FlowLine] { resources.keys.map { ($0.text, $0) }.sorted { $0.0 < $1.0 }.map(\.1) }
+    /// The names of all resources in use, in a repeatable order.
+    var resourceNames: [FlowLine] {
+        let names = resources.keys.map { (text: $0.text, name: $0) }
+        return names.sorted { $0.text < $1.text }.map(\.name)
+    }
 
+    /// Until when a slot may pass from task to task.
     private static func expiry(of slot: Holds.Slot) -> MonotonicTime {
         slot.taken?.time.advanced(by: passingTime) ?? MonotonicTime(nanoseconds: .min)
     }

@@ -1,24 +1,28 @@
 import ChardIO
 import DequeModule
 
-/// Which messages `Screening` looks at, and where they go.
+/// Decides which messages `Screening` examines, and where they go afterwards.
 ///
-/// In a lane with rules, every message is screened before it starts, in the order of arrival. Elsewhere only those are
-/// that wait for a slot, so that the worker reads past a thousand countdowns. Most start sooner, and cost nothing here.
+/// In a queue with rules, every message is screened before it starts, in the order of arrival. In other queues, only
+/// the messages that wait for a slot are screened, so that the worker can read past a thousand countdowns. Most
+/// messages start sooner than that, and cost nothing here.
 extension Scheduler {
     struct ScreeningState {
-        /// Whether any lane has rules.
+        /// Whether any queue has rules.
         var isRequired = false
         var isRunning = false
-        /// Whether a message of the last batch has left, so that one of the next is likely to.
-        var hasFound = false
+        /// Whether a gate has stopped a message of the last batch, so that the next batch is likely to have such
+        /// messages too.
+        var hasTurnedAway = false
+        /// Counts the changes of the rules. The findings of an earlier version are discarded.
         var rulesVersion = 0
     }
 
+    /// How long a message waits for a slot before it is screened in a queue without rules.
     private static let screeningDelay = Duration.milliseconds(25)
     private static let batchSize = 256
 
-    private var delay: Duration { screening.hasFound ? .zero : Self.screeningDelay }
+    private var delay: Duration { screening.hasTurnedAway ? .zero : Self.screeningDelay }
 
     /// When `delivered` is to be sent for messages that wait for a slot.
     var nextScreening: MonotonicTime? { screening.isRunning ? nil : dispatch.oldestUnscreened?.advanced(by: delay) }
@@ -31,7 +35,7 @@ extension Scheduler {
         actions.append(.screen)
     }
 
-    /// Nil ends the screening, until the next `screen`.
+    /// The next messages to screen. Returning nil ends the screening until the next `screen` action.
     mutating func nextBatch() -> Batch? {
         guard let lane = dispatch.laneToScreen(receivedBy: now.advanced(by: .zero - delay)) else {
             screening.isRunning = false
@@ -42,36 +46,40 @@ extension Scheduler {
         return Batch(lane: lane, entries: entries, rulesVersion: screening.rulesVersion, isRequired: isRequired)
     }
 
+    /// Sends each screened message to its line or to the gates, or leaves it in its queue.
     mutating func finishScreening(_ batch: Batch, _ findings: [Finding]) {
         guard batch.rulesVersion == screening.rulesVersion else { return }
         var joining: [Entry] = []
         var turnedAway: [Entry] = []
         dispatch.finishScreening(batch.entries.map(\.number), lane: batch.lane) { index, entry in
-            entry.message = entry.message ?? findings[index].message
-            entry.needs = findings[index].needs
-            if findings[index].isAnnounced { entry.isAnnounced = true }
-            if findings[index].isTurnedAway {
+            let finding = findings[index]
+            entry.message = entry.message ?? finding.message
+            entry.needs = finding.needs
+            if finding.isAnnounced { entry.isAnnounced = true }
+            if finding.isTurnedAway {
                 turnedAway.append(entry)
             } else if entry.needs != nil {
                 joining.append(entry)
             }
-            return !findings[index].isTurnedAway && entry.needs == nil
+            return !finding.isTurnedAway && entry.needs == nil
         }
-        screening.hasFound = !turnedAway.isEmpty
+
+        screening.hasTurnedAway = !turnedAway.isEmpty
         actions += turnedAway.map { .turnAway($0, lane: batch.lane) }
         join(joining, lane: batch.lane)
     }
 
-    /// All messages in memory are screened again, and all that is known about resources is void.
+    /// Forgets what is known about resources, and has all messages in memory screened again.
     mutating func changeRules(of lanesWithRules: Set<Int>) {
         screening.rulesVersion += 1
         screening.isRequired = !lanesWithRules.isEmpty
-        var returning: [Int: [Entry]] = [:]
+
         for name in resourceNames {
             freeSpares(of: name)
             update(name) { $0.limit = nil }
             reopen(name)
         }
+        var returning: [Int: [Entry]] = [:]
         for key in keys() {
             var line = take(key)
             if dispatch.isScreened(lane: key.lane) {
@@ -80,6 +88,7 @@ extension Scheduler {
             line.needs = line.needs.map { Needs($0.line, waitsInWindow: $0.waitsInWindow) }
             settle(line)
         }
+
         for lane in dispatch.laneNumbers {
             dispatch.screenAgain(adding: returning[lane] ?? [], isRequired: lanesWithRules.contains(lane), lane: lane)
         }

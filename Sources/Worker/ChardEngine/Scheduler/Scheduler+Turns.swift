@@ -1,13 +1,15 @@
 import ChardIO
 import DequeModule
 
-/// From a slot of the worker to the start of a task.
+/// Takes a turn from its slot of the worker to the start of a task.
 extension Scheduler {
-    /// A shorter wait or run is no more than the machine's delay.
+    /// A wait or a run that is shorter than this is within the machine's normal scheduling delay.
     static let shortTime = Duration.milliseconds(100)
     /// No slot is kept for a token that is further away.
-    private static let longestKeep = Duration.seconds(10)
+    private static let maxKeepTime = Duration.seconds(10)
 
+    /// Starts a turn that has a slot. The turn requests a permit, starts a message, or ends because its line cannot
+    /// move.
     mutating func begin(_ turn: Turn) {
         var line = take(turn.key)
         line.state = .idle
@@ -29,6 +31,7 @@ extension Scheduler {
         request.isFirst = line.isLimited || line.isParked || now < line.emptyUntil || facts(of: line.key.lane).isOrdered
         line.asking += 1
         for name in line.resources { update(name) { $0.asking += 1 } }
+
         guard let name = line.key.line.slots else { return request }
         update(name) { [needs = line.needs] resource in
             resource.limit = needs?.limit ?? resource.limit
@@ -38,7 +41,8 @@ extension Scheduler {
         return request
     }
 
-    /// A permit is for whichever message is first by now, so requests that finish out of order reorder nothing.
+    /// Starts the line's first message with a permit. The permit is for whichever message is first by now, so requests
+    /// that finish out of order reorder nothing.
     mutating func grant(_ request: Request, _ slot: Holds.Slot?) {
         var line = take(request.key)
         if let slot {
@@ -62,12 +66,14 @@ extension Scheduler {
         settle(line)
     }
 
+    /// Records that a request is no longer under way.
     private mutating func end(_ request: Request, _ line: inout Line) {
         line.asking -= 1
         for name in line.resources { update(name) { $0.asking -= 1 } }
         toWake += line.resources
     }
 
+    /// Starts the line's first message, or fetches it if it is parked.
     mutating func startFirst(_ line: inout Line) {
         if let entry = line.fetched.popFirst() {
             line.fetchedRunning += 1
@@ -82,7 +88,7 @@ extension Scheduler {
         }
     }
 
-    /// The message is first again, so that the rest of its line is not fetched into memory meanwhile.
+    /// Makes a message the first of its line again, so that the rest of the line is not fetched into memory meanwhile.
     mutating func putBack(_ entry: Entry, _ key: LineKey, isFetched: Bool, _ refusal: Refusal) {
         var line = take(key)
         if isFetched { line.fetched.prepend(entry) } else { line.hold(entry) }
@@ -101,8 +107,10 @@ extension Scheduler {
 
     // MARK: Kept slots
 
-    /// A rate limit allows no burst, so the starts that slow tasks have kept a line from are lost. Its tasks are older than
-    /// those in the queue, so it then keeps a slot for three times as long.
+    /// Lets a rate-limited line keep a slot after its turn has waited long for one.
+    ///
+    /// A rate limit allows no burst, so the starts that the line has missed behind slow tasks are lost. Its tasks are
+    /// older than those in the queue, so it then keeps a slot for three times as long as it has waited.
     private func noteWait(of turn: Turn, _ line: inout Line) {
         guard now > turn.time.advanced(by: Self.shortTime) else { return }
         line.catchesUpFrom = now
@@ -111,16 +119,20 @@ extension Scheduler {
         line.keepsSlotUntil = now.advanced(by: lost * 3)
     }
 
+    /// Takes a slot for a line that may keep one, if its next token is expected soon.
     private mutating func keepSlotIfOwed(to line: Line) {
-        guard let token = obstacle(of: line).flatMap({ resources[$0]?.refusal?.expectedAt }), !line.isEmpty,
-            token < min(line.keepsSlotUntil, now.advanced(by: Self.longestKeep)),
-            !keptSlots.contains(where: { $0.key == line.key })
-        else { return }
+        guard !line.isEmpty, let name = obstacle(of: line), let nextToken = resources[name]?.refusal?.expectedAt else {
+            return
+        }
+        guard nextToken < min(line.keepsSlotUntil, now.advanced(by: Self.maxKeepTime)) else { return }
+        guard !keptSlots.contains(where: { $0.key == line.key }) else { return }
+
         dispatch.resumed(lane: line.key.lane)
         keptSlots.append(Turn(line, scale: facts(of: line.key.lane).scale, at: now))
     }
 
-    /// A slot is kept only while its line waits for a token, and only from queued messages.
+    /// Frees the kept slots that are no longer justified. A slot is kept only while its line waits for a token, and
+    /// only queued messages wait for it.
     mutating func releaseKeptSlots() {
         for turn in exchange(&keptSlots, with: []) {
             let line = lines[turn.key]

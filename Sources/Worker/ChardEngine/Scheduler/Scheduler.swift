@@ -3,20 +3,24 @@ import DequeModule
 
 /// Decides which task starts next. It is pure: it has no lock, task or clock.
 ///
-/// A message without needs waits only in `dispatch`, for a slot of the worker. Any other joins its `Line`. A line either
-/// waits for a `Resource`, or has a `Turn` in `dispatch`. A turn that gets a slot asks for a permit, and then starts the
-/// line's first message. A line that cannot move is parked in the broker, so that the worker can read past it.
+/// A message without needs waits only in `dispatch`, for a slot of the worker. Any other joins its `Line`. A line
+/// either waits for a `Resource`, or has a `Turn` in `dispatch`. A turn that gets a slot asks for a permit, and then
+/// starts the line's first message. A line that cannot move is parked in the broker, so that the worker can read past
+/// it.
 ///
 /// No future time is booked, so new workers, new limits and purges simply take effect.
+///
+/// A `lane` parameter is the index of a queue.
 struct Scheduler {
     typealias Entry = PriorityDispatch.Entry
 
+    /// What the scheduler knows about one queue.
     struct LaneState {
         var facts = LaneFacts()
         var counts = Line.Counts()
-        /// Its lines make no turn before this time, unless it is opened.
+        /// The queue's lines get no turn before this time, unless the queue is opened.
         var closedUntil = MonotonicTime(nanoseconds: 0)
-        /// Set while it has lines that may have to be parked, or messages are being parked.
+        /// Nil unless the queue has lines that may have to be parked, or messages that are being parked.
         var backlog: Backlog?
     }
 
@@ -30,29 +34,33 @@ struct Scheduler {
     var keptSlots: [Turn] = []
     /// After a failure, nothing is parked before this time.
     var parksAgainAt = MonotonicTime(nanoseconds: 0)
-    /// The messages in lines that wait only for a slot.
+    /// How many messages in lines wait only for a slot.
     private(set) var readyCount = 0
 
-    /// The caller sets it before any change but `handle`.
+    /// The current time. `handle` sets it, and a caller that changes the scheduler in another way must set it first.
     var now = MonotonicTime(nanoseconds: 0)
+    /// The actions that `handle` will return.
     var actions: [Action] = []
     /// The resources whose waiters may be able to move.
     var toWake: Deque<FlowLine> = []
 
     private var counter = 0
+    /// The time of the last `wake` action, until it has passed.
     private var timer = MonotonicTime.distantFuture
 
     init(_ dispatch: PriorityDispatch) { self.dispatch = dispatch }
 
-    /// False for a worker without rules, which need not send `delivered`.
+    /// Whether the scheduler needs the event `delivered`. False for a worker without rules.
     var watchesDeliveries: Bool { screening.isRequired || !keptSlots.isEmpty }
 
+    /// Applies an event, and returns the actions that the caller must carry out in order.
     mutating func handle(_ event: Event, now: MonotonicTime) -> [Action] {
         self.now = now
         apply(event)
         while let resource = toWake.popFirst() { wakeWaiters(of: resource) }
         releaseKeptSlots()
         startScreeningIfDue()
+
         if let next = deadlines.next, next < timer {
             timer = next
             actions.append(.wake(at: next))
@@ -100,14 +108,15 @@ struct Scheduler {
         if now >= timer { timer = .distantFuture }
         while let subject = deadlines.takeDue(at: now) {
             switch subject {
-            case .line(let key): if lines[key] != nil { settle(take(key)) }
+            case .line(let key):
+                if lines[key] != nil { settle(take(key)) }
             case .resource(let resource): passDeadline(of: resource)
             case .lane(let lane): reviewBacklog(of: lane)
             }
         }
     }
 
-    /// Orders places, requests and lines.
+    /// The next number of one counter, which orders waiters, requests and lines.
     mutating func sequence() -> Int {
         counter += 1
         return counter
@@ -120,29 +129,32 @@ struct Scheduler {
     /// Takes a line out to change it. `settle` puts it back.
     mutating func take(_ key: LineKey) -> Line { lines.removeValue(forKey: key) ?? Line(key, number: sequence()) }
 
-    /// Does what follows from the state of a line, whatever has changed it.
+    /// Stores a changed line, and does what follows from its state: gives it a turn, lets it wait, or parks it.
     mutating func settle(_ line: consuming Line) {
         if line.isEmpty { reset(&line) }
         if line.held.count > line.needs?.burst ?? .max { line.isLimited = true }
         advance(&line)
         recount(&line)
         parkIfDue(&line)
+
+        // A turn loses its position when the message that it stood for has left memory.
         if line.state == .ready, line.hasPlaceOfMessage, line.held.isEmpty, dispatch.removeTurn(of: line.key) {
             line.state = .idle
             advance(&line)
             toWake += line.resources
         }
+
         recount(&line)
         if let time = deadline(of: line) { deadlines.set(.line(line.key), to: time) }
         if !line.isUnused(at: now) { lines[line.key] = line }
     }
 
-    /// - Parameter entries: With their needs.
+    /// Adds messages to the lines that their needs name. Each entry must have needs.
     mutating func join(_ entries: [Entry], lane: Int) {
-        var rest = entries[...]
-        while let name = rest.first?.needs?.line {
+        var remaining = entries[...]
+        while let name = remaining.first?.needs?.line {
             var line = take(LineKey(lane: lane, line: name))
-            while rest.first?.needs?.line == name { line.hold(rest.removeFirst()) }
+            while remaining.first?.needs?.line == name { line.hold(remaining.removeFirst()) }
             settle(line)
         }
     }
@@ -153,12 +165,14 @@ struct Scheduler {
         guard line.state == .idle, line.wantsTurn(at: now), facts(of: lane).hasTurns, isOpen(lane) else { return }
         line.catchesUpFrom = line.catchesUpFrom ?? now
         if let resource = obstacle(of: line) { return addWaiter(&line, to: resource) }
+
         line.state = .ready
         let turn = Turn(line, scale: facts(of: lane).scale, at: now)
         line.hasPlaceOfMessage = turn.place != .parked && turn.place != .fair
         dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: lane)
     }
 
+    /// Clears the history of a line that has become empty.
     private mutating func reset(_ line: inout Line) {
         removeWaiter(&line)
         line.isLimited = false
@@ -168,11 +182,13 @@ struct Scheduler {
         line.rank = nil
     }
 
+    /// Updates the totals that include a line's messages, and reports the changes.
     private mutating func recount(_ line: inout Line) {
         let lane = line.key.lane
         let new = line.counts
         let old = exchange(&line.counted, with: new)
         guard new != old else { return }
+
         readyCount += new.forSlot - old.forSlot
         lanes[lane, default: LaneState()].counts.forSlot += new.forSlot - old.forSlot
         lanes[lane, default: LaneState()].counts.forLimit += new.forLimit - old.forLimit
@@ -183,24 +199,28 @@ struct Scheduler {
         actions.append(.changeHeld(by: new.forLimit - old.forLimit, inWindow: new.inWindow - old.inWindow, lane: lane))
     }
 
+    /// The next time at which a line must be settled again.
     private func deadline(of line: Line) -> MonotonicTime? {
         let closedUntil = line.isEmpty ? nil : lanes[line.key.lane]?.closedUntil
-        return [line.retryAt, line.emptyUntil, line.keepsSlotUntil, closedUntil, expiry(ofFetchedIn: line)]
-            .compactMap(\.self).filter { $0 > now }.min()
+        let times = [line.retryAt, line.emptyUntil, line.keepsSlotUntil, closedUntil, expiry(ofFetchedIn: line)]
+        return times.compactMap(\.self).filter { $0 > now }.min()
     }
 
-    /// Of one lane or of all, in a repeatable order.
+    /// The keys of the lines of one queue or of all, in a repeatable order.
     func keys(in lane: Int? = nil) -> [LineKey] {
-        lines.values.filter { $0.key.lane == lane ?? $0.key.lane }.sorted { $0.number < $1.number }.map(\.key)
+        let matching = lines.values.filter { lane == nil || $0.key.lane == lane }
+        return matching.sorted { $0.number < $1.number }.map(\.key)
     }
 
-    // MARK: Closed lanes
+    // MARK: Closed queues
 
-    /// A lane that is closed is tried again after this time, in case nobody reports that it is open.
+    /// A closed queue is tried again after this time, in case no event reports that it is open.
     private static let closedTime = Duration.seconds(1)
 
     func isOpen(_ lane: Int) -> Bool { now >= lanes[lane]?.closedUntil ?? now }
 
+    /// Stops giving turns to a queue that is paused or no longer consumed, and requeues the messages of the turn's
+    /// line.
     private mutating func closeLane(of turn: Turn) {
         let lane = turn.key.lane
         lanes[lane, default: LaneState()].closedUntil = now.advanced(by: Self.closedTime)
@@ -208,8 +228,9 @@ struct Scheduler {
         line.state = .idle
         line.catchesUpFrom = nil
         // A partition's messages return together, when it is handed over.
-        if !facts(of: lane).isOrdered, case let entries = removeMessages(of: &line), !entries.isEmpty {
-            actions.append(.requeue(entries, lane: lane))
+        if !facts(of: lane).isOrdered {
+            let entries = removeMessages(of: &line)
+            if !entries.isEmpty { actions.append(.requeue(entries, lane: lane)) }
         }
         toWake += line.resources
         settle(line)

@@ -3,21 +3,22 @@ import Synchronization
 
 /// A line's request for a slot of the worker. It competes with queued messages in `PriorityDispatch`.
 final class Turn: Sendable {
-    /// How it competes.
+    /// How a turn competes for a slot.
     enum Place: Equatable {
-        /// As the message in memory with this number would.
+        /// The turn competes as the message in memory with this number would.
         case queued(number: Int)
+        /// The turn competes as a message whose delay has ended.
         case due
-        /// It alternates with queued messages.
+        /// The turn alternates with queued messages.
         case parked
-        /// By the run time of its fairness key.
+        /// The turn competes by the run time of its fairness key.
         case fair
     }
 
-    /// What `WaitingLines` has got for it. The scheduler never reads this.
+    /// What `WaitingLines` has acquired for the turn. The scheduler never reads it.
     struct State {
         var permit = Permit()
-        /// Whether its message has come from a holding queue.
+        /// Whether the turn's message has come from a holding queue.
         var isFetched = false
         var start = MonotonicTime(nanoseconds: 0)
     }
@@ -26,7 +27,7 @@ final class Turn: Sendable {
     let place: Place
     let share: Share
     let time: MonotonicTime
-    /// Whether it passes the queued messages of its priority.
+    /// Whether the turn passes the queued messages of its priority.
     let goesFirst: Bool
     private let scale: PriorityScale?
     let state = Mutex(State())
@@ -46,9 +47,11 @@ final class Turn: Sendable {
 
     func rank(of entry: PriorityDispatch.Entry) -> Int? { entry.turn?.share.rank ?? rankOfMessage(entry) }
 
-    /// Positive if the line has the higher priority, and negative if the entry has.
+    /// Compares the line's priority with an entry's. The result is positive if the line's is higher, and 0 if either is
+    /// unknown.
     func lead(over entry: PriorityDispatch.Entry) -> Int {
-        share.rank.map { $0 - (rank(of: entry) ?? $0) } ?? 0
+        guard let own = share.rank, let other = rank(of: entry) else { return 0 }
+        return own - other
     }
 
     private func rankOfMessage(_ entry: PriorityDispatch.Entry) -> Int? {

@@ -4,7 +4,8 @@ import ChardState
 import Logging
 import Synchronization
 
-/// One run's requests for one document: the cache, the fence, and waiting for Redis.
+/// Makes one run's requests for one document. It uses the cache, applies the partition's fence, and waits while Redis
+/// is unavailable.
 struct SessionAccess {
     let id: String
     let key: String
@@ -13,6 +14,7 @@ struct SessionAccess {
     private let host: SessionHost
     /// Nil unless the task came through the document's partition.
     private let partition: Int?
+    /// Nil unless the document is a session that this worker may cache.
     private let cache: (sessions: SessionCache, scope: SessionCache.Scope)?
 
     init(_ id: String, _ kind: StateKind, _ context: TaskContext) throws {
@@ -43,6 +45,7 @@ struct SessionAccess {
         return document
     }
 
+    /// Reads the document from Redis, and checks whether `write` has been applied to it.
     func load(checking write: TaskWrite.Identity? = nil) async throws -> LoadedDocument {
         let ticket = await ticket()
         let loaded = try await waitingForRedis { _ in try await storage.load(id, checking: write) }
@@ -63,18 +66,22 @@ struct SessionAccess {
         return document
     }
 
-    /// - Returns: The document's version; nil if it is missing.
+    /// Applies a write.
+    ///
+    /// - Returns: The document's version, or nil if the document is missing.
     /// - Throws: `exists` or `conflict` if the write's condition does not hold.
     func apply(_ write: TaskWrite) async throws -> Int? {
         switch try await commit(write) {
         case .applied(let version, _), .duplicate(let version): return version
         case .missing, .stale: return nil
-        case .refused(let found):
+        case .refused(let actual):
             guard case .version(let expected) = write.condition else { throw StateError.exists(key: key) }
-            throw StateError.conflict(key: key, expected: expected, found: found)
+            throw StateError.conflict(key: key, expected: expected, found: actual)
         }
     }
 
+    /// Sends a write, and updates the cache and the counters with its outcome.
+    ///
     /// - Throws: `staleOwner` instead of returning `stale`.
     func commit(_ write: TaskWrite) async throws -> TaskWrite.Outcome {
         let ticket = await ticket()
@@ -98,8 +105,9 @@ struct SessionAccess {
         context.logger.info("skipped a write to \(key), because this task has already made it")
     }
 
-    /// The true owner's fence can be behind for one heartbeat, or after Redis's clock was set back. So a worker that still
-    /// has the message waits for its next heartbeats before it gives the message up.
+    /// Sends a write with the partition's fence. The true owner's fence can be behind for one heartbeat, or after
+    /// Redis's clock was set back. So a worker that still has the message waits for its next heartbeats before it
+    /// throws `staleOwner`.
     private func fenced(_ write: TaskWrite) async throws -> TaskWrite.Outcome {
         var write = write
         let clock = context.services.clock
@@ -132,10 +140,11 @@ struct SessionAccess {
 
     // MARK: Redis
 
-    /// Failing the task would lose its update, and a retry would let later tasks overtake it. Outside a partition there is
-    /// no order to keep, so an error that needs an operator fails the task instead of holding its slot.
+    /// Retries a request until Redis is available. Failing the task would lose its update, and a retry would let later
+    /// tasks overtake it. Outside a partition there is no order to keep, so an error that needs an operator fails the
+    /// task instead of holding its slot.
     private func waitingForRedis<Value>(_ request: (_ isResent: Bool) async throws -> Value) async throws -> Value {
-        var delays = Backoff(from: .milliseconds(100), to: .seconds(5))
+        var backoff = Backoff(from: .milliseconds(100), to: .seconds(5))
         var isResent = false
         while true {
             do {
@@ -146,7 +155,7 @@ struct SessionAccess {
                 context.services.celery.troubles.note("using a session", error)
             }
             isResent = true
-            await delays.sleep(context.services.clock)
+            await backoff.sleep(context.services.clock)
             try context.checkCancellation()
             if isTakenOver { throw stale() }
         }
@@ -157,6 +166,7 @@ struct SessionAccess {
         return await cache.sessions.ticket(id, in: cache.scope)
     }
 
+    /// Caches a document that was read or written. Without a document or a ticket, the cached one is dropped.
     private func remember(_ document: StateDocument?, timeToLive: Duration?, _ ticket: SessionCache.Ticket?) {
         guard let cache else { return }
         guard let document, let ticket else { return cache.sessions.invalidate(id) }

@@ -4,7 +4,8 @@ import Synchronization
 /// What a worker knows about the sessions that it owns: the fences of its partitions, and its counters.
 ///
 /// A fence is the time, on Redis's clock, of the last heartbeat at which the partition table named this worker as the
-/// owner. A later owner therefore has a higher fence, and Redis rejects a write with a lower fence than the session's last.
+/// owner. A later owner therefore has a higher fence, and Redis rejects a write with a lower fence than the session's
+/// last.
 package final class SessionHost: Sendable {
     package struct Counts: Sendable, Hashable {
         /// Reads from the cache.
@@ -28,7 +29,7 @@ package final class SessionHost: Sendable {
 
     func count(_ counter: WritableKeyPath<Counts, Int>) { totals.withLock { $0[keyPath: counter] += 1 } }
 
-    /// Returns how many runs were writing under the name already.
+    /// Counts a run that writes under a name, and returns how many runs were doing so already.
     func beginWriting(_ writer: String) -> Int {
         writing.withLock { writing in
             defer { writing[writer, default: 0] += 1 }
@@ -36,18 +37,28 @@ package final class SessionHost: Sendable {
         }
     }
 
-    func endWriting(_ writer: String) { writing.withLock { $0[writer] = $0[writer].flatMap { $0 > 1 ? $0 - 1 : nil } } }
+    func endWriting(_ writer: String) {
+        writing.withLock { writing in
+            let count = writing[writer] ?? 0
+            writing[writer] = count > 1 ? count - 1 : nil
+        }
+    }
 
     func writers(_ writer: String) -> Int { writing.withLock { $0[writer] ?? 0 } }
 
-    /// 0 if the worker has never owned the partition. A partition that is being handed over keeps its last fence.
+    /// The fence of a partition, or 0 if the worker has never owned it. A partition that is being handed over keeps its
+    /// last fence.
     func fence(ofPartition partition: Int) -> Int { fences.withLock { $0[partition] ?? 0 } }
 
+    /// Renews the fences after a heartbeat.
+    ///
     /// - Parameters:
-    ///   - partitions: Those that the table assigns to this worker.
-    ///   - time: When it did, in microseconds.
+    ///   - partitions: The partitions that the table assigns to this worker.
+    ///   - time: The time of the heartbeat on Redis's clock, in microseconds.
     package func confirm(_ partitions: Set<Int>, at time: Int) {
-        fences.withLock { for partition in partitions { $0[partition] = time } }
+        fences.withLock { fences in
+            for partition in partitions { fences[partition] = time }
+        }
     }
 }
 

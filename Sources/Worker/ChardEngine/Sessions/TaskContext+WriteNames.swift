@@ -6,8 +6,9 @@ import Synchronization
 
 /// Names a task's writes to a store, which applies each name once.
 extension TaskContext {
+    /// The header in which retries carry the `writer` of a task with a custom ID.
     static let writerHeader = "x-chard-writer"
-    /// Set by the monitor's Retry, which sends a new task ID: the `writer` of the task that it retries.
+    /// The header that has the `writer` of the original task, in a retry from the monitor, which has a new task ID.
     package static let originalHeader = "x-chard-retry-of"
 
     package var originalID: String { message.originalID }
@@ -25,10 +26,10 @@ extension TaskContext {
         return attachments.one(make)
     }
 
-    /// The same in every attempt of the task.
+    /// The name under which the task's writes are recorded. It is the same in every attempt of the task.
     ///
-    /// A custom ID is often reused, so such a task gets a name of its own, which its retries carry. A redelivery of its first
-    /// attempt gets another: repeating a write is better than dropping one.
+    /// A custom ID is often reused, so such a task gets a name of its own, which its retries carry. A redelivery of its
+    /// first attempt gets another: repeating a write is better than dropping one.
     package var writer: String {
         guard !TaskID.isUnique(originalID) else { return originalID }
         if message.retries > 0, let name = message.header(Self.writerHeader)?.stringValue { return name }
@@ -39,8 +40,8 @@ extension TaskContext {
         }
     }
 
-    /// Names a write so that every attempt and delivery of the task gives it the same name, but a second write of the same
-    /// `content` in this run gets another.
+    /// Names a write so that every attempt and delivery of the task gives it the same name, but a second write of the
+    /// same `content` in this run gets another.
     package func nameWrite(of content: String) -> String {
         let series = WriteNumbers.Series(
             key: content,
@@ -48,8 +49,8 @@ extension TaskContext {
             step: "",
             within: Self.enclosingSteps.last ?? ""
         )
-        let place = run.state.withLock { $0.rare.writes.take(in: series) }
-        return "\(content) \(place.number) \(place.series)"
+        let position = run.state.withLock { $0.rare.writes.take(in: series) }
+        return "\(content) \(position.number) \(position.series)"
     }
 }
 

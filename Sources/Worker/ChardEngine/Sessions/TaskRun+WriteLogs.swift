@@ -18,7 +18,11 @@ struct WrittenDocument {
 
 /// Removes a finished message's writes from the write logs, so that an identical message can make its own.
 extension TaskRun {
-    /// Call it before each write. It waits briefly for the cleanup of an identical message that has just ended here.
+    /// How often a write checks whether the cleanup of an identical message has ended.
+    private static let cleanupChecks = 200
+
+    /// Registers a document for the cleanup. Call it before each write. The first call waits briefly for the cleanup of
+    /// an identical message that has just ended here.
     func prepareWrite(to access: SessionAccess, _ services: TaskServices) async {
         guard isWriterNamed else { return }
         let isFirst = state.withLock { state in
@@ -27,15 +31,18 @@ extension TaskRun {
             return state.rare.writtenDocuments.count == 1
         }
         guard isFirst else { return }
+
         let host = services.celery.sessionHost
         let writer = stateWriter
-        let earlier = host.beginWriting(writer)
+        let earlierWriters = host.beginWriting(writer)
         afterAcknowledgement { [self] isConfirmed in
             if isConfirmed { await retireWrites(services.retrier) }
             host.endWriting(writer)
         }
-        for _ in 0..<(earlier > 0 ? 200 : 0) where host.writers(writer) > 1 {
-            try? await services.clock.sleep(for: Receipt.confirmationTime / 200)
+
+        guard earlierWriters > 0 else { return }
+        for _ in 0..<Self.cleanupChecks where host.writers(writer) > 1 {
+            try? await services.clock.sleep(for: Receipt.confirmationTime / Self.cleanupChecks)
         }
     }
 

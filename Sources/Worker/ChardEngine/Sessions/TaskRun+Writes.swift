@@ -4,10 +4,13 @@ import Synchronization
 
 /// Names a run's writes to shared state, so that another delivery of its message gives them the same identities.
 extension TaskRun {
+    /// The identity that the next write of a series will have.
     func nextWrite(in series: WriteNumbers.Series) -> TaskWrite.Identity {
         identity(state.withLock { $0.rare.writes.next(in: series) }, step: series.step)
     }
 
+    /// Calls `body` with the identity of the next write of a series. If `body` throws, the write's number is used
+    /// again.
     func numberingWrite<Result>(
         in series: WriteNumbers.Series,
         _ body: (TaskWrite.Identity) async throws -> Result
@@ -24,9 +27,11 @@ extension TaskRun {
         }
     }
 
-    /// A custom ID is often reused, so such a run gets a name of its own: repeating a write is better than dropping one.
+    /// Whether the run's writes are recorded under its message's identity. A custom ID is often reused, so such a run
+    /// gets a random name instead: repeating a write is better than dropping one.
     var isWriterNamed: Bool { TaskID.isUnique(message.id) || delivery.hold != nil }
 
+    /// The name under which the run's writes are recorded.
     var stateWriter: String {
         if let known = state.withLock({ $0.rare.stateWriter }) { return known }
         let writer = isWriterNamed ? MessageIdentity.portableText(of: message) : TaskID.make()
@@ -36,7 +41,8 @@ extension TaskRun {
         }
     }
 
-    /// A task with a lease is taken over without the broker's redelivery flag.
+    /// Whether an earlier delivery may have made the run's writes. A task with a lease is taken over without the
+    /// broker's redelivery flag.
     var mayRepeatWrites: Bool { isRepeat || delivery.hold != nil }
 
     private func identity(_ place: WriteNumbers.Place, step: String) -> TaskWrite.Identity {

@@ -6,22 +6,25 @@ import ChardState
 /// let visits = try await context.session.update(default: 0) { $0 += 1 }.value
 /// ```
 ///
-/// Each write is applied once per message. If the message is redelivered, the task's first update is skipped if its first
-/// update was applied before, and so on. Writes are counted separately for each method, after each checkpoint and inside each
-/// `once` step. A task that chooses between writes must give each one a `step` name, which is then counted instead of the
-/// method. Otherwise a redelivery that chooses another method throws `invalidName`. A retry is a new message, and writes
-/// again.
+/// Each write is applied once per message. If the message is redelivered, the task's first update is skipped if its
+/// first update was applied before, and so on. Writes are counted separately for each method, after each checkpoint and
+/// inside each `once` step. A task that chooses between writes must give each one a `step` name, which is then counted
+/// instead of the method. Otherwise a redelivery that chooses another method throws `invalidName`. A retry is a new
+/// message, and writes again.
 ///
-/// Writes go to Redis before they return, and wait while Redis is unavailable. Reads come from the worker's cache if the
-/// task came through the session's partition. All methods throw ``SharedStateError``.
+/// Writes go to Redis before they return, and wait while Redis is unavailable. Reads come from the worker's cache if
+/// the task came through the session's partition. All methods throw ``SharedStateError``.
 public struct TaskSession: Sendable {
     /// Nil if the task has no session ID.
     public let id: String?
     let kind: StateKind
     let context: TaskContext
-    /// Set for Python, whose `update` is made of other calls, and whose `once` steps are not this task's.
+    /// The operation and the `once` step that a write from Python is counted under. Python's `update` is made of other
+    /// calls, and its `once` steps are not in `enclosingSteps`.
     var origin: (operation: WriteNumbers.Operation?, within: String)?
 
+    /// Reads the value and its version.
+    ///
     /// - Parameters:
     ///   - type: The type of the value.
     ///   - fresh: Reads from Redis even if the session is cached. The cache learns of a client's write a moment later.
@@ -55,48 +58,64 @@ public struct TaskSession: Sendable {
     ) async throws -> Versioned<Value> {
         // A skipped write counts as made even if its value cannot be returned, so that error is thrown afterwards.
         let result: Result<Versioned<Value>, any Error> = try await writing(.update, step) { access, identity in
-            func decoded(_ document: StateDocument?) throws -> Versioned<Value> {
-                try document.map { try Versioned(decoding: $0, in: access.storage) }
-                    ?? Versioned(value: initial, version: 0)
-            }
-            func current(_ document: StateDocument?) -> Result<Versioned<Value>, any Error> {
-                guard let document else { return .failure(Self.updatedAndDeleted(access.key)) }
-                do throws(StateError) {
-                    return .success(try Versioned(decoding: document, in: access.storage))
-                } catch {
-                    return .failure(SharedStateError(error))
-                }
-            }
-            var cached = identity.delivery == .first ? access.cached() : nil
-            for attempt in 1...Conflicts.maxAttempts {
-                defer { cached = nil }
-                var document = cached
-                if cached == nil {
-                    let loaded = try await access.load(checking: identity)
-                    if loaded.isApplied { return current(access.skipped(loaded.document)) }
-                    document = loaded.document
-                }
-                var value: Value
-                let data: [UInt8]
-                do {
-                    value = try decoded(document).value
-                    data = try access.storage.json(changing: &value, of: access.id, stored: document?.data, by: change)
-                } catch {
-                    // Only the current value may cause a failure.
-                    guard let cached, try await access.load().document?.version != cached.version else { throw error }
-                    continue
-                }
-                let condition: TaskWrite.Condition = document.map { .version($0.version) } ?? .absent
-                let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
-                switch try await access.commit(write) {
-                case .applied(let version, _): return .success(Versioned(value: value, version: version))
-                case .duplicate: return current(try await access.load().document)
-                case .refused, .missing, .stale: await Conflicts.pause(after: attempt)
-                }
-            }
-            throw StateError.contended(key: access.key, attempts: Conflicts.maxAttempts)
+            try await applyUpdate(default: initial, ttl: ttl, access, identity, change)
         }
         return try result.get()
+    }
+
+    /// Reads, changes and writes the value, and starts again after a conflict.
+    ///
+    /// - Returns: A failure if an earlier delivery has applied the write, and the current value cannot be returned.
+    private func applyUpdate<Value: Codable>(
+        default initial: Value,
+        ttl: Expiry,
+        _ access: SessionAccess,
+        _ identity: TaskWrite.Identity,
+        _ change: (inout Value) throws -> Void
+    ) async throws -> Result<Versioned<Value>, any Error> {
+        var cached = identity.delivery == .first ? access.cached() : nil
+        for attempt in 1...Conflicts.maxAttempts {
+            defer { cached = nil }
+            var document = cached
+            if cached == nil {
+                let loaded = try await access.load(checking: identity)
+                if loaded.isApplied { return Self.currentValue(of: access.skipped(loaded.document), access) }
+                document = loaded.document
+            }
+
+            var value = initial
+            let data: [UInt8]
+            do {
+                if let document { value = try Versioned<Value>(decoding: document, in: access.storage).value }
+                data = try access.storage.json(changing: &value, of: access.id, stored: document?.data, by: change)
+            } catch {
+                // An error counts only if the value was current, and not an outdated one from the cache.
+                guard let cached, try await access.load().document?.version != cached.version else { throw error }
+                continue
+            }
+
+            let condition: TaskWrite.Condition = document.map { .version($0.version) } ?? .absent
+            let write = TaskWrite(.write(data), if: condition, ttl: try ttl.lifetime, identity: identity)
+            switch try await access.commit(write) {
+            case .applied(let version, _): return .success(Versioned(value: value, version: version))
+            case .duplicate: return Self.currentValue(of: try await access.load().document, access)
+            case .refused, .missing, .stale: await Conflicts.pause(after: attempt)
+            }
+        }
+        throw StateError.contended(key: access.key, attempts: Conflicts.maxAttempts)
+    }
+
+    /// The value that an update returns if an earlier delivery has applied it.
+    private static func currentValue<Value: Codable>(
+        of document: StateDocument?,
+        _ access: SessionAccess
+    ) -> Result<Versioned<Value>, any Error> {
+        guard let document else { return .failure(updatedAndDeleted(access.key)) }
+        do throws(StateError) {
+            return .success(try Versioned(decoding: document, in: access.storage))
+        } catch {
+            return .failure(SharedStateError(error))
+        }
     }
 
     /// Stores a new value.
@@ -127,6 +146,8 @@ public struct TaskSession: Sendable {
         try await store(.write, value, if: version.map { .version($0) } ?? .any, ttl, step)
     }
 
+    /// Deletes the session.
+    ///
     /// - Returns: Whether the session existed.
     /// - Throws: `conflict` if `version` is given and another one is stored.
     @discardableResult
@@ -187,12 +208,14 @@ public struct TaskSession: Sendable {
         }
     }
 
+    /// The innermost `once` step that the caller is inside of, or an empty string.
     var enclosingStep: String { origin?.within ?? TaskContext.enclosingSteps.last ?? "" }
 
     private func series(_ operation: WriteNumbers.Operation, _ step: String, of key: String) -> WriteNumbers.Series {
         WriteNumbers.Series(key: key, operation: origin?.operation ?? operation, step: step, within: enclosingStep)
     }
 
+    /// Calls `body` with the identity of the task's next write of this operation or step.
     private func writing<Result>(
         _ operation: WriteNumbers.Operation,
         _ step: String,
@@ -206,6 +229,7 @@ public struct TaskSession: Sendable {
         }
     }
 
+    /// Calls `body` with access to the document, and converts its errors to ``SharedStateError``.
     func using<Result>(_ body: (SessionAccess) async throws -> Result) async throws -> Result {
         guard let id else {
             throw SharedStateError(

@@ -3,20 +3,29 @@ import ChardServices
 import Logging
 import Synchronization
 
-/// Records rejected messages and commands in the audit log. Anyone who can publish can cause them, so their rate is limited.
+/// Records rejected messages and commands in the audit log. Anyone who can publish can cause them, so their rate is
+/// limited.
 package final class RejectionAudit: Sendable {
+    private struct State {
+        var minuteEnd = MonotonicTime(nanoseconds: 0)
+        /// How many rejections were recorded in the current minute.
+        var recorded = 0
+        /// How many rejections were not recorded since the last one that was.
+        var skipped = 0
+    }
+
     private static let maxPerMinute = 60
 
     private let celery: Celery
     private let nodename: String
-    private let state = Mutex((minuteEnd: MonotonicTime(nanoseconds: 0), recorded: 0, skipped: 0))
+    private let state = Mutex(State())
 
     init(_ celery: Celery, nodename: String) {
         self.celery = celery
         self.nodename = nodename
     }
 
-    /// Does not wait for Redis.
+    /// Records a rejection in the background, unless the limit for this minute is reached.
     package func record(subject: String, reason: String) {
         let skipped = state.withLock { state -> Int? in
             if MonotonicTime.now >= state.minuteEnd {
@@ -31,6 +40,7 @@ package final class RejectionAudit: Sendable {
             return exchange(&state.skipped, with: 0)
         }
         guard let skipped else { return }
+
         let record = AuditRecord(
             who: nodename,
             action: AuditRecord.rejectionAction,

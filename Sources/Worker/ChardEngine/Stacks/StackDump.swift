@@ -3,7 +3,8 @@ struct StackDump: Sendable {
     /// How many marks `run_marked` in `python/chard_worker/_child/stacks.py` has.
     static let marks: UInt32 = 1024
 
-    /// By the thread's identifier, in hexadecimal without leading zeros. The innermost frame is last.
+    /// The frames of each thread, innermost last. The key is the thread's identifier in hexadecimal, without leading
+    /// zeros.
     private(set) var threads: [String: [TaskStack.Frame]] = [:]
 
     init(_ lines: [String]) {
@@ -33,10 +34,14 @@ struct StackDump: Sendable {
         return TaskStack.Frame(file: unescaped(file), line: Int(rest[0]), function: unescaped(rest[2]))
     }
 
+    /// Decodes the escapes with which `faulthandler` writes characters outside ASCII.
     private static func unescaped(_ text: Substring) -> String {
         guard text.utf8.contains(UInt8(ascii: "\\")) else { return String(text) }
         return String(text).replacing(/\\(x[0-9a-f]{2}|u[0-9a-f]{4}|U[0-9a-f]{8})/) { match in
-            UInt32(match.1.dropFirst(), radix: 16).flatMap { Unicode.Scalar($0) }.map { String($0) } ?? String(match.0)
+            guard let code = UInt32(match.1.dropFirst(), radix: 16), let scalar = Unicode.Scalar(code) else {
+                return String(match.0)
+            }
+            return String(scalar)
         }
     }
 }

@@ -3,28 +3,30 @@ import ChardChildProcesses
 import ChardIO
 import Synchronization
 
-/// Asks a Python child where its jobs are (`_child/stacks.py`). It costs nothing until somebody asks.
+/// Asks a Python child for the stacks of its jobs (`_child/stacks.py`). It costs nothing until a stack is requested.
 final class StackProbe: Sendable {
     enum Finding: Sendable {
-        /// From the child's thread. There are no frames if the task's code is not running.
+        /// The reply of the child's responder thread. There are no frames if the task's code is not running.
         case answer([TaskStack.Frame], isOnLoop: Bool)
-        /// From `faulthandler`, because C code holds the GIL. The runner is the thread that serves the pool.
+        /// The output of `faulthandler`, because C code holds the GIL. `runner` is the thread that serves the pool.
         case dump(StackDump, runner: String)
     }
 
-    /// The child's first line.
+    /// The child's thread that replies to requests, as the child's first line describes it.
     private struct Responder {
         var thread: Int32
+        /// The identifier of the thread that serves the pool.
         var runner: String
+        /// The signal that makes `faulthandler` write the stacks.
         var signal: Int32
     }
 
     private struct State {
         var responder: Responder?
-        /// The start of a line.
-        var rest: [UInt8] = []
-        var answers: [UInt32: (time: MonotonicTime, finding: Finding)] = [:]
-        /// Taken since the last answer.
+        /// The start of a line whose end has not arrived.
+        var partialLine: [UInt8] = []
+        var replies: [UInt32: (time: MonotonicTime, finding: Finding)] = [:]
+        /// The activity of the child's threads, sampled since its last reply.
         var sample: (time: MonotonicTime, threads: [Int32: ThreadActivity])?
         /// The output of `faulthandler`, while it writes.
         var dumpLines: [String]?
@@ -32,9 +34,11 @@ final class StackProbe: Sendable {
         var callers = 0
     }
 
-    /// Less than the second for which clients wait by default.
+    /// How long a request may take. It is less than the second for which clients wait by default.
     static let timeout = Duration.milliseconds(750)
+    /// After this time without a reply, the probe checks whether C code holds the GIL.
     private static let usualTime = Duration.milliseconds(20)
+    private static let maxLineLength = 1 << 20
     private static let sampleInterval = Duration.milliseconds(40)
 
     let socket: SideSocket
@@ -45,52 +49,69 @@ final class StackProbe: Sendable {
         self.socket = socket
     }
 
-    /// Nil if the child has not answered in time.
+    /// Requests the stack of a job. Returns nil if the child has not replied in time.
     func find(_ job: UInt32, in process: Int32) async -> Finding? {
         state.withLock { state in
             read(&state)
             state.callers += 1
         }
         defer { state.withLock { Self.leave(&$0) } }
+
         let start = MonotonicTime.now
-        let question = [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: job >> $0) }
-        var isAsked = false
+        // The request is the job's number in big-endian order.
+        let request = [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: job >> $0) }
+        var isSent = false
         while true {
             let isLast = MonotonicTime.now >= start.advanced(by: Self.timeout)
-            let found = state.withLock { state -> Finding? in
-                isAsked = isAsked || socket.send(question)
-                read(&state)
-                finishDump(process, &state)
-                let found = [state.answers[job], state.dump].compactMap(\.self).first { $0.time > start }?.finding
-                if found == nil, MonotonicTime.now >= start.advanced(by: Self.usualTime) {
-                    dumpIfGILIsHeld(process, &state)
-                }
-                return found
+            let finding = state.withLock { state in
+                isSent = isSent || socket.send(request)
+                return poll(for: job, in: process, since: start, &state)
             }
-            guard found == nil, !isLast, (try? await Task.sleep(for: .milliseconds(3))) != nil else { return found }
+            if finding != nil || isLast { return finding }
+            guard (try? await Task.sleep(for: .milliseconds(3))) != nil else { return nil }
         }
     }
 
+    /// Reads what the child has written, and returns a reply or a dump that is newer than `start`.
+    private func poll(
+        for job: UInt32,
+        in process: Int32,
+        since start: MonotonicTime,
+        _ state: inout State
+    ) -> Finding? {
+        read(&state)
+        finishDump(process, &state)
+        if let reply = state.replies[job], reply.time > start { return reply.finding }
+        if let dump = state.dump, dump.time > start { return dump.finding }
+        if MonotonicTime.now >= start.advanced(by: Self.usualTime) { dumpIfGILIsHeld(process, &state) }
+        return nil
+    }
+
+    /// Ends a request, and drops all replies after the last one.
     private static func leave(_ state: inout State) {
         state.callers -= 1
-        if state.callers == 0 { state = State(responder: state.responder, rest: state.rest) }
+        if state.callers == 0 { state = State(responder: state.responder, partialLine: state.partialLine) }
     }
 
     private func read(_ state: inout State) {
         let received = socket.receive()
         guard !received.isEmpty else { return }
-        var lines = (state.rest + received).split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-        state.rest = Array(lines.removeLast().prefix(1 << 20))
+        var lines = (state.partialLine + received).split(
+            separator: UInt8(ascii: "\n"),
+            omittingEmptySubsequences: false
+        )
+        state.partialLine = Array(lines.removeLast().prefix(Self.maxLineLength))
         for line in lines {
             if line.first != UInt8(ascii: "{") {
                 state.dumpLines?.append(String(decoding: line, as: UTF8.self))
             } else if let value = try? JSONParser.parse(Array(line)) {
-                take(value, &state)
+                handle(value, &state)
             }
         }
     }
 
-    private func take(_ value: CeleryValue, _ state: inout State) {
+    /// Handles a JSON line, which is a reply or the description of the responder.
+    private func handle(_ value: CeleryValue, _ state: inout State) {
         if let job = value["job"]?.intValue.flatMap(UInt32.init(exactly:)) {
             let frames = (value["frames"]?.arrayValue ?? []).compactMap { frame -> TaskStack.Frame? in
                 guard let parts = frame.arrayValue, parts.count == 3, let file = parts[0].stringValue else {
@@ -98,7 +119,7 @@ final class StackProbe: Sendable {
                 }
                 return TaskStack.Frame(file: file, line: parts[1].intValue, function: parts[2].stringValue ?? "")
             }
-            state.answers[job] = (.now, .answer(frames, isOnLoop: value["on_loop"]?.boolValue == true))
+            state.replies[job] = (.now, .answer(frames, isOnLoop: value["on_loop"]?.boolValue == true))
             state.sample = nil
         } else if let thread = value["thread"]?.intValue, let signal = value["signal"]?.intValue {
             let runner = value["runner"]?.stringValue ?? ""
@@ -110,6 +131,7 @@ final class StackProbe: Sendable {
         }
     }
 
+    /// Samples the child's threads, and signals `faulthandler` if two samples show that C code holds the GIL.
     private func dumpIfGILIsHeld(_ process: Int32, _ state: inout State) {
         guard let responder = state.responder, state.dumpLines == nil else { return }
         if let sample = state.sample, MonotonicTime.now < sample.time.advanced(by: Self.sampleInterval) { return }
@@ -125,7 +147,7 @@ final class StackProbe: Sendable {
         state.sample = nil
     }
 
-    /// The output has no last line, but the handler's end can be seen.
+    /// Completes a dump when the signal handler has returned. The output itself has no last line.
     private func finishDump(_ process: Int32, _ state: inout State) {
         guard let responder = state.responder, state.dumpLines?.isEmpty == false,
             ThreadActivity(of: responder.thread, in: process)?.isBusy(with: responder.signal) == false
@@ -146,7 +168,7 @@ final class StackProbe: Sendable {
             guard thread != waiter else { return true }
             guard let then = before[thread] else { return false }
             let hasWorked = now.cpuTime - then.cpuTime > .milliseconds(1)
-            // One that only waited for a core may be anywhere in Python code.
+            // A thread that only waited for a core may be anywhere in Python code.
             return now.sleeps > then.sleeps ? !hasWorked : hasWorked || !now.isRunnable
         }
     }

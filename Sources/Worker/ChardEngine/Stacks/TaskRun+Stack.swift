@@ -16,15 +16,17 @@ extension TaskRun {
 
 extension PythonJob {
     private var child: PythonChildGroup.Child? {
-        pool.state.withLock { state in state[role].position(of: self).map { state[role].children[$0] } }
+        pool.state.withLock { state in
+            guard let position = state[role].position(of: self) else { return nil }
+            return state[role].children[position]
+        }
     }
 
-    /// Nil if no child has the job.
+    /// The job's stack, or nil if no child has the job.
     fileprivate func stack() async -> TaskStack? {
-        guard let (probe, pid) = child.flatMap({ child in child.fork.pid.map { (child.stacks, $0) } }) else {
-            return nil
-        }
-        let finding = await probe?.find(number, in: pid)
+        guard let owner = child, let pid = owner.fork.pid else { return nil }
+        let finding = await owner.stacks?.find(number, in: pid)
+        // The job may have ended during the request.
         guard let jobs = child?.jobs.keys else { return nil }
         switch finding {
         case nil:
@@ -41,6 +43,7 @@ extension PythonJob {
         }
     }
 
+    /// Picks the job's frames from the stacks of all threads.
     private func stack(in dump: StackDump, runner: String, others: [UInt32]) -> TaskStack {
         var note = "C code in this process is holding the GIL."
         var frames = dump.threads[runner]
@@ -54,7 +57,7 @@ extension PythonJob {
     }
 
     private func stack(_ frames: [TaskStack.Frame], _ note: String?) -> TaskStack {
-        let names = [run?.message.task ?? "", pool.app.program.appName]
+        let names = [run?.message.task ?? "", pool.app.program.app]
         return TaskStack(
             python: frames,
             packages: names.map { String($0.prefix { $0 != "." && $0 != ":" }) },

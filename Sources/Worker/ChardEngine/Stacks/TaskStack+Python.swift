@@ -14,12 +14,15 @@ extension TaskStack {
             frame.isApp = Self.isApp(frame.file, packages)
             return frame
         }
-        let first = frames.firstIndex { frame in
-            frame.isApp || !["/celery/", "/chard_worker/", "/asyncio/"].contains { frame.file.contains($0) }
-        }
+        let first = frames.firstIndex { $0.isApp || !Self.isFramework($0.file) }
         self.init(frames: Array(frames[(first ?? 0)...]), note: note)
     }
 
+    private static func isFramework(_ file: String) -> Bool {
+        ["/celery/", "/chard_worker/", "/asyncio/"].contains { file.contains($0) }
+    }
+
+    /// Whether a file belongs to the app, and not to an installed package or the standard library.
     private static func isApp(_ file: String, _ packages: [String]) -> Bool {
         let parts = file.split(separator: "/")
         if file.hasPrefix("<") || parts.contains("chard_worker") { return false }
@@ -27,12 +30,19 @@ extension TaskStack {
             let package = parts[folder + 1].prefix { $0 != "." }
             return package != "celery" && packages.contains { $0 == package }
         }
-        return !zip(parts, parts.dropFirst()).contains { $0.hasPrefix("lib") && $1.hasPrefix("python3") }
+        let isStandardLibrary = zip(parts, parts.dropFirst()).contains { folder, subfolder in
+            folder.hasPrefix("lib") && subfolder.hasPrefix("python3")
+        }
+        return !isStandardLibrary
     }
 }
 
 /// Adds source lines to stacks, and reads each file once.
 package struct SourceLines {
+    private static let maxFileSize = 4 << 20
+    private static let maxLineLength = 500
+
+    /// The lines of each file that has been read, by path.
     private var files: [String: [Data]] = [:]
 
     package init() {}
@@ -44,7 +54,7 @@ package struct SourceLines {
             let lines = files[frame.file] ?? Self.read(frame.file)
             files[frame.file] = lines
             guard let line = frame.line, line >= 1, line <= lines.count else { continue }
-            let code = String(decoding: lines[line - 1].prefix(500), as: UTF8.self)
+            let code = String(decoding: lines[line - 1].prefix(Self.maxLineLength), as: UTF8.self)
             stack.frames[index].code = code.trimmingCharacters(in: .whitespacesAndNewlines)
         }
         return stack
@@ -52,7 +62,7 @@ package struct SourceLines {
 
     private static func read(_ path: String) -> [Data] {
         guard path.hasPrefix("/"), path.hasSuffix(".py"), FileStamp(path) != nil,
-            let file = FileHandle(forReadingAtPath: path), let data = try? file.read(upToCount: 4 << 20)
+            let file = FileHandle(forReadingAtPath: path), let data = try? file.read(upToCount: maxFileSize)
         else { return [] }
         return data.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
     }

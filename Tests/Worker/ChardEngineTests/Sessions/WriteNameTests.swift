@@ -20,8 +20,10 @@ struct WriteNameTests {
         #expect(cases.count == 7)
         for item in cases {
             let headers = CallFields(try #require(item["headers"]))
-            let (id, task) = (try headers.text("id"), try headers.text("task"))
-            let reprs = (try headers.text("argsrepr"), try headers.text("kwargsrepr"))
+            let id = try headers.text("id")
+            let task = try headers.text("task")
+            let argsRepr = try headers.text("argsrepr")
+            let kwargsRepr = try headers.text("kwargsrepr")
             let retries = try headers.required("retries") { $0.intValue }
             let nesting = try headers.required("replaced_task_nesting") { $0.intValue }
             let message = try TaskMessage.sample { draft in
@@ -29,7 +31,8 @@ struct WriteNameTests {
                 draft.task = task
                 draft.retries = retries
                 draft.replacedTaskNesting = nesting
-                (draft.argsRepr, draft.kwargsRepr) = reprs
+                draft.argsRepr = argsRepr
+                draft.kwargsRepr = kwargsRepr
                 if let again = item["headers"]?["x-chard-again"] { draft.headers["x-chard-again"] = again }
             }
             let run = TestRun.make(message)
