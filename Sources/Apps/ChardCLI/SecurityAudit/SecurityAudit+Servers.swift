@@ -8,36 +8,45 @@ import ChardServices
 
 /// Asks RabbitMQ, Redis and Consul what the configured credentials can do.
 extension SecurityAudit {
+    /// Checks the credentials of every broker URL.
     func broker() async -> [SecurityFinding] {
         var findings: [SecurityFinding] = []
         for url in configuration.broker.urls {
             if let server = url.redis {
                 findings += await redis("broker", server)
-                continue
-            }
-            let usesCertificate = url.loginMethod == .external
-            if !usesCertificate {
-                findings += SecurityFinding.rabbitMQLogin("broker", user: url.user, password: url.password)
-            }
-            var settings = configuration.broker
-            settings.urls = [url]
-            do {
-                let (admin, _) = try await AMQPBrokerAdmin.connect(settings, name: "chard check")
-                do {
-                    let broad = try await admin.permissionsOnAnyQueue()
-                    let user = usesCertificate ? "the certificate's user" : "user \(url.user)"
-                    findings.append(.brokerUser(user, virtualHost: url.virtualHost, broad: broad))
-                } catch {
-                    findings.append(.unchecked("broker", error))
-                }
-                await admin.close()
-            } catch {
-                findings.append(.unchecked("broker", error))
+            } else {
+                findings += await rabbitMQ(url)
             }
         }
         return findings
     }
 
+    private func rabbitMQ(_ url: BrokerURL) async -> [SecurityFinding] {
+        var findings: [SecurityFinding] = []
+        let usesCertificate = url.loginMethod == .external
+        if !usesCertificate {
+            findings += SecurityFinding.rabbitMQLogin("broker", user: url.user, password: url.password)
+        }
+
+        var settings = configuration.broker
+        settings.urls = [url]
+        do {
+            let (admin, _) = try await AMQPBrokerAdmin.connect(settings, name: "chard check")
+            do {
+                let broadPermissions = try await admin.permissionsOnAnyQueue()
+                let user = usesCertificate ? "the certificate's user" : "user \(url.user)"
+                findings.append(.brokerUser(user, virtualHost: url.virtualHost, broad: broadPermissions))
+            } catch {
+                findings.append(.unchecked("broker", error))
+            }
+            await admin.close()
+        } catch {
+            findings.append(.unchecked("broker", error))
+        }
+        return findings
+    }
+
+    /// Checks the user of RabbitMQ's management API, if that is configured.
     func management() async -> [SecurityFinding] {
         guard let client = RabbitMQManagement(configuration.management) else { return [] }
         let login = SecurityFinding.rabbitMQLogin("management", user: client.url.user, password: client.url.password)
@@ -48,6 +57,7 @@ extension SecurityAudit {
         }
     }
 
+    /// Checks the Redis servers of the result backend and of the shared state.
     func redis() async -> [SecurityFinding] {
         let results = configuration.resultBackend.url
         let state = configuration.state.url
@@ -57,9 +67,11 @@ extension SecurityAudit {
         return findings
     }
 
+    /// Checks one Redis for excessive permissions, anonymous access, and sentinels without a password.
     private func redis(_ setting: String, _ url: RedisURL) async -> [SecurityFinding] {
         let client = RedisClient(url: url)
         defer { client.close() }
+
         var findings: [SecurityFinding] = []
         do {
             let excess = try await RedisPrivileges.excess(client, timeout: Self.timeout)
@@ -67,6 +79,7 @@ extension SecurityAudit {
         } catch {
             return [setting == "broker" ? .unchecked(setting, error.ofBroker(at: url)) : .unchecked(setting, error)]
         }
+
         if await RedisPrivileges.acceptsAnonymous(url, timeout: Self.timeout) {
             let hasOtherGuard = url.servers.isEmpty || url.tls?.certificatePath != nil
             findings.append(.anonymousRedis(setting, hasOtherGuard: hasOtherGuard))
@@ -84,46 +97,52 @@ extension SecurityAudit {
         return findings
     }
 
+    /// Checks that Consul enforces ACLs, and that the token has no more permissions than it needs.
     func consul() async -> [SecurityFinding] {
-        let settings = configuration.consul
-        var anonymous = settings
-        anonymous.token = nil
-        anonymous.tokenFile = nil
-        let changeSettings = ConsulPermission(.write, "key", settings.settingsPrefix)
-        let excess = [
-            (ConsulPermission(.write, "acl", ""), "manage ACLs"),
-            (ConsulPermission(.write, "operator", ""), "reconfigure the cluster"),
-            (ConsulPermission(.write, "key", "key-of-another-application"), "write any key"),
-            (ConsulPermission(.write, "service", "service-of-another-application"), "register any service"),
+        let excessive = [
+            (permission: ConsulPermission(.write, "acl", ""), ability: "manage ACLs"),
+            (permission: ConsulPermission(.write, "operator", ""), ability: "reconfigure the cluster"),
+            (permission: ConsulPermission(.write, "key", "key-of-another-application"), ability: "write any key"),
+            (
+                permission: ConsulPermission(.write, "service", "service-of-another-application"),
+                ability: "register any service"
+            ),
         ]
+
         do {
-            guard let client = try settings.client()?.within(Self.timeout) else { return [] }
-            let denied = try await client.missing(excess.map(\.0)).map(\.description)
-            if try await anonymous.client()?.within(Self.timeout).missing([changeSettings]).isEmpty == true {
-                return [
-                    SecurityFinding(
-                        .problem,
-                        "consul",
-                        "a request without a token can change the workers' settings in \(settings.settingsPrefix)",
-                        fix: """
-                            enable ACLs with default_policy = "deny", and set consul.token; see \
-                            docs/security/permissions.md
-                            """
-                    )
-                ]
-            }
-            let granted = excess.filter { !denied.contains($0.0.description) }.map(\.1)
-            guard !granted.isEmpty else { return [.ok("consul", "ACLs are enforced, and the token is restricted")] }
+            guard let client = try configuration.consul.client()?.within(Self.timeout) else { return [] }
+            let denied = try await client.missing(excessive.map(\.permission)).map(\.description)
+            if let finding = try await anonymousConsulAccess() { return [finding] }
+
+            let abilities = excessive.filter { !denied.contains($0.permission.description) }.map(\.ability)
+            guard !abilities.isEmpty else { return [.ok("consul", "ACLs are enforced, and the token is restricted")] }
             return [
                 SecurityFinding(
                     .problem,
                     "consul",
-                    "the token can \(granted.joined(separator: ", "))",
+                    "the token can \(abilities.joined(separator: ", "))",
                     fix: "use a token with the policy in docs/security/permissions.md"
                 )
             ]
         } catch {
             return [.unchecked("consul", error)]
         }
+    }
+
+    /// Returns a problem if a request without a token may change the workers' settings.
+    private func anonymousConsulAccess() async throws -> SecurityFinding? {
+        var settings = configuration.consul
+        let changeSettings = ConsulPermission(.write, "key", settings.settingsPrefix)
+        settings.token = nil
+        settings.tokenFile = nil
+
+        let missing = try await settings.client()?.within(Self.timeout).missing([changeSettings])
+        guard missing?.isEmpty == true else { return nil }
+        return SecurityFinding(
+            .problem,
+            "consul",
+            "a request without a token can change the workers' settings in \(configuration.consul.settingsPrefix)",
+            fix: #"enable ACLs with default_policy = "deny", and set consul.token; see docs/security/permissions.md"#
+        )
     }
 }

@@ -4,21 +4,25 @@ import ChardIO
 import ChardWeb
 import Foundation
 
-/// The findings that need no server.
+/// The findings that follow from the settings alone, without a request to any server.
 extension SecurityAudit {
+    /// Reports whether each outgoing connection is encrypted.
+    ///
+    /// - Parameter tested: The settings whose servers the audit has reached.
     func connections(tested: Set<String>) -> [SecurityFinding] {
-        configuration.connections.map {
-            let isLocal = !$0.hosts.isEmpty && $0.hosts.allSatisfy(HostName.isLoopback)
+        configuration.connections.map { connection in
+            let isLocal = !connection.hosts.isEmpty && connection.hosts.allSatisfy(HostName.isLoopback)
             return .connection(
-                $0.setting,
-                tls: $0.tls,
+                connection.setting,
+                tls: connection.tls,
                 isLocal: isLocal,
-                isTested: tested.contains($0.setting),
+                isTested: tested.contains(connection.setting),
                 isRedisBroker: configuration.broker.isRedis
             )
         }
     }
 
+    /// The findings for the ports that Chard listens on.
     var listeners: [SecurityFinding] {
         var findings = listenerFindings
         let health = configuration.health
@@ -29,6 +33,7 @@ extension SecurityAudit {
         return findings
     }
 
+    /// The findings for how messages and results are protected.
     var messages: [SecurityFinding] { [signing, encryption, control] + pickle + appBackend }
 
     private var signing: SecurityFinding {
@@ -77,23 +82,35 @@ extension SecurityAudit {
         )
     }
 
+    /// The findings for a result backend that only the Python app uses.
     private var appBackend: [SecurityFinding] {
         guard let manifest = configuration.python?.manifest else { return [] }
-        let unchecked = SecurityFinding(
-            .note,
-            "result_backend",
-            "the app's backend was not checked, because Chard does not connect to it",
-            fix: "check its TLS settings and permissions yourself"
-        )
-        let pickle = SecurityFinding(
-            .problem,
-            "result_serializer",
-            "results are pickled, so anyone who can write to the backend can run any code in a client or worker",
-            fix: "set result_serializer to json"
-        )
-        return (manifest.hasForeignBackend ? [unchecked] : []) + (manifest.unpicklesResults ? [pickle] : [])
+
+        var findings: [SecurityFinding] = []
+        if manifest.hasForeignBackend {
+            findings.append(
+                SecurityFinding(
+                    .note,
+                    "result_backend",
+                    "the app's backend was not checked, because Chard does not connect to it",
+                    fix: "check its TLS settings and permissions yourself"
+                )
+            )
+        }
+        if manifest.unpicklesResults {
+            findings.append(
+                SecurityFinding(
+                    .problem,
+                    "result_serializer",
+                    "results are pickled, so anyone who can write to the backend can run any code in a client or worker",
+                    fix: "set result_serializer to json"
+                )
+            )
+        }
+        return findings
     }
 
+    /// A finding if the app accepts pickled messages.
     private var pickle: [SecurityFinding] {
         let types = configuration.python?.manifest.contentTypes ?? []
         guard types.contains(ContentType.pickle.mime) else { return [] }

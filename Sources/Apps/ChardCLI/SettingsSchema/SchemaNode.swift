@@ -1,24 +1,30 @@
 import ChardSettings
 
-/// The JSON Schema of one value, which accepts every form that was allowed.
+/// Builds the JSON Schema of one value. Each `allow` method adds a form that the schema accepts.
 ///
 /// A keyword constrains only values of its own type, so all forms fit into one schema. Editors report clearer errors
 /// for that than for `anyOf`.
 struct SchemaNode {
     private var types: [String] = []
     private var patterns: [String] = []
+    /// If there are any, these are the only valid values.
     private var choices: [CeleryValue] = []
+    /// Further keywords, such as `minimum` and `items`.
     private var constraints = CeleryMap()
+    /// Whether the type `boolean` includes `true`. Some settings accept only `false`, which turns them off.
     private var allowsTrue = false
 
+    /// Whether no form has been allowed yet.
     var isEmpty: Bool { types.isEmpty && choices.isEmpty }
 
+    /// The finished schema.
     var keywords: CeleryMap {
         var keywords = CeleryMap()
         guard choices.isEmpty else {
             keywords["enum"] = .array(types.contains("null") ? choices + [CeleryValue.null] : choices)
             return keywords
         }
+
         if !types.isEmpty { keywords["type"] = .array(types.map(CeleryValue.string)) }
         if !patterns.isEmpty { keywords["pattern"] = .string("^(\(patterns.joined(separator: "|")))$") }
         if types.contains("boolean"), !allowsTrue { keywords["not"] = ["const": true] }
@@ -40,13 +46,15 @@ struct SchemaNode {
         patterns.append(pattern)
     }
 
-    /// Editors read YAML 1.2, in which `yes` and `on` are strings.
+    /// Allows a bool in every spelling that the settings accept. Editors read YAML 1.2, in which `yes` and `on` are
+    /// strings.
     mutating func allowFlag() {
         allow("boolean")
         allowsTrue = true
         allowInteger(0...1, quoted: "true|false|yes|no|on|off|0|1")
     }
 
+    /// - Parameter quoted: A pattern for the strings that are accepted in place of an integer.
     mutating func allowInteger(_ range: ClosedRange<Int>, quoted: String = "[+-]?[0-9]+") {
         allow("integer")
         allowString(matching: quoted)
@@ -70,6 +78,7 @@ struct SchemaNode {
         allowNumber(Double(range.lowerBound)...Double(range.upperBound), units: " *([kKmMgG][iI]?[bB])?")
     }
 
+    /// Allows these words, and the bools and numbers that YAML reads them as without quotes.
     mutating func allowChoice(_ words: [String]) {
         for word in words {
             choices.append(.string(word))
@@ -95,10 +104,11 @@ struct SchemaNode {
         constraints["additionalProperties"] = others
     }
 
-    private mutating func allow(_ new: String...) {
-        for name in new where !types.contains(name) { types.append(name) }
+    private mutating func allow(_ typeNames: String...) {
+        for name in typeNames where !types.contains(name) { types.append(name) }
     }
 
+    /// Writes a whole number without a fraction.
     private static func number(_ value: Double) -> CeleryValue {
         Int(exactly: value).map(CeleryValue.int) ?? .double(value)
     }

@@ -1,19 +1,22 @@
 import ChardSettings
 
-/// Every setting that this program reads. The readers record them, so none can be missing.
+/// Lists every setting that this program reads. The settings' readers record them while they read an example, so none
+/// can be missing.
 enum SettingsOverview {
     struct Setting: Sendable, Hashable {
-        /// As in `queues.Q.concurrency`, with a letter for a name of the user's choice.
+        /// The setting's path, such as `queues.Q.concurrency`. A capital letter stands for a name of the user's choice.
         let path: String
         let key: ConfigKey
 
-        /// The environment variable that overrides it; nil unless it is a single value.
+        /// The environment variable that overrides the setting, or nil unless the setting is a single value.
         var environment: String? {
-            key.isScalar ? key.environment ?? ConfigKeys.environmentName(of: path) : nil
+            guard key.isScalar else { return nil }
+            return key.environment ?? ConfigKeys.environmentName(of: path)
         }
     }
 
-    /// Has one entry in each map of user-chosen names, and the keys without which a reader skips the others.
+    /// A settings file that makes every reader run. It has one entry in each map of user-chosen names, and the keys
+    /// without which a reader skips the others.
     static let example = """
         defaults: {fair: &fair {key: a, weights: {V: 1}}}
         queues: {Q: {bindings: [{exchange: a}], fair: *fair}}
@@ -47,19 +50,25 @@ enum SettingsOverview {
         )
     }
 
-    /// In the order in which they are read.
+    /// Returns the settings in the order in which they are read.
     static func all() -> [Setting] {
         let context = SettingsContext(file: "", environment: [:], overrides: [:])
         context.sections = []
         read(example, context: context)
+
         let sections = context.sections ?? []
-        let paths = Set(sections.map(\.path))
-        var seen: Set<String> = []
-        return sections.flatMap { section in
-            section.known.map { Setting(path: SettingsReader.join(section.path, $0.name), key: $0) }
-        }.filter { setting in
-            let isSection = paths.contains { $0 == setting.path || $0.hasPrefix(setting.path + ".") }
-            return !isSection && seen.insert(setting.path).inserted
+        let sectionPaths = Set(sections.map(\.path))
+        var seenPaths: Set<String> = []
+        var settings: [Setting] = []
+        for section in sections {
+            for key in section.known {
+                let path = SettingsReader.join(section.path, key.name)
+                let isSection = sectionPaths.contains { $0 == path || $0.hasPrefix(path + ".") }
+                if !isSection, seenPaths.insert(path).inserted {
+                    settings.append(Setting(path: path, key: key))
+                }
+            }
         }
+        return settings
     }
 }

@@ -1,8 +1,11 @@
 import ChardSettings
 
-/// The JSON Schema of queues.yaml. Keys, types and ranges come from the readers, so they cannot drift apart.
+/// Builds the JSON Schema of `queues.yaml`. Keys, types and ranges come from the settings' readers, so the schema
+/// always agrees with them.
 struct SettingsSchema {
+    /// The keys of each section, by the section's path.
     private let sections: [String: [ConfigKey]]
+    /// The forms that the readers have accepted, by the setting's path.
     private let forms: [String: [SettingForm]]
 
     /// The alternatives to ``SettingsOverview/example``, for settings that have more than one form.
@@ -22,14 +25,15 @@ struct SettingsSchema {
         """,
     ]
 
-    /// Covers the sections that are registered.
+    /// Returns the schema for all registered sections.
     static func document() -> CeleryValue {
         let context = SettingsContext(file: "", environment: [:], overrides: [:])
         context.sections = []
         context.forms = [:]
         for text in [SettingsOverview.example] + variants { SettingsOverview.read(text, context: context) }
+
         var sections: [String: [ConfigKey]] = [:]
-        for section in context.sections ?? [] { sections[section.path] = section.known }
+        for section in context.sections ?? [] { sections[section.path] = section.keys }
         sections[""] = ConfigKeys.Root.all + SettingsSections.all.map { $0.key }
 
         var root = CeleryMap()
@@ -42,25 +46,29 @@ struct SettingsSchema {
         return .map(root)
     }
 
+    /// Returns the schema of the setting or section at a path.
     private func node(at path: String) -> SchemaNode {
         var node = SchemaNode()
         for form in specificForms(at: path) { add(form, to: &node, path: path) }
-        if let known = sections[path] { node.allowMap(properties(known, path: path), others: false) }
+        if let keys = sections[path] { node.allowMap(properties(keys, path: path), others: false) }
         // The readers treat a key without a value as not set.
         if !node.isEmpty { node.allowNull() }
         return node
     }
 
-    /// Typed readers call the general ones, whose forms would accept too much.
+    /// Returns a setting's forms without the general ones. Typed readers call the general readers, whose forms would
+    /// accept too much.
     private func specificForms(at path: String) -> [SettingForm] {
-        var own = forms[path] ?? []
-        for general in [SettingForm.scalar, SettingForm.list] where own.count > 1 { own.removeAll { $0 == general } }
-        return own
+        var specific = forms[path] ?? []
+        for general in [SettingForm.scalar, SettingForm.list] where specific.count > 1 {
+            specific.removeAll { $0 == general }
+        }
+        return specific
     }
 
-    private func properties(_ known: [ConfigKey], path: String) -> CeleryMap {
+    private func properties(_ keys: [ConfigKey], path: String) -> CeleryMap {
         var properties = CeleryMap()
-        for key in known {
+        for key in keys {
             var keywords = node(at: SettingsReader.join(path, key.name)).keywords
             keywords["description"] = .string(key.summary)
             properties[key.name] = .map(keywords)
@@ -96,16 +104,24 @@ struct SettingsSchema {
             node.allowListOfSame()
         case .anyList: node.allowAnyList()
         case .anyMap: node.allowMap(CeleryMap(), others: true)
-        case .names(let example):
-            // Only one of the examples has to name an entry.
-            if example == nil, (forms[path] ?? []).count > 1 { return }
-            var entry = example.map { self.node(at: SettingsReader.join(path, $0)) } ?? SchemaNode()
-            if entry.isEmpty {
-                entry.allowScalar()
-                entry.allowNull()
-            }
-            // A section with fixed keys is sometimes read again without them.
-            if sections[path] == nil { node.allowMap(CeleryMap(), others: .map(entry.keywords)) }
+        case .names(let example): addNamedEntries(example: example, to: &node, path: path)
         }
+    }
+
+    /// Allows a map whose keys the user chooses.
+    ///
+    /// - Parameter example: The name of an entry in the example, whose schema applies to all entries.
+    private func addNamedEntries(example: String?, to node: inout SchemaNode, path: String) {
+        // Only one of the examples has to name an entry.
+        if example == nil, (forms[path] ?? []).count > 1 { return }
+        // A section with fixed keys is sometimes read again without them.
+        guard sections[path] == nil else { return }
+
+        var entry = example.map { self.node(at: SettingsReader.join(path, $0)) } ?? SchemaNode()
+        if entry.isEmpty {
+            entry.allowScalar()
+            entry.allowNull()
+        }
+        node.allowMap(CeleryMap(), others: .map(entry.keywords))
     }
 }
