@@ -1,11 +1,15 @@
 import ChardClient
 import ChardIO
 
-/// The broker contract in memory.
+/// A broker in memory, for tests and simulations. It is also its own client.
 struct MemoryBroker: Broker, BrokerClient {
     let link: MemoryLink
 
-    var capabilities: BrokerCapabilities { [.celeryConsumers, .declaredQueues, link.faults.hasLeases ? .leases : []] }
+    var capabilities: BrokerCapabilities {
+        var capabilities: BrokerCapabilities = [.celeryConsumers, .declaredQueues]
+        if link.faults.hasLeases { capabilities.formUnion(.leases) }
+        return capabilities
+    }
 
     func client(name: String, logger: Logger) -> any BrokerClient { self }
     func session(name: String, logger: Logger, waker: Waker) -> any BrokerSession { MemorySession(link.servers) }
@@ -32,6 +36,7 @@ struct MemoryBroker: Broker, BrokerClient {
         }
     }
 
+    /// Enqueues a message, and then throws if the link's faults lose its confirm.
     private func publish(
         _ message: BrokerMessage,
         delay: Duration,

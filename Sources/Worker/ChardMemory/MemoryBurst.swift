@@ -1,77 +1,120 @@
 import ChardClient
 
-/// A debounced burst, as `DuplicateScripts.burst` keeps it.
+/// A burst of messages of a debounced task, of which only one runs. It follows the rules of `DuplicateScripts.burst`.
+///
+/// Members are identified by their names, and times are in milliseconds.
 struct MemoryBurst {
+    /// A member that is due within this time runs at once.
+    private static let minWait = 5
+    /// How long after the burst is due the spare first checks on the last member.
+    private static let spareDelay = 250
+    /// How often that delay doubles while the last member is late.
+    private static let maxDoublings = 4
+
+    /// The latest member, which is to run when the burst is due.
     private var last: String?
+    /// The channel that delivered the latest member, and that member's position on it.
+    private var source: (channel: String, place: UInt64)?
+    /// An earlier member that stays in the broker, and runs if the last one never does.
     private var spare: String?
     private var sparePlace: UInt64 = 0
+    /// The member that ran for the previous burst.
     private var previous: String?
+    /// A last member that was so late that the spare has run instead.
     private var skipped: String?
-    private var first: Int?
-    private var due = 0
-    private var late = 0
+    /// When the burst began. This is also the number of its round.
+    private var beganAt: Int?
+    private var dueAt = 0
+    /// How often the spare has waited since the burst was due.
+    private var lateWaits = 0
     private var isOver = false
-    private var source: (channel: String, place: UInt64)?
 
-    private var ran: String? { isOver ? last : previous }
+    /// The member that has run most recently.
+    private var lastToRun: String? { isOver ? last : previous }
 
+    /// Decides what a member does when it arrives, or when it comes back from a wait.
     mutating func turn(of member: BurstMember, _ rule: Debounce, now: Int) -> BurstTurn {
         let turn = member.round == 0 ? join(member, rule, now: now) : comeBack(member, now: now)
         if let turn { return turn }
+
         last = member.name
         isOver = true
         return .run
     }
 
-    /// Nil if the member ends the burst.
+    /// Adds a new member. Returns nil if the member runs and ends the burst.
     private mutating func join(_ member: BurstMember, _ rule: Debounce, now: Int) -> BurstTurn? {
+        // A worker sends its requests concurrently, so a member may arrive after one that was delivered later.
         if last != nil, !isOver, let source, source.channel == member.channel, source.place > member.place {
-            if spare == nil || sparePlace < member.place { (spare, sparePlace) = (member.name, member.place) }
-            return wait(max(due - now, 0) + 250)
+            if spare == nil || sparePlace < member.place {
+                spare = member.name
+                sparePlace = member.place
+            }
+            return wait(max(dueAt - now, 0) + Self.spareDelay)
         }
-        previous = ran
-        if isOver || first == nil {
-            first = now
+
+        previous = lastToRun
+        if isOver || beganAt == nil {
+            beganAt = now
             spare = nil
         } else if let last, last != member.name {
             spare = last
             sparePlace = source?.place ?? 0
         }
         if spare == nil || source?.channel != member.channel { sparePlace = 0 }
-        due = min(now + rule.wait.milliseconds, rule.atMost.map { (first ?? now) + $0.milliseconds } ?? .max)
+
+        dueAt = now + rule.wait.milliseconds
+        if let atMost = rule.atMost {
+            dueAt = min(dueAt, (beganAt ?? now) + atMost.milliseconds)
+        }
+
         last = member.name
         isOver = false
         skipped = nil
         source = (member.channel, member.place)
-        late = 0
-        return due - now > 5 ? wait(due - now) : nil
+        lateWaits = 0
+        return waitUntilDue(now: now)
     }
 
+    /// Handles a member whose wait is over. Returns nil if the member runs and ends the burst.
     private mutating func comeBack(_ member: BurstMember, now: Int) -> BurstTurn? {
-        if member.name == ran || member.name == skipped || first == nil { return .run }
-        if let ran, isOver || member.round > 1 && member.round < first ?? 0 { return .after(ran) }
-        guard let other = last, other != member.name else {
+        guard let beganAt, member.name != lastToRun, member.name != skipped else { return .run }
+
+        let isFromEarlierBurst = member.round > 1 && member.round < beganAt
+        if let lastToRun, isOver || isFromEarlierBurst { return .after(lastToRun) }
+
+        guard let laterMember = last, laterMember != member.name else {
             last = member.name
-            return due - now > 5 ? wait(due - now) : nil
+            return waitUntilDue(now: now)
         }
         if let spare, spare != member.name { return .after(spare) }
-        guard late < BurstMember.lateWaits else {
-            skipped = other
+
+        // This member is the spare. It waits a limited number of times for the last member, and then runs instead.
+        guard lateWaits < BurstMember.lateWaits else {
+            skipped = laterMember
             return nil
         }
-        let time = max(due - now, 0) + 250 << min(late, 4)
-        (spare, late) = (member.name, now < due ? 0 : late + 1)
-        return wait(time)
+        let delay = max(dueAt - now, 0) + (Self.spareDelay << min(lateWaits, Self.maxDoublings))
+        spare = member.name
+        lateWaits = now < dueAt ? 0 : lateWaits + 1
+        return wait(delay)
     }
 
+    /// Removes a member that will not run, and returns the member that replaces it, if any.
     mutating func remove(_ member: String) -> String? {
         if isOver { return last == member ? nil : last }
         if member == previous { return nil }
         guard member == last || member == spare else { return spare ?? last }
+
         if member != spare { last = spare }
         spare = nil
         return last
     }
 
-    private func wait(_ milliseconds: Int) -> BurstTurn { .wait(.milliseconds(milliseconds), round: first ?? 1) }
+    /// Returns nil if the burst is due.
+    private func waitUntilDue(now: Int) -> BurstTurn? {
+        dueAt - now > Self.minWait ? wait(dueAt - now) : nil
+    }
+
+    private func wait(_ milliseconds: Int) -> BurstTurn { .wait(.milliseconds(milliseconds), round: beganAt ?? 1) }
 }

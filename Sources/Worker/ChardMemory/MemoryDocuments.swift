@@ -1,21 +1,67 @@
 import ChardState
 
-/// The counterpart of `StateScripts`.
+/// Sessions or agent states in memory, under the rules of `StateScripts`.
 struct MemoryDocuments: DocumentStorage {
+    /// The writes that tasks have made to one document, so that a repeated task does not apply a write twice.
     struct WriteLog {
+        /// What is known about a write.
+        enum Mark {
+            /// A message that had not run before made the write.
+            case firstRun
+            /// A message that may have run before made the write.
+            case repeatedRun
+            /// The write's message has finished, and will not be delivered again.
+            case retired
+            /// The write created the document.
+            case created
+            /// The write found no document to delete or expire.
+            case foundMissing
+        }
+
+        /// The highest fence that a write has had.
         var fence = 0
-        var entries: Set<String> = []
+        /// The marks of each write, by its ID.
+        var marks: [String: Set<Mark>] = [:]
         /// The writes' IDs, oldest first.
         var order: [String] = []
 
+        func has(_ mark: Mark, for id: String) -> Bool { marks[id]?.contains(mark) == true }
+
+        /// Whether this delivery must treat the write as applied. Identical messages share their writes' IDs, so that
+        /// depends on the kind of delivery.
         func contains(_ write: TaskWrite.Identity) -> Bool {
-            entries.contains(write.id + "r") || write.delivery != .first && entries.contains(write.id + "f")
-                || write.delivery == .stale && entries.contains(write.id + "d")
+            if has(.repeatedRun, for: write.id) { return true }
+            if write.delivery != .first, has(.firstRun, for: write.id) { return true }
+            return write.delivery == .stale && has(.retired, for: write.id)
+        }
+
+        mutating func record(_ write: TaskWrite, outcome: TaskWrite.Outcome) {
+            let id = write.identity.id
+            fence = max(fence, write.fence)
+            order.append(id)
+            marks[id, default: []].insert(write.identity.delivery == .repeat ? .repeatedRun : .firstRun)
+            if write.condition == .absent { marks[id, default: []].insert(.created) }
+            if outcome == .missing { marks[id, default: []].insert(.foundMissing) }
+        }
+
+        mutating func retire(_ id: String) {
+            marks[id, default: []].subtract([.firstRun, .repeatedRun])
+            marks[id, default: []].insert(.retired)
+        }
+
+        /// The outcome for a write that the log already contains. `version` is the document's current version.
+        func outcome(ofRepeated write: TaskWrite, version: Int) -> TaskWrite.Outcome {
+            let id = write.identity.id
+            // The recorded write was not a creation, so this creation is a different write.
+            if write.condition == .absent, !has(.created, for: id) { return .refused(version: version) }
+            if case .write = write.action { return .duplicate(version: version) }
+            return has(.foundMissing, for: id) ? .missing : .duplicate(version: version)
         }
     }
 
     let state: MemoryState
     let kind: StateKind
+    /// The time to live of a document for which none is given.
     let standardTTL: Duration?
 
     func key(_ name: String) throws(StateError) -> String { try kind.key(name) }
@@ -48,8 +94,8 @@ struct MemoryDocuments: DocumentStorage {
 
     func delete(_ name: String, version: Int?) throws(StateError) -> Bool {
         let outcome = try apply(name, .delete, if: version.map { .version($0) } ?? .any, .standard)
-        if case .refused(let found) = outcome {
-            throw .conflict(key: try key(name), expected: version ?? 0, found: found)
+        if case .refused(let storedVersion) = outcome {
+            throw .conflict(key: try key(name), expected: version ?? 0, found: storedVersion)
         }
         return outcome != .missing
     }
@@ -77,32 +123,28 @@ struct MemoryDocuments: DocumentStorage {
     func ages(of writes: [TaskWrite.Identity], to name: String) throws(StateError) -> [Int?] {
         let key = try key(name)
         let log = state.perform { $0.logs[key] ?? WriteLog() }
-        return writes.map { log.contains($0) ? log.order.lastIndex(of: $0.id).map { log.order.count - $0 } : nil }
+        return writes.map { write in
+            guard log.contains(write), let index = log.order.lastIndex(of: write.id) else { return nil }
+            return log.order.count - index
+        }
     }
 
     func commit(_ name: String, _ write: TaskWrite) throws(StateError) -> TaskWrite.Outcome {
         let key = try checkedKey(name, write.action)
         return state.perform { contents in
             var log = contents.logs[key] ?? WriteLog()
-            let id = write.identity.id
-            let version = contents[key]?.version ?? 0
             if write.fence != 0, write.fence < log.fence { return .stale(fence: log.fence) }
             if log.contains(write.identity) {
-                let isOtherWrite = write.condition == .absent && !log.entries.contains(id + "c")
-                if isOtherWrite { return .refused(version: version) }
-                if case .write = write.action { return .duplicate(version: version) }
-                return log.entries.contains(id + "m") ? .missing : .duplicate(version: version)
+                return log.outcome(ofRepeated: write, version: contents[key]?.version ?? 0)
             }
-            let outcome = apply(name, key, write.action, if: write.condition, write.ttl, to: &contents)
+
+            let outcome = apply(name, key: key, write.action, if: write.condition, write.ttl, to: &contents)
             switch (outcome, write.action) {
             case (.refused, _), (.missing, .write): return outcome
             default: break
             }
-            log.fence = max(log.fence, write.fence)
-            log.entries.insert(id + (write.identity.delivery == .repeat ? "r" : "f"))
-            log.order.append(id)
-            if write.condition == .absent { log.entries.insert(id + "c") }
-            if outcome == .missing { log.entries.insert(id + "m") }
+
+            log.record(write, outcome: outcome)
             contents.logs[key] = log
             return outcome
         }
@@ -112,12 +154,12 @@ struct MemoryDocuments: DocumentStorage {
         let key = try key(name)
         state.perform { contents in
             for write in writes {
-                contents.logs[key]?.entries.subtract([write.id + "f", write.id + "r"])
-                contents.logs[key]?.entries.insert(write.id + "d")
+                contents.logs[key]?.retire(write.id)
             }
         }
     }
 
+    /// Writes a document, and throws if the condition does not hold.
     private func store(
         _ name: String,
         _ data: [UInt8],
@@ -126,15 +168,17 @@ struct MemoryDocuments: DocumentStorage {
     ) throws(StateError) -> StateDocument {
         switch (try apply(name, .write(data), if: condition, ttl), condition) {
         case (.applied(let version, _), _): return StateDocument(name: name, version: version, data: data)
-        case (.refused(let found), .version(let expected)):
-            throw .conflict(key: try key(name), expected: expected, found: found)
+        case (.refused(let storedVersion), .version(let expected)):
+            throw .conflict(key: try key(name), expected: expected, found: storedVersion)
         case (.refused, _): throw .exists(key: try key(name))
         default: throw .missing(key: try key(name))
         }
     }
 
+    /// Returns a document's key, and throws if the action would write too much data.
     private func checkedKey(_ name: String, _ action: TaskWrite.Action) throws(StateError) -> String {
-        let (key, limit) = (try key(name), StateOptions().maxDocumentBytes)
+        let key = try key(name)
+        let limit = StateOptions().maxDocumentBytes
         if case .write(let data) = action, data.count > limit {
             throw .tooLarge(key: key, bytes: data.count, limit: limit)
         }
@@ -148,32 +192,38 @@ struct MemoryDocuments: DocumentStorage {
         _ ttl: Lifetime
     ) throws(StateError) -> TaskWrite.Outcome {
         let key = try checkedKey(name, action)
-        return state.perform { apply(name, key, action, if: condition, ttl, to: &$0) }
+        return state.perform { apply(name, key: key, action, if: condition, ttl, to: &$0) }
     }
 
+    /// Applies an action to a document if the condition holds.
     private func apply(
         _ name: String,
-        _ key: String,
+        key: String,
         _ action: TaskWrite.Action,
         if condition: TaskWrite.Condition,
         _ lifetime: Lifetime,
         to contents: inout MemoryState.Contents
     ) -> TaskWrite.Outcome {
-        let stored = contents[key]?.version
+        let storedVersion = contents[key]?.version
         let ttl = lifetime.resolved(standard: standardTTL)
-        if let stored, condition != .any, condition != .version(stored) { return .refused(version: stored) }
-        if case .version = condition, stored == nil { return .missing }
-        if case .write(let data) = action {
-            return .applied(version: contents.write(kind, name, key: key, data, ttl: ttl), timeToLive: ttl)
+        if let storedVersion, condition != .any, condition != .version(storedVersion) {
+            return .refused(version: storedVersion)
         }
-        guard let stored else { return .missing }
-        if case .delete = action {
+        if case .version = condition, storedVersion == nil { return .missing }
+
+        switch action {
+        case .write(let data):
+            return .applied(version: contents.write(kind, name, key: key, data, ttl: ttl), timeToLive: ttl)
+        case .delete:
+            guard let storedVersion else { return .missing }
             _ = contents.delete(kind, name, key: key)
-        } else {
+            return .applied(version: storedVersion, timeToLive: ttl)
+        case .expire:
+            guard let storedVersion else { return .missing }
             let expiry = contents.expiry(after: ttl)
             contents.entries[key]?.expiry = expiry
-            contents.changes.append(StateChange(kind: kind, name: name, change: .expiry, version: stored))
+            contents.changes.append(StateChange(kind: kind, name: name, change: .expiry, version: storedVersion))
+            return .applied(version: storedVersion, timeToLive: ttl)
         }
-        return .applied(version: stored, timeToLive: ttl)
     }
 }

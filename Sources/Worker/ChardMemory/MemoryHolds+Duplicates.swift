@@ -1,23 +1,35 @@
 import ChardClient
 import OrderedCollections
 
-/// Claims, bursts and followers in memory.
+/// The claims of unique tasks, the bursts of debounced tasks, and the duplicates that follow another task's result. It
+/// follows the rules of `DuplicateScripts`.
 extension MemoryHolds {
+    /// The most followers and lapsed runs that one request returns.
+    private static let followersPerPage = 1000
+    private static let lapsedRunsPerPage = 100
+
     struct StoredClaim {
         var claim: Claim
-        /// Microseconds.
+        /// When the holder took the claim, in microseconds.
         var since: Int64
+        /// When the claim was last written, in microseconds.
         var written: Int64
+        /// When the claim expires, in milliseconds.
         var expires: Int
+        /// Until when `claimKeys` lists the claim, in milliseconds.
         var listedUntil: Int
 
+        /// Returns the claim with its ages at a time in microseconds, or nil if it has expired.
         func read(at time: Int64) -> Claim? {
+            guard Int(time / 1000) < expires else { return nil }
             var claim = claim
-            (claim.age, claim.idle) = (.microseconds(time - since), .microseconds(time - written))
-            return Int(time / 1000) < expires ? claim : nil
+            claim.age = .microseconds(time - since)
+            claim.idle = .microseconds(time - written)
+            return claim
         }
     }
 
+    /// The current time in microseconds.
     private var time: Int64 { link.servers.clock.wallTime }
 
     package func claim(_ key: String) async throws -> Claim? {
@@ -32,11 +44,14 @@ extension MemoryHolds {
         listedFor: Duration
     ) async throws -> ClaimSwap {
         try await perform { state, now in
-            let found = state.claims[key]?.read(at: time)
-            guard found?.token == expected?.token, found?.state == expected?.state else { return .found(found) }
+            let current = state.claims[key]?.read(at: time)
+            guard current?.token == expected?.token, current?.state == expected?.state else { return .found(current) }
+
+            let isSameHolder = current?.token == new.token
+            let since = isSameHolder ? state.claims[key]?.since : nil
             state.claims[key] = StoredClaim(
                 claim: new,
-                since: found?.token == new.token ? state.claims[key]?.since ?? time : time,
+                since: since ?? time,
                 written: time,
                 expires: now + max(1, lifetime.milliseconds),
                 listedUntil: now + listedFor.milliseconds
@@ -70,16 +85,20 @@ extension MemoryHolds {
     }
 
     private func swap(_ change: ClaimChange, from expected: Claim?) async throws -> ClaimSwap {
-        let key = change.key
-        let new = change.claim
-        return try await swapClaim(key, from: expected, to: new, lifetime: change.lifetime, listedFor: change.listedFor)
+        try await swapClaim(
+            change.key,
+            from: expected,
+            to: change.claim,
+            lifetime: change.lifetime,
+            listedFor: change.listedFor
+        )
     }
 
     package func claimKeys(from offset: Int, count: Int) async throws -> [String] {
         try await perform { state, now in
             let listed = state.claims.filter { $0.value.listedUntil > now }
-            return listed.sorted { ($0.value.listedUntil, $0.key) < ($1.value.listedUntil, $1.key) }
-                .dropFirst(offset).prefix(count).map(\.key)
+            let sorted = listed.sorted { ($0.value.listedUntil, $0.key) < ($1.value.listedUntil, $1.key) }
+            return sorted.dropFirst(offset).prefix(count).map(\.key)
         }
     }
 
@@ -100,7 +119,8 @@ extension MemoryHolds {
                 guard case .ended(let followed) = end.mark else { return end.mark }
                 return .ended(FollowedEnd(succeeded: followed.succeeded, age: .milliseconds(now - end.at)))
             }
-            state.ends[follower.id] = (.forwarded(to: id), now, now + time.milliseconds)
+
+            state.ends[follower.id] = (mark: .forwarded(to: id), at: now, until: now + time.milliseconds)
             state.followers[id, default: []].append(follower.text)
             return .added
         }
@@ -108,19 +128,21 @@ extension MemoryHolds {
 
     package func close(_ id: String, succeeded: Bool, for time: Duration) async throws {
         let mark = Following.ended(FollowedEnd(succeeded: succeeded, age: .zero))
-        try await perform { state, now in state.ends[id] = (mark, now, now + time.milliseconds) }
+        try await perform { state, now in state.ends[id] = (mark: mark, at: now, until: now + time.milliseconds) }
     }
 
     package func followers(of id: String) async throws -> [String] {
-        try await perform { state, _ in Array(state.followers[id, default: []].prefix(1000)) }
+        try await perform { state, _ in Array(state.followers[id, default: []].prefix(Self.followersPerPage)) }
     }
 
     package func answered(_ followers: [String], of id: String) async throws -> Bool {
         try await perform { state, _ in
-            var left = state.followers[id] ?? []
-            for follower in followers { _ = left.firstIndex(of: follower).map { left.remove(at: $0) } }
-            state.followers[id] = left.isEmpty ? nil : left
-            return !left.isEmpty
+            var remaining = state.followers[id] ?? []
+            for follower in followers {
+                if let index = remaining.firstIndex(of: follower) { remaining.remove(at: index) }
+            }
+            state.followers[id] = remaining.isEmpty ? nil : remaining
+            return !remaining.isEmpty
         }
     }
 
@@ -132,9 +154,11 @@ extension MemoryHolds {
     ) async throws {
         try await perform { state, now in
             guard state.followers[original.id] != nil else { return }
-            let old = state.followed[queue]?[original]
-            let deadline = isSilent ? now : old?.deadline ?? now + FollowedTask.patience.milliseconds
-            state.followed[queue, default: [:]][original] = (max(now + delay.milliseconds, old?.due ?? 0), deadline)
+
+            let previous = state.followed[queue]?[original]
+            let due = max(now + delay.milliseconds, previous?.due ?? 0)
+            let usualDeadline = previous?.deadline ?? now + FollowedTask.patience.milliseconds
+            state.followed[queue, default: [:]][original] = (due: due, deadline: isSilent ? now : usualDeadline)
         }
     }
 
@@ -143,9 +167,10 @@ extension MemoryHolds {
             guard let followed = state.followed[queue], !followed.isEmpty else { return nil }
             let due = followed.filter { $0.value.due <= now }
             return due.elements.prefix(FollowedTask.page).map { original, times in
-                let listed = FollowedTask.patience - .milliseconds(times.deadline - now)
+                // The longer a task has been watched, the less often it is checked.
+                let watchedFor = FollowedTask.patience - .milliseconds(times.deadline - now)
                 let interval = min(
-                    max(listed / 10, FollowedTask.intervals.lowerBound),
+                    max(watchedFor / 10, FollowedTask.intervals.lowerBound),
                     FollowedTask.intervals.upperBound
                 )
                 state.followed[queue]?[original]?.due = now + interval.milliseconds
@@ -163,7 +188,8 @@ extension MemoryHolds {
     }
 
     package func watch(_ run: String, in queue: String) async throws {
-        try await perform { state, now in state.watched[queue, default: [:]][run] = now + HoldLimits.lease.milliseconds
+        try await perform { state, now in
+            state.watched[queue, default: [:]][run] = now + HoldLimits.lease.milliseconds
         }
     }
 
@@ -173,7 +199,8 @@ extension MemoryHolds {
 
     package func lapsedRuns(in queue: String) async throws -> [String] {
         try await perform { state, now in
-            state.watched[queue, default: [:]].filter { $0.value <= now }.keys.prefix(100).map(\.self)
+            let lapsed = state.watched[queue, default: [:]].filter { $0.value <= now }
+            return Array(lapsed.keys.prefix(Self.lapsedRunsPerPage))
         }
     }
 }

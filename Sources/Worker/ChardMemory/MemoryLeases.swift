@@ -2,19 +2,37 @@ import ChardClient
 import ChardIO
 import ChardStores
 
-/// The counterpart of `LeaseScripts`. It needs no index, because it can look at every lease.
+/// The leases of long tasks in memory, under the rules of `LeaseScripts`. It needs no index, because it can look at
+/// every lease.
 struct MemoryLeases: LeaseLedger {
+    /// The lease of one task ID and retry count.
     struct Record: Sendable {
-        enum Phase { case held, moving, queued, ended }
+        enum Phase {
+            /// A worker runs the task.
+            case held
+            /// A worker is publishing the message again.
+            case moving
+            /// The broker has the message again.
+            case queued
+            /// The attempt is over.
+            case ended
+        }
 
         var phase = Phase.ended
+        /// The request with which the lease was last taken. It contains the message.
         var request: Lease.Request
+        /// Grows with each change of the holder, so that an earlier holder's requests can be rejected.
         var fence = 0
         var starts = 0
+        /// When another worker may take the lease away, in milliseconds.
         var expiry = 0
+        /// Whether a SUCCESS was stored under the task's ID before the holder's message began.
         var isIDReused = false
+        /// Whether the holder has stored its own SUCCESS.
         var hasStoredSuccess = false
+        /// When the lease took over each message whose acknowledgement is not confirmed yet, by the message's digest.
         var receipts: [UInt64: Int] = [:]
+        /// The fences of the copies that were still in the broker when another message took the lease.
         var queuedCopies: Set<Int> = []
 
         var isInUse: Bool { phase == .held || phase == .moving }
@@ -22,13 +40,23 @@ struct MemoryLeases: LeaseLedger {
         func isHeld(by lease: Lease) -> Bool { phase == .held && fence == lease.fence }
     }
 
+    /// Whether a message may compete for a lease, judging by where it came from.
+    private enum Admission {
+        /// - Parameters:
+        ///   - starts: How often the message has been started before.
+        ///   - resumes: Whether the message is the lease's own, which comes back from the broker.
+        case admitted(starts: Int, resumes: Bool)
+        case denied(Lease.Acquisition)
+    }
+
     let results: MemoryResults
     let duration: Duration
 
-    private var milliseconds: Int { Int(duration.nanoseconds / 1_000_000) }
+    private var durationMilliseconds: Int { Int(duration.nanoseconds / 1_000_000) }
 
     func key(_ id: String, _ retries: Int) -> String { "\(id).\(retries)" }
 
+    /// Runs one atomic step on a lease's record. `hasSucceeded` says whether a SUCCESS is stored for its task.
     private func change<Value: Sendable>(
         _ lease: Lease,
         _ body: (inout Record?, _ hasSucceeded: Bool, _ now: Int) -> Value
@@ -42,39 +70,77 @@ struct MemoryLeases: LeaseLedger {
     func take(_ request: Lease.Request) async throws -> Lease.Acquisition {
         try await change(request.lease) { stored, hasSucceeded, now in
             var record = stored ?? Record(request: request)
+            // A repeated request gets the same reply.
             if record.phase == .held, record.request.token == request.token {
                 return .taken(fence: record.fence, starts: record.starts, isIDReused: record.isIDReused)
             }
-            let digest = request.identity.digest
-            var starts = 0
-            var resumes = false
-            switch request.origin {
-            case .copy(let fence, let count):
-                resumes = stored == nil || [.moving, .queued].contains(record.phase) && fence >= record.fence
-                if resumes, hasSucceeded, record.hasStoredSuccess { return .hasSucceeded }
-                guard resumes || record.queuedCopies.contains(fence) else { return .isDuplicate }
-                starts = resumes && stored != nil ? record.starts : count
-                record.fence = max(record.fence, fence)
-                record.queuedCopies.remove(fence)
-            case .resent where hasSucceeded: return .hasSucceeded
-            case .resent where record.phase != .ended: return .isDuplicate
-            case .redelivered where record.receipts[digest].map({ now - $0 < Receipt.lifetime * 1000 }) == true:
-                guard .milliseconds(now - record.receipts[digest, default: 0]) >= Receipt.confirmationTime else {
-                    return .isBusy
+
+            switch Self.admit(request, to: &record, stored: &stored, hasSucceeded: hasSucceeded, now: now) {
+            case .denied(let reply):
+                return reply
+            case .admitted(let starts, let resumes):
+                if !resumes, record.isInUse { return .isBusy }
+                guard starts < request.mostStarts else { return .tooManyStarts(starts + 1) }
+                if !resumes, record.phase == .queued { record.queuedCopies.insert(record.fence) }
+
+                record.phase = .held
+                record.request = request
+                record.isIDReused = hasSucceeded
+                record.fence += 1
+                record.starts = starts + 1
+                record.expiry = now + durationMilliseconds
+                record.hasStoredSuccess = false
+                stored = record
+                return .taken(fence: record.fence, starts: record.starts, isIDReused: hasSucceeded)
+            }
+        }
+    }
+
+    /// Rejects duplicates, and messages whose task has succeeded.
+    ///
+    /// - Parameters:
+    ///   - record: A working copy of the lease, which is stored only if the lease is taken.
+    ///   - stored: The lease as it is stored. A change to it applies even if the message is denied.
+    private static func admit(
+        _ request: Lease.Request,
+        to record: inout Record,
+        stored: inout Record?,
+        hasSucceeded: Bool,
+        now: Int
+    ) -> Admission {
+        let digest = request.identity.digest
+        switch request.origin {
+        case .copy(let fence, let startsOfCopy):
+            let isAwaited = (record.phase == .moving || record.phase == .queued) && fence >= record.fence
+            let resumes = stored == nil || isAwaited
+            if resumes, hasSucceeded, record.hasStoredSuccess { return .denied(.hasSucceeded) }
+            guard resumes || record.queuedCopies.contains(fence) else { return .denied(.isDuplicate) }
+
+            let starts = resumes && stored != nil ? record.starts : startsOfCopy
+            record.fence = max(record.fence, fence)
+            record.queuedCopies.remove(fence)
+            return .admitted(starts: starts, resumes: resumes)
+
+        case .resent:
+            if hasSucceeded { return .denied(.hasSucceeded) }
+            if record.phase != .ended { return .denied(.isDuplicate) }
+
+        case .redelivered:
+            if let receiptTime = record.receipts[digest], now - receiptTime < Receipt.lifetime * 1000 {
+                // A live worker may be about to remove a recent receipt, so it does not prove a duplicate yet.
+                guard .durationMilliseconds(now - receiptTime) >= Receipt.confirmationTime else {
+                    return .denied(.isBusy)
                 }
                 stored?.receipts[digest] = now
-                return .isDuplicate
-            case .new, .redelivered, .resent: record.receipts[digest] = now
+                return .denied(.isDuplicate)
             }
-            if !resumes, record.isInUse { return .isBusy }
-            guard starts < request.mostStarts else { return .tooManyStarts(starts + 1) }
-            if !resumes, record.phase == .queued { record.queuedCopies.insert(record.fence) }
-            (record.phase, record.request, record.isIDReused) = (.held, request, hasSucceeded)
-            (record.fence, record.starts, record.expiry) = (record.fence + 1, starts + 1, now + milliseconds)
-            record.hasStoredSuccess = false
-            stored = record
-            return .taken(fence: record.fence, starts: record.starts, isIDReused: hasSucceeded)
+
+        case .new:
+            break
         }
+
+        record.receipts[digest] = now
+        return .admitted(starts: 0, resumes: false)
     }
 
     func confirm(_ lease: Lease, of message: MessageIdentity) async throws {
@@ -84,8 +150,9 @@ struct MemoryLeases: LeaseLedger {
     func renew(_ lease: Lease) async throws -> Lease.Renewal {
         try await change(lease) { record, _, now in
             guard let isHeld = record?.isHeld(by: lease) else { return .unknown }
-            if isHeld { record?.expiry = now + milliseconds }
-            return isHeld ? .renewed : .lost
+            guard isHeld else { return .lost }
+            record?.expiry = now + durationMilliseconds
+            return .renewed
         }
     }
 
@@ -97,7 +164,7 @@ struct MemoryLeases: LeaseLedger {
                 request: request,
                 fence: request.lease.fence,
                 starts: starts,
-                expiry: now + milliseconds,
+                expiry: now + durationMilliseconds,
                 isIDReused: isIDReused
             )
             return true
@@ -115,27 +182,37 @@ struct MemoryLeases: LeaseLedger {
     }
 
     func end(_ lease: Lease, success: Bool) async throws {
-        try await change(lease) { record, _, _ in if record?.isHeld(by: lease) == true { record?.phase = .ended } }
+        try await change(lease) { record, _, _ in
+            if record?.isHeld(by: lease) == true { record?.phase = .ended }
+        }
     }
 
     func claim(_ lease: Lease, counts: Bool) async throws -> Lease.Claim {
         try await change(lease) { record, _, now in
-            record?.isHeld(by: lease) == true ? move(&record, counts: counts, now) : .nothing
+            guard record?.isHeld(by: lease) == true else { return .nothing }
+            return beginMove(&record, counts: counts, now: now)
         }
     }
 
     func claimLapsed(_ lease: Lease) async throws -> Lease.Claim {
         try await change(lease) { record, _, now in
             guard let expiry = record?.expiry, record?.isInUse == true else { return .nothing }
-            return expiry > now ? .notLapsed(expiry: expiry) : move(&record, counts: true, now)
+            guard expiry <= now else { return .notLapsed(expiry: expiry) }
+            return beginMove(&record, counts: true, now: now)
         }
     }
 
-    private func move(_ stored: inout Record?, counts: Bool, _ now: Int) -> Lease.Claim {
+    /// Takes the lease from its holder, so that the caller can publish its message again.
+    ///
+    /// - Parameter counts: Whether the interrupted start counts towards the limit of starts.
+    private func beginMove(_ stored: inout Record?, counts: Bool, now: Int) -> Lease.Claim {
         guard var record = stored else { return .nothing }
-        (record.phase, record.fence, record.expiry) = (.moving, record.fence + 1, now + milliseconds)
+        record.phase = .moving
+        record.fence += 1
+        record.expiry = now + durationMilliseconds
         if !counts { record.starts -= 1 }
         stored = record
+
         let request = record.request
         return .claimed(fence: record.fence, starts: record.starts, request.message, worker: request.worker)
     }
@@ -154,12 +231,14 @@ struct MemoryLeases: LeaseLedger {
         }
     }
 
+    // These two maintain Redis's index of leases, which has no counterpart here.
+
     func postpone(_ lease: Lease, until expiry: Int) async throws {}
 
     func unlist(_ lease: Lease) async throws {}
 }
 
 extension MemoryResults.State {
-    /// The leases that hold a message.
+    /// The keys of the leases that hold a message.
     package var leasesInUse: [String] { leases.filter(\.value.isInUse).keys.sorted() }
 }

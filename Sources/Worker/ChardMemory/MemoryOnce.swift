@@ -1,6 +1,8 @@
 import ChardClient
 import ChardStores
 
+/// The steps of `once` in memory.
+///
 /// Runs follow each other in a test, so a step that has begun and not ended belongs to a dead run.
 struct MemoryOnce: OnceLedger {
     enum Entry {
@@ -8,28 +10,49 @@ struct MemoryOnce: OnceLedger {
         case done([UInt8])
     }
 
-    /// Finds a step as `OnceScripts` does.
+    /// The steps by their owners and names. It finds a step as `OnceScripts` does, including under the keys of earlier
+    /// releases.
     struct Steps {
-        private var entries: [[UInt8]: (entry: Entry, heir: [UInt8]?)] = [:]
+        private struct StoredStep {
+            var entry: Entry
+            /// For a step that is stored under a former key, the own key of the owner that has adopted it.
+            var adopter: [UInt8]?
+        }
+
+        private var entries: [[UInt8]: StoredStep] = [:]
 
         subscript(step: OnceStep) -> Entry? {
-            get { entries[place(step)]?.entry }
+            get { entries[storageKey(of: step)]?.entry }
             set {
-                let key = place(step)
-                let own = Self.key(step.owner, step)
-                let heir = if let stored = entries[key] { stored.heir } else { key == own ? nil : own }
-                entries[key] = newValue.map { ($0, heir) }
+                let key = storageKey(of: step)
+                guard let newValue else {
+                    entries[key] = nil
+                    return
+                }
+
+                if entries[key] != nil {
+                    entries[key]?.entry = newValue
+                } else {
+                    let ownKey = Self.key(step.owner, step)
+                    entries[key] = StoredStep(entry: newValue, adopter: key == ownKey ? nil : ownKey)
+                }
             }
         }
 
-        private func place(_ step: OnceStep) -> [UInt8] {
-            let own = Self.key(step.owner, step)
-            let shared = Self.key(StepOwner(), step)
-            guard entries[own] == nil else { return own }
-            let heir = entries[shared]?.heir
-            if heir == own { return shared }
-            guard let former = step.owner.former.map({ Self.key($0, step) }) else { return own }
-            return (former == shared ? heir == nil : entries[former] != nil) ? former : own
+        /// Returns the key under which a step is stored, or is to be stored.
+        private func storageKey(of step: OnceStep) -> [UInt8] {
+            let ownKey = Self.key(step.owner, step)
+            guard entries[ownKey] == nil else { return ownKey }
+
+            let ownerlessKey = Self.key(StepOwner(), step)
+            let adopter = entries[ownerlessKey]?.adopter
+            if adopter == ownKey { return ownerlessKey }
+
+            // Earlier releases passed no headers on, so they stored an inherited owner's step under another key.
+            guard let formerOwner = step.owner.former else { return ownKey }
+            let formerKey = Self.key(formerOwner, step)
+            let usesFormerKey = formerKey == ownerlessKey ? adopter == nil : entries[formerKey] != nil
+            return usesFormerKey ? formerKey : ownKey
         }
 
         private static func key(_ owner: StepOwner, _ step: OnceStep) -> [UInt8] {
@@ -42,7 +65,7 @@ struct MemoryOnce: OnceLedger {
     func begin(_ step: OnceStep, takingOver token: String?) async throws -> OnceState {
         try await results.perform { state, _ in
             switch state.steps[step] {
-            case .done(let answer): return .done(answer)
+            case .done(let result): return .done(result)
             case .begun(let holder) where holder != token: return .inDoubt(token: holder)
             default:
                 state.steps[step] = .begun(token: step.token)
@@ -55,7 +78,7 @@ struct MemoryOnce: OnceLedger {
 
     func finish(_ step: OnceStep, answer: [UInt8]) async throws -> [UInt8] {
         try await results.perform { state, _ in
-            if case .done(let first) = state.steps[step] { return first }
+            if case .done(let firstResult) = state.steps[step] { return firstResult }
             state.steps[step] = .done(answer)
             return answer
         }

@@ -1,10 +1,17 @@
 import ChardClient
 import Synchronization
 
-/// Operations on the memory broker's queues, and the messages that they have taken.
+/// Operations on the memory broker's queues. It holds the messages that they have taken until these are acknowledged or
+/// requeued.
 final class MemoryQueueAccess: QueueAccess, QueueReader {
     private let servers: MemoryServers
-    private let taken = Mutex<(lastTag: UInt64, entries: [UInt64: MemoryQueues.Entry])>((0, [:]))
+    private let taken = Mutex(TakenMessages())
+
+    private struct TakenMessages {
+        var lastTag: UInt64 = 0
+        /// The unacknowledged messages, by their delivery tags.
+        var entries: [UInt64: MemoryQueues.Entry] = [:]
+    }
 
     init(_ servers: MemoryServers) { self.servers = servers }
 
@@ -17,23 +24,26 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
 
     func close() { requeueTaken() }
 
+    /// Requeues every message that was taken and not acknowledged.
     func requeueTaken() {
         let entries = taken.withLock { exchange(&$0.entries, with: [:]) }
-        servers.broker { queues in for entry in entries.values { queues.requeue(entry) } }
+        servers.broker { queues in
+            for entry in entries.values { queues.requeue(entry) }
+        }
     }
 
     func declare(_ queue: QueueSettings) { servers.broker { $0.routing.declare(queue) } }
     func declare(_ name: String, like queue: QueueSettings?) { servers.broker { $0.routing.declare(name) } }
     func declare(_ exchange: Exchange) { servers.broker { $0.routing.declare(exchange) } }
 
-    /// Nothing expires in memory.
+    /// Declares the queue without its expiry, because queues in memory never expire.
     func declare(_ name: String, expiringAfter: Duration) throws(BrokerError) -> QueueStatus {
         declare(name, like: nil)
         return try status(of: name)
     }
 
     func status(of queue: String) throws(BrokerError) -> QueueStatus {
-        try existing(queue) { queues in
+        try withExistingQueue(queue) { queues in
             QueueStatus(
                 messages: queues.ready.count { $0.queue == queue },
                 consumers: queues.routing.consumers(of: queue)
@@ -42,8 +52,9 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
     }
 
     func purge(_ queue: String) throws(BrokerError) -> Int {
-        try existing(queue) { queues in queues.purge(queue).count }
+        try withExistingQueue(queue) { queues in queues.purge(queue).count }
     }
+
     func delete(_ queue: String) { servers.broker { $0.delete(queue) } }
     func delayedCount() -> Int { servers.broker { $0.delayed.count } }
     func purgeDelayed(of queue: QueueSettings) -> Int { servers.broker { $0.purgeDelayed(queue.name) } }
@@ -52,7 +63,7 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
 
     func take(from queue: String) throws(BrokerError) -> DeliveryBatch? {
         do {
-            guard let entry = try existing(queue, { queues in queues.take(from: queue) }) else { return nil }
+            guard let entry = try withExistingQueue(queue, { queues in queues.take(from: queue) }) else { return nil }
             return taken.withLock { taken in
                 taken.lastTag += 1
                 taken.entries[taken.lastTag] = entry
@@ -78,9 +89,14 @@ final class MemoryQueueAccess: QueueAccess, QueueReader {
         return failures
     }
 
-    func acknowledge(_ tags: [UInt64]) { taken.withLock { taken in for tag in tags { taken.entries[tag] = nil } } }
+    func acknowledge(_ tags: [UInt64]) {
+        taken.withLock { taken in
+            for tag in tags { taken.entries[tag] = nil }
+        }
+    }
 
-    private func existing<Value: Sendable>(
+    /// Runs `body` on the queues, and throws if this queue does not exist.
+    private func withExistingQueue<Value: Sendable>(
         _ queue: String,
         _ body: (inout MemoryQueues) -> Value
     ) throws(BrokerError) -> Value {

@@ -5,39 +5,52 @@ import ChardStores
 /// Results, start counts and chords in memory, under the rules of the Redis scripts.
 package struct MemoryResults: WorkerStore {
     package struct State: Sendable {
+        /// The progress of one chord's header.
         struct Chord {
+            /// The number of parts that the header was sent with, or nil while that is unknown.
             var size: Int?
+            /// The number of parts that tasks have added to the header since.
             var added = 0
+            /// The parts that have ended.
             var parts: [(name: String, index: Int, json: [UInt8])] = []
+            /// The worker that is sending the chord's body, and when its lease ends.
             var owner: (token: String, until: Int)?
             var isDone = false
         }
 
+        /// Each task's current state, by its ID.
         package private(set) var documents: [String: ResultDocument] = [:]
+        /// When each state was stored, in microseconds.
         private var storedAt: [String: Int64] = [:]
         /// The states that each task has stored while it ran.
         package var progress: [String: [ResultDocument]] = [:]
+        /// The IDs of the tasks that have been aborted.
         package var aborted: Set<String> = []
+        /// For each message, what each start adds to its count of starts.
         var starts: [MessageIdentity: [String: Int]] = [:]
-        /// When each was written, in milliseconds.
+        /// When each receipt was written, in milliseconds.
         package var receipts: [UInt64: Int] = [:]
         var leases: [String: MemoryLeases.Record] = [:]
+        /// The attempts that have sent a retry.
         var retried: Set<String> = []
         var tokens = TokenTable()
+        /// The JSON of each saved group result.
         var groups: [String: [UInt8]] = [:]
         var chords: [String: Chord] = [:]
         package var checkpoints: [String: (fence: Int, bytes: [UInt8]?, after: String)] = [:]
+        /// The last checkpoints of tasks that have ended, for tests to look at.
         package var droppedCheckpoints: [String: [UInt8]] = [:]
         /// The steps of `once`, by owner and name.
         var steps = MemoryOnce.Steps()
 
+        /// Stores a state, unless a SUCCESS is stored, or another final state was stored after this run began.
         package mutating func store(_ document: ResultDocument) {
             let id = document.taskID
             // A test aborts a task at any moment, so its next progress report must not hide that.
             if document.status == .aborted { aborted.insert(id) }
             if let stored = documents[id]?.status {
                 if stored == .success { return }
-                if stored.isReady, let began = document.runBegan, storedAt[id] ?? 0 > began { return }
+                if stored.isReady, let began = document.runBegan, (storedAt[id] ?? 0) > began { return }
             }
             documents[id] = document
             storedAt[id] = WallClock.microseconds
@@ -49,13 +62,15 @@ package struct MemoryResults: WorkerStore {
         }
     }
 
-    private static let chordLease = 5000
+    /// For how many milliseconds one worker has the sole right to send a chord's body.
+    private static let chordLeaseMilliseconds = 5000
     private static let pollInterval = Duration.milliseconds(10)
 
     let link: MemoryLink
-    /// Without them, a leased task is delivered like any other.
+    /// Whether the store supports leases. Without them, a leased task is delivered like any other.
     var hasLeases = false
 
+    /// Runs a request on the state, as one script of Redis would. `now` is in milliseconds.
     func perform<Value: Sendable>(_ body: (inout State, _ now: Int) -> Value) async throws -> Value {
         try await link.redis { servers in servers.results { body(&$0, servers.now) } }
     }
@@ -105,8 +120,9 @@ package struct MemoryResults: WorkerStore {
         return stream
     }
 
+    /// Reads a task's state until it is final, and calls `changed` for each new one.
     private func poll(_ id: String, timeout: Duration, changed: (ResultMeta) -> Void) async throws -> ResultMeta {
-        var last = ResultMeta?.none
+        var last: ResultMeta?
         var waited = Duration.zero
         while true {
             if let meta = try await meta(of: id) {
@@ -129,12 +145,19 @@ package struct MemoryResults: WorkerStore {
                 if state.retried.contains(Self.attempt(of: message)) { return -1 }
             }
             state.starts[message, default: [:]][start] = 1
+            // The sum begins at 1, because the first delivery counts implicitly.
             return state.starts[message, default: [:]].values.reduce(1, +)
         }
     }
 
     package func uncountStart(_ start: String?, of message: MessageIdentity) async throws {
-        try await perform { state, _ in state.starts[message, default: [:]][start ?? "first"] = start == nil ? -1 : nil
+        try await perform { state, _ in
+            if let start {
+                state.starts[message, default: [:]][start] = nil
+            } else {
+                // This entry cancels the first delivery's implicit count.
+                state.starts[message, default: [:]]["first"] = -1
+            }
         }
     }
 
@@ -221,15 +244,17 @@ package struct MemoryResults: WorkerStore {
     package func count(_ part: ChordPart, token: String) async throws -> ChordCount {
         try await chord(part.group) { chord, now in
             if chord.isDone, !part.isFirst { return .done }
+
             let index = part.index ?? .max
             if !chord.parts.contains(where: { $0.name == part.task && $0.index == index }) {
                 chord.parts.append((part.task, index, part.json))
                 chord.size = chord.size ?? part.size
             }
+
             if chord.isDone { return .done }
             guard let size = chord.size, chord.parts.count >= size + chord.added else { return .incomplete }
             guard chord.owner == nil else { return .others }
-            chord.owner = (token, now + Self.chordLease)
+            chord.owner = (token, now + Self.chordLeaseMilliseconds)
             return .ours
         }
     }
@@ -240,8 +265,12 @@ package struct MemoryResults: WorkerStore {
 
     package func extendChordLease(_ group: String, token: String) async throws -> Bool {
         try await chord(group) { chord, now in
-            guard !chord.isDone, chord.owner.map({ $0.token == token }) ?? (chord.size != nil) else { return false }
-            chord.owner = (token, now + Self.chordLease)
+            guard !chord.isDone else { return false }
+            // A lease that has lapsed can be taken again, unless the chord was abandoned.
+            let mayExtend = chord.owner.map { $0.token == token } ?? (chord.size != nil)
+            guard mayExtend else { return false }
+
+            chord.owner = (token, now + Self.chordLeaseMilliseconds)
             return true
         }
     }
@@ -254,17 +283,20 @@ package struct MemoryResults: WorkerStore {
 
     package func abandonChord(_ group: String) async throws { try await chord(group) { chord, _ in chord.size = nil } }
 
+    /// Runs one atomic step on a chord, after ending its lease if that has lapsed.
     private func chord<Value: Sendable>(
         _ group: String,
         _ body: (inout State.Chord, _ now: Int) -> Value
     ) async throws -> Value {
         try await perform { state, now in
             var chord = state.chords[group] ?? State.Chord()
-            if chord.owner?.until ?? .max <= now { chord.owner = nil }
+            if let owner = chord.owner, owner.until <= now { chord.owner = nil }
             defer { state.chords[group] = chord }
             return body(&chord, now)
         }
     }
+
+    // MARK: Ledgers
 
     package func checkpoints(_ settings: WorkerSettings) -> any CheckpointLedger {
         MemoryCheckpoints(results: self, limit: settings.checkpointLimit)

@@ -12,7 +12,7 @@ package struct MemoryRouting: Sendable {
     /// mandatory message goes to the queue that its routing key names.
     package var assumesWorkers = true
     var bindings: Set<Binding> = []
-    /// The number of consumers, by queue.
+    /// The queues that exist, each with its number of consumers.
     package var queues: [String: Int] = [:]
     /// The lengths at which queues reject messages.
     private(set) var limits: [String: Int] = [:]
@@ -22,55 +22,72 @@ package struct MemoryRouting: Sendable {
     mutating func declare(_ name: String) { queues[name] = queues[name] ?? 0 }
     mutating func declare(_ exchange: Exchange) { exchanges[exchange.name] = exchanges[exchange.name] ?? exchange.type }
 
+    /// Declares a queue with its length limit, its dead-letter queue and its bindings.
     mutating func declare(_ queue: QueueSettings) {
         declare(queue.name)
         if queue.arguments["x-overflow"] == .string("reject-publish"),
-            case .integer(let most)? = queue.arguments["x-max-length"]
+            case .integer(let maxLength)? = queue.arguments["x-max-length"]
         {
-            limits[queue.name] = Int(most)
+            limits[queue.name] = Int(maxLength)
         }
         if queue.deadLetter { declare(queue.deadLetterQueue) }
-        let own = [queue.routingKey, queue.name].map {
+
+        let defaultBindings = [queue.routingKey, queue.name].map {
             QueueBinding(exchange: queue.exchange, type: queue.exchangeType.rawValue, routingKey: $0)
         }
-        for binding in queue.bindings ?? own {
+        for binding in queue.bindings ?? defaultBindings {
             declare(Exchange(binding.exchange, type: binding.type, isDurable: true))
             bindings.insert(Binding(exchange: binding.exchange, key: binding.routingKey, queue: queue.name))
         }
     }
 
+    /// Throws if a queue does not exist.
     func require(_ queue: String) throws(BrokerError) {
-        guard queues[queue] == nil, !assumesWorkers || queue.hasPrefix(ParkedMessage.holdingQueuePrefix) else { return }
-        throw BrokerError(kind: .notFound, attempt: "looking for queue \(queue)", reason: "no queue '\(queue)'")
+        let isAssumed = assumesWorkers && !queue.hasPrefix(ParkedMessage.holdingQueuePrefix)
+        guard queues[queue] != nil || isAssumed else {
+            throw BrokerError(kind: .notFound, attempt: "looking for queue \(queue)", reason: "no queue '\(queue)'")
+        }
     }
 
     func consumers(of queue: String) -> Int { max(queues[queue] ?? 0, assumesWorkers ? 1 : 0) }
 
-    /// The queues that get a copy.
+    /// Returns the queues that get a copy of a message.
     func targets(of message: BrokerMessage) throws(BrokerError) -> [String] {
         let key = message.routingKey
-        let attempt = "publishing to \(message.routingKey)"
         if assumesWorkers, message.mandatory { return [key] }
+
         let type = exchanges[message.exchange]
         guard type != nil || message.exchange.isEmpty || assumesWorkers else {
-            throw BrokerError(kind: .notFound, attempt: attempt, reason: "no exchange '\(message.exchange)'")
+            throw BrokerError(
+                kind: .notFound,
+                attempt: "publishing to \(key)",
+                reason: "no exchange '\(message.exchange)'"
+            )
         }
-        let bound = bindings.filter { $0.exchange == message.exchange && Self.matches($0.key, key, type: type) }
-        let found = message.exchange.isEmpty && queues[key] != nil ? [key] : Set(bound.map(\.queue)).sorted()
-        guard found.isEmpty, message.mandatory else { return found }
-        throw .unroutable(to: key)
+        // The default exchange routes to the queue that the key names.
+        if message.exchange.isEmpty, queues[key] != nil { return [key] }
+
+        let matching = bindings.filter { $0.exchange == message.exchange && Self.matches($0.key, key, type: type) }
+        if matching.isEmpty, message.mandatory { throw .unroutable(to: key) }
+        return Set(matching.map(\.queue)).sorted()
     }
 
+    /// Whether a binding's key matches a routing key on an exchange of this type.
     private static func matches(_ pattern: String, _ key: String, type: String?) -> Bool {
-        guard type == "topic" else { return type == "fanout" || pattern == key }
-        return matches(pattern.split(separator: ".")[...], key.split(separator: ".")[...])
+        switch type {
+        case "fanout": true
+        case "topic": matches(pattern.split(separator: ".")[...], key.split(separator: ".")[...])
+        default: pattern == key
+        }
     }
 
-    /// `*` stands for one word, and `#` for any number.
+    /// Matches the words of a topic. `*` stands for one word, and `#` for any number of words.
     private static func matches(_ pattern: ArraySlice<Substring>, _ words: ArraySlice<Substring>) -> Bool {
         guard let first = pattern.first else { return words.isEmpty }
-        if first == "#" { return (0...words.count).contains { matches(pattern.dropFirst(), words.dropFirst($0)) } }
-        return !words.isEmpty && (first == "*" || first == words.first)
-            && matches(pattern.dropFirst(), words.dropFirst())
+        if first == "#" {
+            return (0...words.count).contains { skipped in matches(pattern.dropFirst(), words.dropFirst(skipped)) }
+        }
+        guard let word = words.first, first == "*" || first == word else { return false }
+        return matches(pattern.dropFirst(), words.dropFirst())
     }
 }

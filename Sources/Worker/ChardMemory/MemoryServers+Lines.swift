@@ -1,15 +1,19 @@
 import ChardClient
 
 extension MemoryServers {
-    /// Stands in for the workers that call lines: for each freed slot, it moves the next parked message to the turn queue.
+    /// Does what workers do when a slot is freed: for each such slot, it moves the line's next parked message to the
+    /// turn queue.
     package func callLines() {
-        for (line, queue) in holds({ exchange(&$0.freed, with: []) }) {
+        let freedSlots = holds { exchange(&$0.freed, with: []) }
+        for (line, queue) in freedSlots {
             guard let number = holds({ $0.holdingQueues[queue]?.byLine[line] }) else { continue }
             let now = clock.wallTime
-            guard let entry = broker({ $0.take(from: ParkedMessage.holdingQueue(number, of: queue)) }) else {
+            let holdingQueue = ParkedMessage.holdingQueue(number, of: queue)
+            guard let entry = broker({ $0.take(from: holdingQueue) }) else {
                 holds { $0.holdingQueues[queue]?.byLine[line] = nil }
                 continue
             }
+
             let parked = ParkedMessage(
                 properties: entry.message.properties,
                 body: entry.message.body,

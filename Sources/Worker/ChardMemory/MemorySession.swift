@@ -1,32 +1,44 @@
 import ChardClient
 import ChardIO
 
-/// A session with the memory broker, which is also its connection. It polls, because tests move the broker's clock.
+/// A session with the memory broker, which is also its own connection. It polls, because tests move the broker's clock.
 final class MemorySession: BrokerSession, BrokerConnection {
+    private static let pollInterval = Duration.milliseconds(2)
+
     private struct Consumer {
         let queue: String
         let tag: String
+        /// The most unacknowledged messages that the consumer may have, or 0 for no limit.
         let prefetch: Int
+        /// Whether the consumer owns a temporary queue for broadcasts. Its messages need no acknowledgement.
         let isSubscription: Bool
     }
 
     private struct Channel {
         var consumers: [Consumer] = []
+        /// The limit for the consumers that start from now on.
         var prefetch = 0
         var lastTag: UInt64 = 0
+        /// The requests for a single message that have not been served yet.
         var fetches: [(queue: String, id: UInt32)] = []
-        var unanswered: [UInt64: (entry: MemoryQueues.Entry, consumerTag: String)] = [:]
+        /// The delivered messages by their delivery tags. A fetched message has an empty consumer tag.
+        var unacknowledged: [UInt64: (entry: MemoryQueues.Entry, consumerTag: String)] = [:]
     }
 
     weak var delegate: (any BrokerSessionDelegate)?
     private let servers: MemoryServers
     private let queues: MemoryQueueAccess
-    private var (isConnected, isClosed) = (false, false)
+    private var isConnected = false
+    private var isClosed = false
     private var channels: [UInt16: Channel] = [:]
+    /// The events that the next turn passes to the delegate.
     private var events: [BrokerEvent] = []
-    private var published: UInt64 = 0
+    private var lastConfirmID: UInt64 = 0
 
-    init(_ servers: MemoryServers) { (self.servers, queues) = (servers, MemoryQueueAccess(servers)) }
+    init(_ servers: MemoryServers) {
+        self.servers = servers
+        self.queues = MemoryQueueAccess(servers)
+    }
 
     var connection: (any BrokerConnection)? { isConnected ? self : nil }
     var interest: ReactorInterest? { nil }
@@ -40,8 +52,10 @@ final class MemorySession: BrokerSession, BrokerConnection {
         do throws(BrokerError) {
             if !isConnected { try delegate?.sessionDidConnect(self) }
             isConnected = true
+
             let time = servers.clock.wallTime
             servers.broker { $0.advance(to: time) }
+
             for number in channels.keys.sorted() {
                 while let batch = nextDelivery(on: number) { try delegate?.session(self, received: batch) }
             }
@@ -50,13 +64,14 @@ final class MemorySession: BrokerSession, BrokerConnection {
             if !isConnected { delegate?.sessionCannotConnect(error) }
             lose(error)
         }
-        return now.advanced(by: .milliseconds(2))
+        return now.advanced(by: Self.pollInterval)
     }
 
     func lose(_ error: BrokerError) {
         for number in channels.keys { closeChannel(number) }
         events = []
-        if exchange(&isConnected, with: false), !isClosed { delegate?.sessionDidLose(error) }
+        let wasConnected = exchange(&isConnected, with: false)
+        if wasConnected, !isClosed { delegate?.sessionDidLose(error) }
     }
 
     func close() {
@@ -66,39 +81,52 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     func shutDown() { close() }
 
+    /// Returns a channel's next message. Fetches are served before consumers.
     private func nextDelivery(on number: UInt16) -> DeliveryBatch? {
+        nextFetched(on: number) ?? nextConsumed(on: number)
+    }
+
+    private func nextFetched(on number: UInt16) -> DeliveryBatch? {
         guard var channel = channels[number] else { return nil }
+        defer { channels[number] = channel }
+
         while !channel.fetches.isEmpty {
             let (queue, id) = channel.fetches.removeFirst()
-            defer { channels[number] = channel }
             guard let entry = servers.broker({ $0.take(from: queue) }) else {
                 events.append(.fetchedNothing(id: id))
                 continue
             }
+
             channel.lastTag += 1
-            channel.unanswered[channel.lastTag] = (entry, "")
-            let message = entry.message
-            let isRedelivered = entry.isRedelivered
+            channel.unacknowledged[channel.lastTag] = (entry, "")
             return .single(
-                message,
-                redelivered: isRedelivered,
+                entry.message,
+                redelivered: entry.isRedelivered,
                 origin: .fetch(id: id),
                 channel: number,
                 tag: channel.lastTag
             )
         }
+        return nil
+    }
+
+    private func nextConsumed(on number: UInt16) -> DeliveryBatch? {
+        guard var channel = channels[number] else { return nil }
         for consumer in channel.consumers {
+            // The broker cancels the consumers of a queue that has been deleted.
             guard servers.broker({ $0.routing.queues[consumer.queue] != nil }) else {
                 cancelConsumer(consumer.tag, channel: number)
                 events.append(.consumerCancelled(channel: number))
                 return nextDelivery(on: number)
             }
-            let held = channel.unanswered.values.count { $0.consumerTag == consumer.tag }
+
+            let held = channel.unacknowledged.values.count { $0.consumerTag == consumer.tag }
             guard consumer.prefetch == 0 || held < consumer.prefetch,
                 let entry = servers.broker({ $0.take(from: consumer.queue) })
             else { continue }
+
             channel.lastTag += 1
-            if !consumer.isSubscription { channel.unanswered[channel.lastTag] = (entry, consumer.tag) }
+            if !consumer.isSubscription { channel.unacknowledged[channel.lastTag] = (entry, consumer.tag) }
             channels[number] = channel
             return .single(entry.message, redelivered: entry.isRedelivered, channel: number, tag: channel.lastTag)
         }
@@ -109,8 +137,10 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     func closeChannel(_ channel: UInt16) {
         for consumer in channels[channel]?.consumers ?? [] { cancelConsumer(consumer.tag, channel: channel) }
-        let entries = channels.removeValue(forKey: channel)?.unanswered.values.map(\.entry) ?? []
-        servers.broker { queues in for entry in entries { queues.requeue(entry) } }
+        let entries = channels.removeValue(forKey: channel)?.unacknowledged.values.map(\.entry) ?? []
+        servers.broker { queues in
+            for entry in entries { queues.requeue(entry) }
+        }
     }
 
     func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
@@ -119,7 +149,10 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     // MARK: Consuming
 
-    func prepare(for worker: ConsumerSetup) { for queue in worker.partitions { queues.declare(queue) } }
+    func prepare(for worker: ConsumerSetup) {
+        for queue in worker.partitions { queues.declare(queue) }
+    }
+
     func prepare(_ queue: QueueSettings) { queues.declare(queue) }
     func limitPrefetch(_ count: UInt16, channel: UInt16) { channels[channel]?.prefetch = Int(count) }
 
@@ -132,6 +165,7 @@ final class MemorySession: BrokerSession, BrokerConnection {
     func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) -> Bool { false }
     func fetch(from queue: String, id: UInt32, channel: UInt16) { channels[channel]?.fetches.append((queue, id)) }
 
+    /// Starts a consumer. As on RabbitMQ, a failure closes the channel.
     private func start(_ consumer: Consumer, on channel: UInt16) throws(BrokerError) {
         do {
             try servers.broker { (queues) throws(BrokerError) in
@@ -152,21 +186,25 @@ final class MemorySession: BrokerSession, BrokerConnection {
     func cancelConsumer(_ consumerTag: String, channel: UInt16) {
         guard let consumer = channels[channel]?.consumers.first(where: { $0.tag == consumerTag }) else { return }
         channels[channel]?.consumers.removeAll { $0.tag == consumerTag }
-        servers.broker {
-            if consumer.isSubscription { $0.delete(consumer.queue) } else { $0.routing.queues[consumer.queue]? -= 1 }
+        servers.broker { queues in
+            if consumer.isSubscription {
+                queues.delete(consumer.queue)
+            } else {
+                queues.routing.queues[consumer.queue]? -= 1
+            }
         }
     }
 
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
-        let rest = channels[channel]?.unanswered.filter { $0.key > tag || !multiple && $0.key < tag }
-        channels[channel]?.unanswered = rest ?? [:]
+        let remaining = channels[channel]?.unacknowledged.filter { multiple ? $0.key > tag : $0.key != tag }
+        channels[channel]?.unacknowledged = remaining ?? [:]
     }
 
     func flushAcknowledgements() {}
     func requeue(_ tag: UInt64, channel: UInt16) { reject(tag, requeue: true, channel: channel) }
 
     func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) {
-        guard let entry = channels[channel]?.unanswered.removeValue(forKey: tag)?.entry, requeue else { return }
+        guard let entry = channels[channel]?.unacknowledged.removeValue(forKey: tag)?.entry, requeue else { return }
         servers.broker { $0.requeue(entry) }
     }
 
@@ -186,8 +224,12 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) {
         let binding = MemoryRouting.Binding(exchange: subscription.exchange, key: key, queue: subscription.name)
-        servers.broker {
-            if isListening { $0.routing.bindings.insert(binding) } else { $0.routing.bindings.remove(binding) }
+        servers.broker { queues in
+            if isListening {
+                queues.routing.bindings.insert(binding)
+            } else {
+                queues.routing.bindings.remove(binding)
+            }
         }
     }
 
@@ -197,8 +239,8 @@ final class MemorySession: BrokerSession, BrokerConnection {
 
     func sendConfirmed(_ message: BrokerMessage) throws(BrokerError) -> UInt64 {
         try send(message, channel: 0)
-        published += 1
-        events.append(.confirmed(id: published, nil))
-        return published
+        lastConfirmID += 1
+        events.append(.confirmed(id: lastConfirmID, nil))
+        return lastConfirmID
     }
 }

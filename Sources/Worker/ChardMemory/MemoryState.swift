@@ -2,39 +2,50 @@ import ChardClient
 import ChardState
 import Synchronization
 
-/// Shared state in memory.
+/// The shared state in memory, for tests: sessions, agent states, model weights and metrics.
 package final class MemoryState: StateStorage {
+    /// A stored document, or a model's weights.
     struct Entry {
         var version: Int
         var data: [UInt8]
-        /// In microseconds since 1970.
+        /// When the entry expires, in microseconds since 1970.
         var expiry: Int64?
     }
 
     struct Contents {
         var entries: [String: Entry] = [:]
+        /// The log of tasks' writes to each document, by the document's key.
         var logs: [String: MemoryDocuments.WriteLog] = [:]
         var counters: [MetricName: Int] = [:]
+        /// The highest version so far. A new entry starts above it, so a deleted entry's versions never return.
         var lastVersion = 0
+        /// The time of the current request, in microseconds since 1970.
         var now: Int64 = 0
-        /// Announced when the current request ends.
+        /// The changes to announce when the current request ends.
         var changes: [StateChange] = []
 
-        subscript(key: String) -> Entry? { entries[key].flatMap { $0.expiry ?? .max > now ? $0 : nil } }
+        /// The entry with this key, unless it has expired.
+        subscript(key: String) -> Entry? {
+            guard let entry = entries[key], (entry.expiry ?? .max) > now else { return nil }
+            return entry
+        }
 
+        /// Returns when a time to live ends. Very long ones are capped, so that the sum cannot overflow.
         func expiry(after ttl: Duration?) -> Int64? { ttl.map { now + Int64(min($0 / .microseconds(1), 1e18)) } }
 
+        /// Creates or replaces an entry, and returns its new version.
         mutating func write(_ kind: StateKind, _ name: String, key: String, _ data: [UInt8], ttl: Duration?) -> Int {
-            let old = self[key]?.version
-            let version = (old ?? lastVersion) + 1
+            let oldVersion = self[key]?.version
+            let version = (oldVersion ?? lastVersion) + 1
             lastVersion = max(lastVersion, version)
             entries[key] = Entry(version: version, data: data, expiry: expiry(after: ttl))
             changes.append(
-                StateChange(kind: kind, name: name, change: old == nil ? .created : .updated, version: version)
+                StateChange(kind: kind, name: name, change: oldVersion == nil ? .created : .updated, version: version)
             )
             return version
         }
 
+        /// Deletes an entry, and returns whether it existed.
         mutating func delete(_ kind: StateKind, _ name: String, key: String) -> Bool {
             guard let entry = self[key] else { return false }
             entries[key] = nil
@@ -45,8 +56,13 @@ package final class MemoryState: StateStorage {
 
     private struct Watcher {
         var kind: StateKind
+        /// The name to watch, or nil for all names of the kind.
         var name: String?
         var continuation: AsyncStream<StateWatch.Event>.Continuation
+
+        func wants(_ change: StateChange) -> Bool {
+            kind == change.kind && (name == nil || name == change.name)
+        }
     }
 
     private let clock: any EngineClock
@@ -73,13 +89,14 @@ package final class MemoryState: StateStorage {
         return StateWatch(events: events, continuation: continuation)
     }
 
+    /// Runs a request under the lock, and then announces its changes to the watchers.
     func perform<Value: Sendable>(_ request: (inout Contents) -> Value) -> Value {
         contents.withLock { contents in
             contents.now = clock.wallTime
             let value = request(&contents)
+
             for change in contents.changes {
-                for watcher in watchers.withLock({ $0 })
-                where watcher.kind == change.kind && (watcher.name ?? change.name) == change.name {
+                for watcher in watchers.withLock({ $0 }) where watcher.wants(change) {
                     watcher.continuation.yield(.changed(change))
                 }
             }
@@ -89,6 +106,7 @@ package final class MemoryState: StateStorage {
     }
 }
 
+/// The model weights of a ``MemoryState``.
 private struct MemoryWeights: WeightStorage {
     let state: MemoryState
 
@@ -102,12 +120,9 @@ private struct MemoryWeights: WeightStorage {
 
     func load(_ model: String) throws(StateError) -> ModelWeights? {
         let key = try StateKind.model.key(model)
-        return state.perform { $0[key] }.map {
-            ModelWeights(
-                info: ModelWeights.Info(model: model, version: $0.version, bytes: $0.data.count),
-                data: $0.data
-            )
-        }
+        guard let entry = state.perform({ $0[key] }) else { return nil }
+        let info = ModelWeights.Info(model: model, version: entry.version, bytes: entry.data.count)
+        return ModelWeights(info: info, data: entry.data)
     }
 
     func info(_ model: String) throws(StateError) -> ModelWeights.Info? { try load(model)?.info }
@@ -118,6 +133,7 @@ private struct MemoryWeights: WeightStorage {
     }
 }
 
+/// The metrics of a ``MemoryState``. All increments count for one node, named `test`.
 private struct MemoryCounters: MetricStorage {
     let state: MemoryState
 

@@ -1,17 +1,26 @@
 import ChardClient
 
-/// The budget of one key, under the rules of the Redis scripts. Times are milliseconds.
+/// The budget of one key of a throttle, under the rules of the Redis scripts. Times are in milliseconds.
 struct MemoryThrottle: Sendable {
+    /// The cost that stands for a request that only refunds.
+    private static let refundOnly = -1
+
     private var pausedUntil = 0
+    /// Until when a task that was refused is expected to ask again.
     private var refusedUntil = 0
-    private var room = (cost: 0, until: 0)
-    /// By period.
+    /// The cost that cheaper tasks must leave free for a refused task, and until when.
+    private var reservation = (cost: 0, until: 0)
+    /// The recent charges, oldest first, by the period of their rate.
     private var logs: [Int: [ThrottleCharge]] = [:]
 
+    /// Returns the rest of the pause, which is zero if tasks only wait for the budget. Returns nil if the key is not
+    /// throttled.
     func throttling(at now: Int) -> Duration? {
-        max(pausedUntil, refusedUntil) > now ? .milliseconds(max(0, pausedUntil - now)) : nil
+        guard max(pausedUntil, refusedUntil) > now else { return nil }
+        return .milliseconds(max(0, pausedUntil - now))
     }
 
+    /// Pauses the key for at least this time, or resumes it if the time is nil.
     mutating func pause(for time: Duration?, now: Int) {
         guard let time else {
             pausedUntil = 0
@@ -21,54 +30,84 @@ struct MemoryThrottle: Sendable {
         pausedUntil = max(pausedUntil, now + time.milliseconds)
     }
 
+    /// Applies a request's refund, and then charges its cost to all rates, or to none.
     mutating func charge(_ request: ThrottleRequest, now: Int) -> ThrottleReply {
-        let cost = request.cost ?? -1
-        let reserved = room.until > now ? room.cost : 0
+        let cost = request.cost ?? Self.refundOnly
+        let reserved = reservation.until > now ? reservation.cost : 0
+        let needed = cost < reserved ? cost + reserved : cost
+
         var wait = max(0, pausedUntil - now)
         for rate in request.rates {
-            let period = rate.period.milliseconds
-            let step = Self.step(of: rate)
-            let life = period + min(step, ThrottleRequest.longestMargin.milliseconds)
-            var log = logs[period] ?? []
-            if let refund = request.refund, let index = log.firstIndex(where: { $0.time / step == refund.time / step })
-            {
-                log[index].cost -= refund.cost
-            }
-            log.removeAll { $0.cost <= 0 || $0.time + life <= now }
-            logs[period] = log
-            var excess = log.reduce(min(cost < reserved ? cost + reserved : cost, rate.count) - rate.count) {
-                $0 + $1.cost
-            }
-            for entry in log where excess > 0 {
-                excess = excess - entry.cost
-                wait = max(wait, entry.time + life - now)
-            }
+            updateLog(of: rate, refund: request.refund, now: now)
+            wait = max(wait, timeUntilFree(needed, of: rate, now: now))
         }
+
         guard cost < 0 || wait == 0 else {
             refusedUntil = now + wait + ThrottleRequest.patience.milliseconds
-            if request.reservesRoom, cost >= reserved { room = (cost, refusedUntil) }
+            if request.reservesRoom, cost >= reserved { reservation = (cost: cost, until: refusedUntil) }
             return .wait(.milliseconds(wait))
         }
-        if cost >= reserved { room = (0, 0) }
+
+        if cost >= reserved { reservation = (cost: 0, until: 0) }
         for rate in request.rates where cost > 0 {
-            var log = logs[rate.period.milliseconds] ?? []
-            var step = Self.step(of: rate)
-            let earlier = log.last.map { $0.time / step } == now / step ? log.removeLast().cost : 0
-            logs[rate.period.milliseconds] = log + [ThrottleCharge(cost: earlier + cost, time: now)]
+            record(cost, for: rate, now: now)
         }
         return .charged(ThrottleCharge(cost: max(0, cost), time: now))
     }
 
+    /// Takes a refund back from a rate's log, and removes the charges that no longer count.
+    private mutating func updateLog(of rate: Throttle.Rate, refund: ThrottleCharge?, now: Int) {
+        let step = Self.step(of: rate)
+        var log = logs[rate.period.milliseconds] ?? []
+        if let refund, let index = log.firstIndex(where: { $0.time / step == refund.time / step }) {
+            log[index].cost -= refund.cost
+        }
+        log.removeAll { $0.cost <= 0 || $0.time + Self.chargeLifetime(of: rate) <= now }
+        logs[rate.period.milliseconds] = log
+    }
+
+    /// Returns how long it takes until enough charges have expired for a cost to fit. A cost above the rate's count
+    /// needs the whole budget.
+    private func timeUntilFree(_ cost: Int, of rate: Throttle.Rate, now: Int) -> Int {
+        let log = logs[rate.period.milliseconds] ?? []
+        var excess = log.reduce(min(cost, rate.count) - rate.count) { $0 + $1.cost }
+        var wait = 0
+        for charge in log where excess > 0 {
+            excess -= charge.cost
+            wait = max(wait, charge.time + Self.chargeLifetime(of: rate) - now)
+        }
+        return wait
+    }
+
+    /// Appends a charge to a rate's log, and merges it with the last one if both fall into the same step.
+    private mutating func record(_ cost: Int, for rate: Throttle.Rate, now: Int) {
+        let step = Self.step(of: rate)
+        var log = logs[rate.period.milliseconds] ?? []
+        var total = cost
+        if let last = log.last, last.time / step == now / step {
+            total += log.removeLast().cost
+        }
+        log.append(ThrottleCharge(cost: total, time: now))
+        logs[rate.period.milliseconds] = log
+    }
+
+    /// The span of time within which charges are recorded as one.
     private static func step(of rate: Throttle.Rate) -> Int { rate.period.milliseconds / ThrottleRequest.steps }
+
+    /// How long a charge counts. It is a little longer than the period, because a task starts a little after its
+    /// charge.
+    private static func chargeLifetime(of rate: Throttle.Rate) -> Int {
+        rate.period.milliseconds + min(step(of: rate), ThrottleRequest.longestMargin.milliseconds)
+    }
 }
 
 extension MemoryHolds {
     package func charge(_ request: ThrottleRequest) async throws -> ThrottleReply {
-        try await throttle(request.scope) { $0.charge(request, now: $1) }
+        try await throttle(request.scope) { throttle, now in throttle.charge(request, now: now) }
     }
 
     package func pauseThrottle(_ scope: KeyedLine.Scope, for time: Duration?) async throws {
-        try await throttle(scope) { $0.pause(for: time, now: $1) }
+        try await throttle(scope) { throttle, now in throttle.pause(for: time, now: now) }
     }
 
     package func notePause(of scope: KeyedLine.Scope, by task: String, for time: Duration) async throws {
@@ -86,7 +125,7 @@ extension MemoryHolds {
     }
 
     package func throttling(of scope: KeyedLine.Scope) async throws -> Duration? {
-        try await throttle(scope) { $0.throttling(at: $1) }
+        try await throttle(scope) { throttle, now in throttle.throttling(at: now) }
     }
 
     private func throttle<Value: Sendable>(

@@ -2,19 +2,21 @@ public import CeleryWorker
 
 /// The outcome of one attempt of a task.
 public struct Attempt: Sendable {
+    /// How an attempt has ended.
     public enum Ending: Sendable, Hashable {
-        /// The value as its sender gets it.
+        /// The task returned this value, as its sender gets it.
         case succeeded(CeleryValue)
-        /// The exception that a Python client raises.
+        /// The task failed with this exception, which a Python client raises.
         case failed(ExceptionRecord)
-        /// It will be retried. The next attempt is queued under the same ID.
+        /// The task will be retried. The next attempt is queued under the same ID.
         case retry(after: Duration, cause: ExceptionRecord?)
+        /// The task rejected its message.
         case rejected(TaskRejected)
-        /// It threw `TaskIgnored`.
+        /// The task threw `TaskIgnored`.
         case ignored
-        /// Another task takes its place.
+        /// The task replaced itself with this signature.
         case replaced(Signature)
-        /// The worker ended first, or flow control held the task back; it has no result yet.
+        /// The worker ended first, or flow control held the task back. The task has no result yet.
         case interrupted
     }
 
@@ -24,17 +26,19 @@ public struct Attempt: Sendable {
         public var meta: CeleryValue
     }
 
+    /// The task's ID.
     public let id: String
     public let ending: Ending
+    /// The states that the attempt has reported, oldest first.
     public let progress: [Progress]
-    /// The tasks that it has sent, including the next one of its chain.
+    /// The tasks that the attempt has sent, including the next one of its chain.
     public let sent: [SentTask]
-    /// Its last checkpoint (`TaskContext.checkpoint`), as JSON or raw bytes.
+    /// The task's last checkpoint (`TaskContext.checkpoint`), as JSON or raw bytes.
     public let checkpoint: [UInt8]?
 
-    /// The value, if it succeeded.
+    /// Decodes the value that the task returned.
     ///
-    /// - Throws: `TaskFailure` if it did not, or a decoding error.
+    /// - Throws: `TaskFailure` if the attempt did not succeed, or a decoding error.
     public func value<Value: Decodable>(as type: Value.Type = Value.self) throws -> Value {
         switch ending {
         case .succeeded(let value): return try CeleryDecoder().decode(type, from: value)
@@ -44,7 +48,7 @@ public struct Attempt: Sendable {
         }
     }
 
-    /// The last checkpoint, if there is one.
+    /// Decodes the last checkpoint, if there is one.
     public func checkpoint<Value: Decodable>(as type: Value.Type) throws -> Value? {
         try checkpoint.map { try CeleryDecoder().decode(type, json: $0) }
     }

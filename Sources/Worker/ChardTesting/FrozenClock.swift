@@ -12,5 +12,6 @@ final class FrozenClock: EngineClock {
 
     func sleep(for duration: Duration) async throws { try await Task.sleep(for: duration) }
 
+    /// Moves the clock to a time in microseconds since 1970. It never goes back.
     func advance(to later: Int64) { time.max(later, ordering: .relaxed) }
 }

@@ -8,31 +8,38 @@ public final class RunningAttempt: Sendable {
     private let worker: MemoryWorker
     private let id: String
     /// How many progress reports earlier attempts have made.
-    private let former: Int
+    private let earlierReportCount: Int
 
     init(_ entry: MemoryQueues.Entry, _ worker: MemoryWorker) throws {
         let id = entry.task?.id ?? ""
         self.id = id
         self.worker = worker
-        former = worker.servers.results { $0.progress[id]?.count ?? 0 }
+        earlierReportCount = worker.servers.results { $0.progress[id]?.count ?? 0 }
         delivery = try worker.deliver(entry)
     }
 
-    /// Waits for its end.
+    /// The attempt's outcome. Reading it waits until the attempt has ended.
     public var end: Attempt {
         get async throws {
             let ending =
-                try await delivery.outcome.map(Attempt.Ending.init) ?? Attempt.Ending(worker.finalState(of: id))
-            let (progress, checkpoint) = worker.servers.results { state in
+                if let outcome = await delivery.outcome {
+                    try Attempt.Ending(outcome)
+                } else {
+                    try Attempt.Ending(worker.finalState(of: id))
+                }
+
+            let (reports, checkpoint) = worker.servers.results { state in
                 if case .succeeded = ending { state.dropCheckpoint(of: id) }
                 return (state.progress[id] ?? [], state.checkpoints[id]?.bytes ?? state.droppedCheckpoints[id])
             }
+            let progress = try reports.dropFirst(earlierReportCount).map { report in
+                Attempt.Progress(state: report.status, meta: try JSONParser.parse(report.result))
+            }
+
             return Attempt(
                 id: id,
                 ending: ending,
-                progress: try progress.dropFirst(former).map {
-                    Attempt.Progress(state: $0.status, meta: try JSONParser.parse($0.result))
-                },
+                progress: progress,
                 sent: worker.waiting.compactMap(SentTask.init).filter { $0.message.parentID == id },
                 checkpoint: checkpoint
             )
@@ -42,7 +49,8 @@ public final class RunningAttempt: Sendable {
     /// Whether the task's body ran.
     var hasRun: Bool { get async { await delivery.outcome != nil } }
 
-    /// Lets time pass. Past the soft time limit the task is cancelled, past the hard one it has failed, as at a worker.
+    /// Lets time pass. As at a worker, the task is cancelled past its soft time limit, and has failed past its hard
+    /// one.
     public func advance(by time: Duration) { delivery.advance(by: time) }
 
     /// Aborts the task, which it sees through `TaskContext.isAborted`.
@@ -53,14 +61,17 @@ public final class RunningAttempt: Sendable {
 }
 
 extension Attempt.Ending {
-    /// For a task that did not run: it has this final state, or is still waiting.
+    /// The ending of a task whose body did not run. Either it has this final state, or it is still waiting.
     init(_ state: ResultDocument?) throws {
         guard let state else {
             self = .interrupted
             return
         }
         let value = try JSONParser.parse(state.result)
-        self =
-            state.status == .success ? .succeeded(value) : .failed(ExceptionRecord(value) ?? .runtimeError("\(value)"))
+        if state.status == .success {
+            self = .succeeded(value)
+        } else {
+            self = .failed(ExceptionRecord(value) ?? .runtimeError("\(value)"))
+        }
     }
 }

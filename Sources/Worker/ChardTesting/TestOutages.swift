@@ -1,7 +1,9 @@
 import CeleryWorker
 
-/// Outages that only the test can end, so that letting time pass would not get their tasks any further.
+/// Outages that only the test can end. A ``TestWorker`` does not run the tasks that wait for them, because letting time
+/// pass would not help.
 package protocol TestOutages: AwaitedServers {
+    /// Whether the test keeps this server unavailable.
     func isUnavailable(_ server: String) -> Bool
 }
 

@@ -6,11 +6,13 @@ import ChardMemory
 ///     let worker = try TestWorker { celery in celery.register(Add.self) }
 ///     #expect(try await worker.run(Add(x: 1, y: 2)) == 3)
 ///
-/// Arguments, results, errors, retries and child tasks are encoded and decoded as on the wire. Countdowns and retry delays take no
-/// time.
+/// Arguments, results, errors, retries and child tasks are encoded and decoded as on the wire. Countdowns and retry
+/// delays take no time.
 public final class TestWorker: Sendable {
     private let worker: MemoryWorker
 
+    /// Creates a worker with its own broker and result backend in memory.
+    ///
     /// - Parameters:
     ///   - configuration: The settings. No server is contacted.
     ///   - logger: Gets the worker's log, which is discarded by default.
@@ -41,7 +43,8 @@ public final class TestWorker: Sendable {
         _ task: T,
         _ options: SendOptions = SendOptions()
     ) async throws -> T.Output where T.Output: Decodable {
-        try CeleryDecoder().decode(T.Output.self, from: try await value(of: try await celery.send(task, options).id))
+        let id = try await celery.send(task, options).id
+        return try CeleryDecoder().decode(T.Output.self, from: try await value(of: id))
     }
 
     /// Runs a task that returns nothing, with all its retries.
@@ -72,7 +75,7 @@ public final class TestWorker: Sendable {
         return try await run(name, args: args, kwargs: CeleryMap(converting: kwargs), options)
     }
 
-    /// Runs a chain, a group or a chord, and returns its value: of a group the list of its members'.
+    /// Runs a chain, a group or a chord, and returns its value. A group's value is the list of its members' values.
     ///
     /// - Throws: `TaskFailure`, as its sender sees it.
     public func run(_ signature: Signature) async throws -> CeleryValue {
@@ -85,11 +88,16 @@ public final class TestWorker: Sendable {
     @discardableResult
     public func runWaiting() async throws -> [Attempt] {
         var attempts: [Attempt] = []
-        while let next = worker.waiting.filter({ worker.missingServer(of: $0) == nil }).min(by: { $0.due < $1.due }) {
+        while let next = nextRunnable {
             let running = try RunningAttempt(next, worker)
             if await running.hasRun { attempts.append(try await running.end) }
         }
         return attempts
+    }
+
+    /// The message that is due first, among those that do not wait for an unavailable server.
+    private var nextRunnable: MemoryQueues.Entry? {
+        worker.waiting.filter { worker.missingServer(of: $0) == nil }.min { $0.due < $1.due }
     }
 
     /// Runs the registered tasks that wait without a delay, and those that they send, with their retries.
@@ -101,22 +109,33 @@ public final class TestWorker: Sendable {
         }
     }
 
+    /// Runs what leads to a workflow's result, and returns that result.
+    ///
     /// - Parameter outer: The tasks before the group that the result is a member of.
     func value(of result: CanvasResult, after outer: Set<String> = []) async throws -> CeleryValue {
         let roots = outer.union(Self.tasks(leadingTo: result))
         guard let children = result.children else { return try await value(of: result.id, roots: roots) }
+
         var values: [CeleryValue] = []
         for child in children { values.append(try await value(of: child, after: roots)) }
         return .array(values)
     }
 
+    /// Returns the IDs of a result's task, its parents, and the members of their groups.
     private static func tasks(leadingTo result: CanvasResult) -> [String] {
-        ([result] + result.parents).flatMap { [$0.id] + ($0.children ?? []).flatMap(tasks(leadingTo:)) }
+        var ids: [String] = []
+        for step in [result] + result.parents {
+            ids.append(step.id)
+            ids += (step.children ?? []).flatMap(tasks(leadingTo:))
+        }
+        return ids
     }
 
     private func value(of id: String) async throws -> CeleryValue { try await value(of: id, roots: [id]) }
 
-    /// Runs the task, and before it whatever leads to it.
+    /// Runs a task with its retries, and before it whatever leads to it.
+    ///
+    /// - Parameter roots: The first tasks of the workflows whose messages may lead to it.
     private func value(of id: String, roots: Set<String>) async throws -> CeleryValue {
         var failure: TaskFailure?
         while let next = worker.next(leadingTo: id, roots: roots) {
@@ -127,14 +146,16 @@ public final class TestWorker: Sendable {
                 )
                 throw TaskFailure(id: next.task?.id ?? id, state: .retry, exception: cause)
             }
+
             let attempt = try await RunningAttempt(next, worker).end
             switch attempt.ending {
             case .succeeded(let value) where attempt.id == id: return value
             case .succeeded, .retry, .replaced, .interrupted: break
             case .failed(let exception):
-                let own = TaskFailure(id: attempt.id, state: .failure, exception: exception)
-                guard attempt.id != id else { throw own }
-                failure = own
+                let taskFailure = TaskFailure(id: attempt.id, state: .failure, exception: exception)
+                guard attempt.id != id else { throw taskFailure }
+                // The failure of an earlier task is thrown only if the wanted task never gets a result.
+                failure = taskFailure
             case .rejected(let rejected):
                 failure = TaskFailure(
                     id: attempt.id,
@@ -145,7 +166,11 @@ public final class TestWorker: Sendable {
             }
         }
         if let failure { throw failure }
-        // It may have ended earlier, or as a duplicate.
+        return try storedValue(of: id)
+    }
+
+    /// Returns the result of a task that has ended earlier, or as the duplicate of another.
+    private func storedValue(of id: String) throws -> CeleryValue {
         switch try Attempt.Ending(worker.finalState(of: id)) {
         case .succeeded(let value): return value
         case .failed(let exception):
@@ -167,7 +192,7 @@ public final class TestWorker: Sendable {
         try await begin(task, options, retries: retries).end
     }
 
-    /// As `attempt(_:_:retries:)`, for a task that is called as another program does.
+    /// Runs one attempt of a task by its name, as another program calls it. See `attempt(_:_:retries:)`.
     public func attempt(
         _ name: String,
         args: [CeleryValue] = [],
@@ -198,6 +223,7 @@ public final class TestWorker: Sendable {
 }
 
 extension SendOptions {
+    /// Returns the options of a message that has been retried this often.
     fileprivate func after(_ retries: Int) -> SendOptions {
         guard retries > 0 else { return self }
         var options = self
