@@ -1,7 +1,7 @@
 import OrderedCollections
 
 extension DecodingLimits {
-    /// For values that Swift code will use, which must be complete.
+    /// These limits, but rejecting a map that would lose a key. Use them for values that Swift code will read.
     package var exact: DecodingLimits {
         var limits = self
         limits.rejectsEquivalentKeys = true
@@ -10,9 +10,11 @@ extension DecodingLimits {
 }
 
 extension CeleryMap {
-    /// Sets a decoded member. Swift takes strings as equal if they differ only in Unicode normalization, and Python does not.
+    /// Inserts a decoded member.
     ///
-    /// - Returns: Why the map is incomplete, if the key has replaced such a different key.
+    /// Swift treats strings that differ only in Unicode normalization as equal, and Python does not.
+    ///
+    /// - Returns: An error message if the key has replaced another key that differs in this way.
     @inline(__always)
     mutating func insert(_ value: CeleryValue, forDecodedKey key: String) -> String? {
         updateValue(value, forKey: key) == nil ? nil : conflict(with: key)

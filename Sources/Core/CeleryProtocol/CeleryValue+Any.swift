@@ -1,9 +1,9 @@
 import OrderedCollections
 
-// Swift gives a nested literal with mixed values, such as a filter, no other type than `Any`.
+// Swift can give a nested literal with mixed values, such as a filter, only the type `Any`.
 //
-// The public overloads that take such dictionaries have generic keys. With `String` keys, the compiler would choose them for
-// plain literals too, in spite of `@_disfavoredOverload`, and `[40, 0.5]` would become two doubles.
+// The public overloads that take such dictionaries have generic keys. With `String` keys, the compiler would choose
+// them for plain literals too, in spite of `@_disfavoredOverload`, and `[40, 0.5]` would become two doubles.
 
 extension CeleryValue {
     /// Converts anything `Encodable`, and arrays and dictionaries of it.

@@ -1,7 +1,9 @@
 public import Foundation
 public import OrderedCollections
 
-/// A Swift value that a signature takes as it is. A document's metadata takes the strings, numbers and bools among them.
+/// A Swift value that can be passed directly as an argument of a signature.
+///
+/// A document's metadata accepts the strings, numbers and bools among these values.
 ///
 /// Strings, numbers, bools, `Date`, `UUID`, `Decimal`, `URL` and `Data` conform, and so do optionals, arrays and
 /// dictionaries of them. An enum with raw values only needs to declare the conformance.
@@ -18,7 +20,7 @@ extension CeleryValueConvertible where Self: FixedWidthInteger {
     public var celeryValue: CeleryValue { Boxing.integer(self) }
 }
 
-// Not UInt8, because an array of it is encoded as bytes.
+// `UInt8` does not conform, because an array of it is encoded as bytes.
 extension Int: CeleryValueConvertible {}
 extension Int16: CeleryValueConvertible {}
 extension Int32: CeleryValueConvertible {}
@@ -91,8 +93,9 @@ extension Dictionary: CeleryValueConvertible where Key == String, Value: CeleryV
 extension CeleryMap: CeleryValueConvertible {
     public var celeryValue: CeleryValue { .map(self) }
 
-    /// Sorted by key, so that equal dictionaries give equal messages.
+    /// Creates a map that is sorted by key, so that equal dictionaries give equal messages.
     package init(sorting values: [some StringProtocol: CeleryValue]) {
-        self.init(uniqueKeysWithValues: values.map { (String($0), $1) }.sorted { $0.0 < $1.0 })
+        let pairs = values.map { (String($0.key), $0.value) }
+        self.init(uniqueKeysWithValues: pairs.sorted { left, right in left.0 < right.0 })
     }
 }

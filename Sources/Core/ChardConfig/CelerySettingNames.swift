@@ -1,5 +1,6 @@
 /// Maps the name of a Celery setting to Chard's. docs/reference/celery-settings.md has the full list.
 package enum CelerySettingNames {
+    /// A hint for error messages.
     package static let manual = "docs/reference/celery-settings.md lists the equivalents of Celery's settings"
 
     /// Chard's setting for each of Celery's, as `chard settings` spells it.
@@ -35,7 +36,9 @@ package enum CelerySettingNames {
         "worker_send_task_events": "worker.task_events",
     ]
 
-    /// Also finds Django's names, such as `CELERY_TASK_ACKS_LATE`, and task options, such as `acks_late`.
+    /// Returns Chard's setting for one of Celery's.
+    ///
+    /// Django's names, such as `CELERY_TASK_ACKS_LATE`, and task options, such as `acks_late`, are accepted too.
     package static func equivalent(of name: String) -> String? {
         let name = String(name.lowercased().trimmingPrefix("celery_"))
         return equivalents[name] ?? equivalents["task_\(name)"]
@@ -43,8 +46,7 @@ package enum CelerySettingNames {
 
     /// Whether the name has the prefix of a group of Celery's settings.
     static func resembles(_ name: String) -> Bool {
-        ["celery_", "task_", "worker_", "broker_", "result_", "redis_", "beat_"].contains(
-            where: name.lowercased().hasPrefix
-        )
+        let prefixes = ["celery_", "task_", "worker_", "broker_", "result_", "redis_", "beat_"]
+        return prefixes.contains(where: name.lowercased().hasPrefix)
     }
 }

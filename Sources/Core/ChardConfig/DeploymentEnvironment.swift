@@ -4,14 +4,15 @@
 /// environment stays as it is, so Chard and plain Celery clients can share their URLs.
 /// `python/chard_worker/_patches/environment.py` repeats the rules for virtual hosts and Redis keys.
 public struct DeploymentEnvironment: Sendable, Hashable {
-    /// Nil if no environment is set. All names then stay as they are configured.
+    /// The environment's name. If it is nil, all names stay as they are configured.
     public let name: String?
     /// The environment that the settings were written for, if they are being applied to another one.
     private let replaced: String?
 
     package static let variable = ConfigKeys.environmentName(of: ConfigKeys.Root.environment.name)
 
-    /// `default` has a meaning in the gateway's routes. The others start Redis keys when no environment is set.
+    /// Names that are not allowed. `default` has a meaning in the gateway's routes, and the others start Redis keys
+    /// when no environment is set.
     private static let reserved = ["agent", "chard", "default", "metrics", "model", "none", "null", "session"]
 
     package init(_ name: String? = nil, replacing replaced: String? = nil) {
@@ -31,7 +32,9 @@ public struct DeploymentEnvironment: Sendable, Hashable {
         return nil
     }
 
-    /// Names contain none of the separators below, so two environments never derive the same name.
+    /// Returns the reason why a name is not allowed, or nil if it is valid.
+    ///
+    /// The rules ensure that two environments never derive the same name.
     package static func objection(to name: String) -> String? {
         guard name.wholeMatch(of: /[a-z]([a-z0-9\-]{0,28}[a-z0-9])?/.matchingSemantics(.unicodeScalar)) != nil else {
             return "is not a valid environment name; use up to 30 lowercase letters, digits and hyphens, e.g. staging"
@@ -42,7 +45,7 @@ public struct DeploymentEnvironment: Sendable, Hashable {
     /// The start of every Redis key and channel: `staging:`, or an empty string.
     public var keyPrefix: String { name.map { "\($0):" } ?? "" }
 
-    /// `/` becomes `staging`, and `shop` becomes `shop.staging`.
+    /// Derives a virtual host: `/` becomes `staging`, and `shop` becomes `shop.staging`.
     package func virtualHost(_ configured: String) -> String {
         suffixed(configured == "/" ? "" : configured, separator: ".", empty: "/")
     }
@@ -52,16 +55,16 @@ public struct DeploymentEnvironment: Sendable, Hashable {
         DeploymentEnvironment(nil, replacing: name).virtualHost(derived)
     }
 
-    /// `app:` becomes `staging:app:`.
+    /// Derives a Redis key prefix: `app:` becomes `staging:app:`.
     package func redisPrefix(_ configured: String) -> String { prefixed(configured, separator: ":") }
 
-    /// `chard/` becomes `staging/chard/`.
+    /// Derives a Consul key prefix: `chard/` becomes `staging/chard/`.
     package func consulPrefix(_ configured: String) -> String { prefixed(configured, separator: "/") }
 
-    /// For Consul services and Swarm stacks: `shop` becomes `shop-staging`.
+    /// Derives the name of a Consul service or a Swarm stack: `shop` becomes `shop-staging`.
     package func serviceName(_ configured: String) -> String { suffixed(configured, separator: "-") }
 
-    /// `shop` becomes `shop_staging`.
+    /// Derives the name of a database: `shop` becomes `shop_staging`.
     package func database(_ configured: String) -> String { suffixed(configured, separator: "_") }
 
     private func prefixed(_ text: String, separator: String) -> String {
@@ -70,8 +73,10 @@ public struct DeploymentEnvironment: Sendable, Hashable {
         return name + separator + base
     }
 
+    /// - Parameter empty: The result if neither a base name nor an environment remains.
     private func suffixed(_ text: String, separator: String, empty: String = "") -> String {
         func belongs(_ text: String, to name: String) -> Bool { text == name || text.hasSuffix(separator + name) }
+
         var base = text
         if let replaced, belongs(text, to: replaced) { base = String(text.dropLast(replaced.count + 1)) }
         guard let name, !belongs(base, to: name) else { return base.isEmpty ? empty : base }

@@ -1,5 +1,5 @@
 extension Duration {
-    /// Seconds without a needless fraction: `30`, `0.5`.
+    /// The number of seconds, with a fraction only if there is one: `30`, `0.5`.
     package var secondsText: String {
         let value = secondsValue
         return value == value.rounded() ? String(Int(value)) : String(value)

@@ -5,9 +5,9 @@ import Synchronization
 ///
 /// A process whose other connections stay open would otherwise notice a changed password late.
 package enum RefusedLogins {
-    /// Longer than the longest wait between two attempts.
+    /// How long a refusal counts as recent. This exceeds the longest wait between two attempts.
     private static let window = Duration.seconds(30)
-    /// In nanoseconds of `MonotonicTime`; 0 if none was refused.
+    /// The time of the last refusal in nanoseconds of `MonotonicTime`, or 0 if there was none.
     private static let last = Atomic<Int64>(0)
 
     package static func note() { last.store(MonotonicTime.now.nanoseconds, ordering: .relaxed) }

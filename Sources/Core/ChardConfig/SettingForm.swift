@@ -42,10 +42,11 @@ extension SettingsReader {
 }
 
 extension SettingsContext {
+    /// Adds forms to those that the setting at `path` accepts, without duplicates.
     func record(_ new: [SettingForm], at path: String) {
         guard forms != nil else { return }
-        var known = forms?[path] ?? []
-        for form in new where !known.contains(form) { known.append(form) }
-        forms?[path] = known
+        var accepted = forms?[path] ?? []
+        for form in new where !accepted.contains(form) { accepted.append(form) }
+        forms?[path] = accepted
     }
 }

@@ -10,41 +10,47 @@ enum TypedText {
         "\u{201c}", "\u{201d}", "\u{201e}", "\u{201f}", "\u{2018}", "\u{2019}", "\u{201a}", "\u{ab}", "\u{bb}",
     ]
 
+    /// Whether the character is removed from the ends of a value: white space, a control character or an invisible one.
     static func isMargin(_ scalar: Unicode.Scalar) -> Bool {
         scalar.properties.isWhitespace || scalar.value < 0x20 || invisible.contains(scalar)
     }
 
-    /// White space other than a plain space, a tab or a line ending.
-    static func isOddBlank(_ scalar: Unicode.Scalar) -> Bool {
+    /// Whether the character is a space other than the plain one of ASCII.
+    static func isUnusualSpace(_ scalar: Unicode.Scalar) -> Bool {
         !scalar.isASCII && scalar.properties.generalCategory == .spaceSeparator
     }
 
-    /// The first character that is invisible or looks like a plain space, e.g. `a no-break space (U+00A0)`.
+    /// Names the first character that is invisible or looks like a plain space, e.g. `a no-break space (U+00A0)`.
     static func oddity(in text: String) -> String? {
-        let isOdd = { isOddBlank($0) || invisible.contains($0) || $0.value < 0x20 } as (Unicode.Scalar) -> Bool
-        guard let odd = text.unicodeScalars.first(where: isOdd) else { return nil }
+        func isSuspicious(_ scalar: Unicode.Scalar) -> Bool {
+            isUnusualSpace(scalar) || invisible.contains(scalar) || scalar.value < 0x20
+        }
+
+        guard let scalar = text.unicodeScalars.first(where: isSuspicious) else { return nil }
         let name =
-            switch odd {
+            switch scalar {
             case "\u{a0}", "\u{202f}": "a no-break space"
             case "\u{feff}": "a byte order mark"
             case "\t": "a tab"
-            case _ where isOddBlank(odd): "a non-standard space"
+            case _ where isUnusualSpace(scalar): "a non-standard space"
             default: "an invisible character"
             }
-        let digits = String(odd.value, radix: 16, uppercase: true)
-        return "\(name) (U+\(String(repeating: "0", count: max(0, 4 - digits.count)))\(digits))"
+        let digits = String(scalar.value, radix: 16, uppercase: true)
+        let padding = String(repeating: "0", count: max(0, 4 - digits.count))
+        return "\(name) (U+\(padding)\(digits))"
     }
 
     static func hasTypographicQuotes(_ text: String) -> Bool {
         guard let first = text.first, let last = text.last else { return false }
         // A string may end with an apostrophe.
-        return typographicQuotes.contains(first) || typographicQuotes.contains(last) && last != "\u{2019}"
+        return typographicQuotes.contains(first) || (typographicQuotes.contains(last) && last != "\u{2019}")
     }
 
-    /// Without the typographic quotes around it.
+    /// Removes the typographic quotes around a text.
     static func withoutTypographicQuotes(_ text: String) -> String {
-        let start = text.drop(while: typographicQuotes.contains)
-        return String(start.prefix(start.count - start.reversed().prefix(while: typographicQuotes.contains).count))
+        let rest = text.drop(while: typographicQuotes.contains)
+        let trailingQuotes = rest.reversed().prefix(while: typographicQuotes.contains).count
+        return String(rest.dropLast(trailingQuotes))
     }
 
     /// The text inside the plain quotes that enclose it; nil if there are none.
@@ -56,28 +62,29 @@ enum TypedText {
         return inner.contains(quote) ? nil : String(inner)
     }
 
-    private enum Place {
+    /// A position within a line of YAML.
+    private enum Position {
         case lineStart
         case key
-        case behindKey
+        case afterKey
         case text
     }
 
     /// Replaces the unusual spaces of word processors and web pages where YAML reads structure: in the indentation, and
     /// after a `-` or a key.
     static func withPlainIndentation(_ yaml: String) -> String {
-        guard yaml.unicodeScalars.contains(where: isOddBlank) else { return yaml }
+        guard yaml.unicodeScalars.contains(where: isUnusualSpace) else { return yaml }
         var scalars = Array(yaml.unicodeScalars)
-        var place = Place.lineStart
+        var position = Position.lineStart
         for (index, scalar) in scalars.enumerated() {
-            switch (place, scalar) {
-            case (_, "\n"): place = .lineStart
+            switch (position, scalar) {
+            case (_, "\n"): position = .lineStart
             case (_, " "), (.lineStart, "-"): break
-            case (.lineStart, _) where isOddBlank(scalar), (.behindKey, _) where isOddBlank(scalar):
+            case (.lineStart, _) where isUnusualSpace(scalar), (.afterKey, _) where isUnusualSpace(scalar):
                 scalars[index] = " "
-            case (.lineStart, _): place = "\"'#{[|>".unicodeScalars.contains(scalar) ? .text : .key
-            case (.key, ":"): place = .behindKey
-            case (.behindKey, _): place = .text
+            case (.lineStart, _): position = "\"'#{[|>".unicodeScalars.contains(scalar) ? .text : .key
+            case (.key, ":"): position = .afterKey
+            case (.afterKey, _): position = .text
             default: break
             }
         }
@@ -86,7 +93,7 @@ enum TypedText {
 }
 
 extension StringProtocol {
-    /// Without white space and invisible characters at both ends.
+    /// The string without white space and invisible characters at both ends.
     package var trimmed: String {
         let scalars = unicodeScalars.drop(while: TypedText.isMargin)
         guard let end = scalars.lastIndex(where: { !TypedText.isMargin($0) }) else { return "" }

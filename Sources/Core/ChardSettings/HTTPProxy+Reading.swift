@@ -16,7 +16,7 @@ extension ConfigKeys {
 }
 
 extension HTTPProxy {
-    /// Nil if no proxy is set, or if its URL is invalid.
+    /// Reads the `proxy` section. Returns nil if no proxy is set, or if its URL is invalid.
     static func read(_ reader: SettingsReader) -> HTTPProxy? {
         let keys = ConfigKeys.Proxy.self
         let block = reader.tlsBlock()
@@ -28,6 +28,7 @@ extension HTTPProxy {
             }
             return exception
         }
+
         guard let value = reader.text(keys.url) else { return nil }
         do {
             var proxy = try HTTPProxy(value.text)

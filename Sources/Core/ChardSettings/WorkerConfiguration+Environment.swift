@@ -15,8 +15,8 @@ extension WorkerConfiguration {
         overriding values: [String: String] = [:],
         source: String
     ) throws(ConfigurationError) -> WorkerConfiguration {
-        let all = values.merging([ConfigKeys.Root.environment.name: name]) { $1 }
-        let overrides = all.mapValues { (text: $0, option: source) }
+        let settings = values.merging([ConfigKeys.Root.environment.name: name]) { _, new in new }
+        let overrides = settings.mapValues { (text: $0, option: source) }
         guard let rereading else {
             let message = "cannot derive another environment from settings that were not loaded from a file or text"
             throw ConfigurationError(problems: [ConfigurationProblem(source: source, key: "", message: message)])
@@ -28,11 +28,7 @@ extension WorkerConfiguration {
     mutating func applyEnvironment(_ root: SettingsReader) {
         if broker.isRedis { broker.redis.keyPrefix = environment.redisPrefix(broker.redis.keyPrefix) }
         for index in broker.urls.indices {
-            let host = broker.urls[index].virtualHost
-            let prefix = broker.redis.keyPrefix
-            // On Redis, the database and the prefix together separate apps as a virtual host does.
-            broker.urls[index].virtualHost =
-                broker.isRedis ? (prefix.isEmpty ? host : "\(host)/\(prefix)") : environment.virtualHost(host)
+            broker.urls[index].virtualHost = derivedVirtualHost(from: broker.urls[index].virtualHost)
         }
         if !broker.isRedis, broker.urls.contains(where: { $0.virtualHost.utf8.count > 255 }) {
             root.problem(
@@ -40,6 +36,7 @@ extension WorkerConfiguration {
                 ConfigKeys.Root.environment
             )
         }
+
         resultBackend.keyPrefix = environment.redisPrefix(resultBackend.keyPrefix)
         resultBackend.environmentPrefix = environment.keyPrefix
         consul.keyPrefix = environment.consulPrefix(consul.keyPrefix)
@@ -47,8 +44,17 @@ extension WorkerConfiguration {
         consul.meta["chard-environment"] = environment.name
     }
 
+    private func derivedVirtualHost(from configured: String) -> String {
+        guard broker.isRedis else { return environment.virtualHost(configured) }
+        // On Redis, the database and the prefix together separate apps as a virtual host does.
+        let prefix = broker.redis.keyPrefix
+        return prefix.isEmpty ? configured : "\(configured)/\(prefix)"
+    }
+
     /// The Consul service of a program, such as `chard-worker` or `chard-worker-staging`.
     package func consulService(kind: String) -> String {
-        consul.service ?? (["chard", kind, environment.name] as [String?]).compactMap { $0 }.joined(separator: "-")
+        if let service = consul.service { return service }
+        guard let name = environment.name else { return "chard-\(kind)" }
+        return "chard-\(kind)-\(name)"
     }
 }

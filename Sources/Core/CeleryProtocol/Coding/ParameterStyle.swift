@@ -1,22 +1,26 @@
 /// How the names of a task's properties are written in its messages.
 public enum ParameterStyle: Sendable, Hashable {
-    /// As they are written in Swift, or in the task's `CodingKeys`.
+    /// Names are written as in Swift, or as in the task's `CodingKeys`.
     case unchanged
-    /// As in Python: `tenantID` is `tenant_id`, and `imageURLs` is `image_urls`. Nested values keep their names.
+    /// Names are written as in Python: `tenantID` is `tenant_id`, and `imageURLs` is `image_urls`. Nested values keep
+    /// their names.
     case snakeCase
 
-    /// The parameter of a property.
+    /// The name in messages of the property with this name.
     @inline(__always)
     package func parameter(_ property: String) -> String {
         self == .unchanged ? property : Self.snakeCased(property)
     }
+
+    /// The bit in which a lowercase ASCII letter differs from its capital.
+    private static var lowercaseBit: UInt8 { 0x20 }
 
     private static func snakeCased(_ name: String) -> String {
         let letters = Array(name.utf8)
         var result: [UInt8] = []
         for (index, letter) in letters.enumerated() {
             if startsWord(letters, at: index) { result.append(UInt8(ascii: "_")) }
-            result.append(isUpper(letter) ? letter | 0x20 : letter)
+            result.append(isUpper(letter) ? letter | lowercaseBit : letter)
         }
         return String(decoding: result, as: UTF8.self)
     }

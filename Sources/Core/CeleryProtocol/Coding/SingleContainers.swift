@@ -43,25 +43,26 @@ struct TreeSingleContainer: SingleValueEncodingContainer {
 /// A single-value container that encodes into a JSON stream.
 struct JSONStreamSingle: SingleValueEncodingContainer {
     let stream: JSONStream
+    /// The length of the stream when this container was created.
     let start: Int
     let level: Int
 
     var codingPath: [any CodingKey] { [] }
 
     func encodeNil() throws {
-        try check()
+        try checkNothingWasEncoded()
         stream.appendNull()
     }
 
     func encode<T: Encodable>(_ value: T) throws {
-        try check()
+        try checkNothingWasEncoded()
         try stream.encode(value, level: level)
     }
 
     func encode(_ value: Int128) throws { throw stream.miss() }
     func encode(_ value: UInt128) throws { throw stream.miss() }
 
-    private func check() throws {
+    private func checkNothingWasEncoded() throws {
         guard stream.bytes.count == start else { throw stream.miss() }
     }
 }

@@ -1,5 +1,6 @@
 extension EventFormat {
-    private enum Key {
+    /// The constant parts of a `task-received` event.
+    private enum Fragment {
         static let id = Array(#", "uuid": "#.utf8)
         static let name = Array(#", "name": "#.utf8)
         static let args = Array(#", "args": ""#.utf8)
@@ -11,7 +12,7 @@ extension EventFormat {
         static let null = Array("null".utf8)
     }
 
-    /// Whether `writeReceived` can describe the message, as it can most.
+    /// Whether `writeReceived` can write the message's event. That holds for most messages.
     package static func isUsual(_ message: TaskMessage) -> Bool {
         guard message.retries == 0, message.eta == nil, message.expires == nil, message.group == nil,
             let args = message.argsReprRange, let kwargs = message.kwargsReprRange
@@ -21,28 +22,36 @@ extension EventFormat {
     }
 
     /// Appends the same bytes as `write(.received(…))`, without building a description first.
-    package func writeReceived(_ message: TaskMessage, queue: String, clock: Int, now: Int64, into bytes: inout [UInt8])
-    {
+    ///
+    /// The message must satisfy `isUsual`.
+    package func writeReceived(
+        _ message: TaskMessage,
+        queue: String,
+        clock: Int,
+        now: Int64,
+        into bytes: inout [UInt8]
+    ) {
         func append(_ text: String?, to bytes: inout [UInt8]) {
-            if let text { JSONWriter.append(text, to: &bytes) } else { bytes.append(contentsOf: Key.null) }
+            if let text { JSONWriter.append(text, to: &bytes) } else { bytes.append(contentsOf: Fragment.null) }
         }
+
         bytes.append(contentsOf: prefix)
         JSONWriter.append(clock, to: &bytes)
-        bytes.append(contentsOf: Key.id)
+        bytes.append(contentsOf: Fragment.id)
         JSONWriter.append(message.id, to: &bytes)
-        bytes.append(contentsOf: Key.name)
+        bytes.append(contentsOf: Fragment.name)
         JSONWriter.append(message.name, to: &bytes)
-        bytes.append(contentsOf: Key.args)
+        bytes.append(contentsOf: Fragment.args)
         bytes.append(contentsOf: message.bytes[message.argsReprRange ?? 0..<0])
-        bytes.append(contentsOf: Key.kwargs)
+        bytes.append(contentsOf: Fragment.kwargs)
         bytes.append(contentsOf: message.bytes[message.kwargsReprRange ?? 0..<0])
-        bytes.append(contentsOf: Key.root)
+        bytes.append(contentsOf: Fragment.root)
         append(message.rootID, to: &bytes)
-        bytes.append(contentsOf: Key.parent)
+        bytes.append(contentsOf: Fragment.parent)
         append(message.parentID, to: &bytes)
-        bytes.append(contentsOf: Key.rest)
+        bytes.append(contentsOf: Fragment.rest)
         JSONWriter.append(queue, to: &bytes)
         appendTime(now, &bytes)
-        bytes.append(contentsOf: Key.end)
+        bytes.append(contentsOf: Fragment.end)
     }
 }

@@ -9,7 +9,7 @@ extension KombuMessage {
 
     /// Appends a message with kombu's keys. Malformed headers are left out from the first bad entry on.
     ///
-    /// - Parameter tag: Celery's workers keep the message under it, so it must be unique.
+    /// - Parameter tag: The delivery tag. It must be unique, because Celery's workers store the message under it.
     package static func write(
         properties: [UInt8],
         body: [UInt8],
@@ -19,43 +19,46 @@ extension KombuMessage {
     ) {
         var failure: AMQPFormatError?
         let raw = RawProperties(properties, range: properties.indices, failure: &failure)
-        func put(_ text: String) { json.append(contentsOf: text.utf8) }
-        func put(_ key: String, _ text: Range<Int>?) {
-            put(key)
-            if let text { MessageJSON.writeText(text, properties, &json) } else { put("null") }
+
+        func append(_ text: String) { json.append(contentsOf: text.utf8) }
+        func append(_ key: String, _ text: Range<Int>?) {
+            append(key)
+            if let text { MessageJSON.writeText(text, properties, &json) } else { append("null") }
         }
-        func put(_ key: String, ifAny text: Range<Int>?) { if text != nil { put(key, text) } }
-        func put(_ key: String, ifAny number: UInt64?) {
+        func append(_ key: String, ifPresent text: Range<Int>?) { if text != nil { append(key, text) } }
+        func append(_ key: String, ifPresent number: UInt64?) {
             guard let number else { return }
-            put(key)
+            append(key)
             JSONWriter.append(magnitude: number, to: &json)
         }
+
         json.reserveCapacity(json.count + body.count / 3 * 4 + properties.count + 512)
-        put(#"{"body": ""#)
+        append(#"{"body": ""#)
         json.append(contentsOf: Data(body).base64EncodedData())
-        put(#"", "content-encoding": "#, raw.contentEncoding)
-        put(#", "content-type": "#, raw.contentType)
-        put(#", "headers": {"#)
-        let custom = MessageJSON.writeEntries(raw.headers ?? 0..<0, properties, keepingOwn: true, &json)
-        put(#"}, "properties": {"body_encoding": "base64", "delivery_tag": "#)
+        append(#"", "content-encoding": "#, raw.contentEncoding)
+        append(#", "content-type": "#, raw.contentType)
+        append(#", "headers": {"#)
+        let customProperties = MessageJSON.writeEntries(raw.headers ?? 0..<0, properties, keepingOwn: true, &json)
+
+        append(#"}, "properties": {"body_encoding": "base64", "delivery_tag": "#)
         JSONWriter.append(tag, to: &json)
-        put(#", "priority": "#, ifAny: UInt64(raw.priority ?? 0))
-        put(#", "delivery_mode": "#, ifAny: raw.deliveryMode.map(UInt64.init))
-        put(#", "correlation_id": "#, ifAny: raw.correlationID)
-        put(#", "reply_to": "#, ifAny: raw.replyTo)
-        put(#", "expiration": "#, ifAny: raw.expiration)
-        put(#", "message_id": "#, ifAny: raw.messageID)
-        put(#", "timestamp": "#, ifAny: raw.timestamp)
-        put(#", "type": "#, ifAny: raw.type)
-        put(#", "user_id": "#, ifAny: raw.userID)
-        put(#", "app_id": "#, ifAny: raw.appID)
-        put(#", "cluster_id": "#, ifAny: raw.clusterID)
-        if let custom { MessageJSON.writeEntries(custom, properties, keepingOwn: true, &json) }
-        // Last, because the script that marks a message as redelivered looks for the last key of this name.
-        put(#", "delivery_info": {"exchange": "#)
+        append(#", "priority": "#, ifPresent: UInt64(raw.priority ?? 0))
+        append(#", "delivery_mode": "#, ifPresent: raw.deliveryMode.map(UInt64.init))
+        append(#", "correlation_id": "#, ifPresent: raw.correlationID)
+        append(#", "reply_to": "#, ifPresent: raw.replyTo)
+        append(#", "expiration": "#, ifPresent: raw.expiration)
+        append(#", "message_id": "#, ifPresent: raw.messageID)
+        append(#", "timestamp": "#, ifPresent: raw.timestamp)
+        append(#", "type": "#, ifPresent: raw.type)
+        append(#", "user_id": "#, ifPresent: raw.userID)
+        append(#", "app_id": "#, ifPresent: raw.appID)
+        append(#", "cluster_id": "#, ifPresent: raw.clusterID)
+        if let customProperties { MessageJSON.writeEntries(customProperties, properties, keepingOwn: true, &json) }
+        // This comes last, because the script that marks a message as redelivered looks for the last key of this name.
+        append(#", "delivery_info": {"exchange": "#)
         JSONWriter.append(route.exchange, to: &json)
-        put(#", "routing_key": "#)
+        append(#", "routing_key": "#)
         JSONWriter.append(route.routingKey, to: &json)
-        put("}}}")
+        append("}}}")
     }
 }

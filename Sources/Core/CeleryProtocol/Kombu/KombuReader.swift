@@ -1,6 +1,6 @@
 /// Converts kombu's JSON messages to a route, raw basic properties and a body. It keeps its buffers between messages.
 package struct KombuReader {
-    /// Where the parts of a message are in the bytes that it was appended to.
+    /// The positions of a message's parts in the buffer that it was appended to.
     package struct Parts {
         package var exchange: Range<Int>
         package var routingKey: Range<Int>
@@ -12,29 +12,33 @@ package struct KombuReader {
         package var tag: UInt64 = 0
     }
 
-    /// The texts are ranges of `texts`, and the body is a range of the JSON with its quotes.
-    private struct Found {
+    /// The fields of the current message. Strings are ranges of `texts`. The body is a range of the JSON, with its
+    /// quotes.
+    private struct Fields {
         var raw = RawProperties()
         var exchange: Range<Int>?
         var routingKey: Range<Int>?
         var body: Range<Int>?
+        /// Whether the body's JSON string has no escape sequences, so that it can be decoded in place.
         var isBodyPlain = true
         var isBase64 = false
         var isRedelivered = false
         var tag: UInt64 = 0
     }
 
-    private var found = Found()
+    private var fields = Fields()
+    /// The decoded strings of the current message, one after the other.
     private var texts: [UInt8] = []
-    /// The entries of two AMQP tables.
+    /// The entries of the message's AMQP header table.
     private var headers: [UInt8] = []
-    private var custom: [UInt8] = []
+    /// The entries of the table in `KombuMessage.propertiesHeader`.
+    private var customProperties: [UInt8] = []
 
     package init() {}
 
     /// Appends one message. An entry that is not a message becomes the body of one with `malformedHeader`.
     ///
-    /// - Parameter queue: The routing key of a message that names none.
+    /// - Parameter queue: The routing key for a message that has none.
     package mutating func append(_ json: [UInt8], from queue: String, to bytes: inout [UInt8]) -> Parts {
         let start = bytes.count
         do {
@@ -57,10 +61,10 @@ package struct KombuReader {
     }
 
     private mutating func reset() {
-        found = Found()
+        fields = Fields()
         texts.removeAll(keepingCapacity: true)
         headers.removeAll(keepingCapacity: true)
-        custom.removeAll(keepingCapacity: true)
+        customProperties.removeAll(keepingCapacity: true)
     }
 
     // MARK: Reading
@@ -76,23 +80,23 @@ package struct KombuReader {
             } else if scanner.holds("body", at: key) {
                 guard scanner.byte == ASCII.quote else { throw scanner.error("the body is not a string") }
                 let start = scanner.position
-                found.isBodyPlain = try scanner.skipString()
-                found.body = start..<scanner.position
+                fields.isBodyPlain = try scanner.skipString()
+                fields.body = start..<scanner.position
             } else if scanner.holds("headers", at: key) {
                 try scanner.appendEntries(to: &headers, depth: 0)
             } else if scanner.holds("properties", at: key) {
                 try readProperties(&scanner)
             } else if scanner.holds("content-type", at: key) {
-                found.raw.contentType = try requireText(&scanner)
+                fields.raw.contentType = try requireText(&scanner)
             } else if scanner.holds("content-encoding", at: key) {
-                found.raw.contentEncoding = try requireText(&scanner)
+                fields.raw.contentEncoding = try requireText(&scanner)
             } else {
                 try skipNotingRedelivery(key, &scanner)
             }
             hasMore = try scanner.another(before: ASCII.closeBrace)
         }
         try scanner.expectEnd()
-        if found.body == nil { throw JSONError("it has no body", offset: 0) }
+        if fields.body == nil { throw JSONError("it has no body", offset: 0) }
     }
 
     private mutating func readProperties(_ scanner: inout JSONScanner) throws(JSONError) {
@@ -101,18 +105,19 @@ package struct KombuReader {
             let start = scanner.position
             if try !readProperty(try scanner.skipKey() ?? 0..<0, &scanner) {
                 scanner.position = start
-                try scanner.appendEntry(to: &custom, depth: 1)
+                try scanner.appendEntry(to: &customProperties, depth: 1)
             }
             hasMore = try scanner.another(before: ASCII.closeBrace)
         }
     }
 
-    /// False if AMQP has no field for the property or its value.
+    /// Reads one property. Returns false if AMQP has no field for the property or its value.
     private mutating func readProperty(_ key: Range<Int>, _ scanner: inout JSONScanner) throws(JSONError) -> Bool {
         func keep(_ text: Range<Int>?, in field: inout Range<Int>?) -> Bool {
             field = text
             return text != nil
         }
+
         if scanner.holds("delivery_info", at: key) {
             try readDeliveryInfo(&scanner)
         } else if scanner.holds("delivery_tag", at: key) {
@@ -121,31 +126,31 @@ package struct KombuReader {
             let json = scanner.bytes
             var hash = FNV1a()
             hash.add(json.span.extracting(start..<scanner.position))
-            found.tag = hash.value
+            fields.tag = hash.value
         } else if scanner.holds("body_encoding", at: key) {
             guard scanner.byte == ASCII.quote else { return (try? scanner.word("null")) != nil }
-            found.isBase64 = (try? scanner.word(#""base64""#)) != nil
-            guard found.isBase64 else { throw scanner.error("body_encoding is not base64") }
+            fields.isBase64 = (try? scanner.word(#""base64""#)) != nil
+            guard fields.isBase64 else { throw scanner.error("body_encoding is not base64") }
         } else if scanner.holds("priority", at: key) {
-            found.raw.priority = UInt8(clamping: try scanner.lenientInt())
+            fields.raw.priority = UInt8(clamping: try scanner.lenientInt())
         } else if scanner.holds("delivery_mode", at: key) {
-            found.raw.deliveryMode = scanner.plainInt().flatMap(UInt8.init(exactly:))
-            return found.raw.deliveryMode != nil
+            fields.raw.deliveryMode = scanner.plainInt().flatMap(UInt8.init(exactly:))
+            return fields.raw.deliveryMode != nil
         } else if scanner.holds("correlation_id", at: key) {
-            return keep(try text(&scanner), in: &found.raw.correlationID)
+            return keep(try text(&scanner), in: &fields.raw.correlationID)
         } else if scanner.holds("reply_to", at: key) {
-            return keep(try text(&scanner), in: &found.raw.replyTo)
+            return keep(try text(&scanner), in: &fields.raw.replyTo)
         } else if scanner.holds("expiration", at: key) {
-            return keep(try text(&scanner), in: &found.raw.expiration)
+            return keep(try text(&scanner), in: &fields.raw.expiration)
         } else if scanner.holds("message_id", at: key) {
-            return keep(try text(&scanner), in: &found.raw.messageID)
+            return keep(try text(&scanner), in: &fields.raw.messageID)
         } else if scanner.holds("type", at: key) {
-            return keep(try text(&scanner), in: &found.raw.type)
+            return keep(try text(&scanner), in: &fields.raw.type)
         } else if scanner.holds("app_id", at: key) {
-            return keep(try text(&scanner), in: &found.raw.appID)
+            return keep(try text(&scanner), in: &fields.raw.appID)
         } else if scanner.holds("timestamp", at: key) {
-            found.raw.timestamp = scanner.plainInt().flatMap(UInt64.init(exactly:))
-            return found.raw.timestamp != nil
+            fields.raw.timestamp = scanner.plainInt().flatMap(UInt64.init(exactly:))
+            return fields.raw.timestamp != nil
         } else {
             return false
         }
@@ -158,9 +163,9 @@ package struct KombuReader {
         while hasMore {
             let key = try scanner.skipKey() ?? 0..<0
             if scanner.byte == ASCII.quote, scanner.holds("exchange", at: key) {
-                found.exchange = try scanner.appendString(to: &texts)
+                fields.exchange = try scanner.appendString(to: &texts)
             } else if scanner.byte == ASCII.quote, scanner.holds("routing_key", at: key) {
-                found.routingKey = try scanner.appendString(to: &texts)
+                fields.routingKey = try scanner.appendString(to: &texts)
             } else {
                 try skipNotingRedelivery(key, &scanner)
             }
@@ -169,11 +174,13 @@ package struct KombuReader {
     }
 
     private mutating func skipNotingRedelivery(_ key: Range<Int>, _ scanner: inout JSONScanner) throws(JSONError) {
-        if scanner.byte == ASCII.lowerT, scanner.holds("redelivered", at: key) { found.isRedelivered = true }
+        if scanner.byte == ASCII.lowerT, scanner.holds("redelivered", at: key) { fields.isRedelivered = true }
         try scanner.skipValue(depth: 2)
     }
 
-    /// Nil if the value is not a text of at most 255 bytes. The scanner's position is then undefined.
+    /// Appends a string value to `texts`, and returns its range.
+    ///
+    /// - Returns: Nil if the value is not a string of at most 255 bytes. The scanner's position is then undefined.
     private mutating func text(_ scanner: inout JSONScanner) throws(JSONError) -> Range<Int>? {
         let start = texts.count
         if scanner.byte == ASCII.quote {
@@ -193,20 +200,27 @@ package struct KombuReader {
 
     // MARK: Writing
 
+    /// Appends `customProperties` to the headers, as a nested table.
+    @inline(__always)
+    private mutating func addCustomPropertiesHeader() {
+        headers.append(UInt8(KombuMessage.propertiesHeader.utf8.count))
+        headers += KombuMessage.propertiesHeader.utf8
+        headers.append(UInt8(ascii: "F"))
+        BigEndian.append(UInt32(clamping: customProperties.count), to: &headers)
+        headers += customProperties
+    }
+
+    /// Appends the exchange, the routing key and the encoded properties. The body of the result is still empty.
     private mutating func appendRouteAndProperties(_ queue: String, to bytes: inout [UInt8]) -> Parts {
         typealias Flag = BasicProperties.Flag
-        if !custom.isEmpty {
-            headers.append(UInt8(KombuMessage.propertiesHeader.utf8.count))
-            headers += KombuMessage.propertiesHeader.utf8
-            headers.append(UInt8(ascii: "F"))
-            BigEndian.append(UInt32(clamping: custom.count), to: &headers)
-            headers += custom
-        }
-        let raw = found.raw
+        if !customProperties.isEmpty { addCustomPropertiesHeader() }
+
+        let raw = fields.raw
         let start = bytes.count
-        if let exchange = found.exchange { bytes += texts[exchange] }
+        if let exchange = fields.exchange { bytes += texts[exchange] }
         let keyStart = bytes.count
-        if let key = found.routingKey { bytes += texts[key] } else { bytes += queue.utf8 }
+        if let key = fields.routingKey { bytes += texts[key] } else { bytes += queue.utf8 }
+
         let propertiesStart = bytes.count
         var flags = Flag.headers
         func put(_ text: Range<Int>?, _ flag: UInt16) {
@@ -220,6 +234,7 @@ package struct KombuReader {
             flags |= flag
             BigEndian.append(number, to: &bytes)
         }
+        // The flags come first, and are filled in once all properties have been appended.
         BigEndian.append(UInt16(0), to: &bytes)
         put(raw.contentType, Flag.contentType)
         put(raw.contentEncoding, Flag.contentEncoding)
@@ -236,26 +251,27 @@ package struct KombuReader {
         put(raw.appID, Flag.appID)
         bytes[propertiesStart] = UInt8(flags >> 8)
         bytes[propertiesStart + 1] = UInt8(truncatingIfNeeded: flags)
+
         return Parts(
             exchange: start..<keyStart,
             routingKey: keyStart..<propertiesStart,
             properties: propertiesStart..<bytes.count,
             body: bytes.count..<bytes.count,
-            isRedelivered: found.isRedelivered,
+            isRedelivered: fields.isRedelivered,
             priority: raw.priority ?? 0,
-            tag: found.tag
+            tag: fields.tag
         )
     }
 
     private func appendBody(_ scanner: inout JSONScanner, to bytes: inout [UInt8]) throws(JSONError) {
-        guard let body = found.body else { return }
+        guard let body = fields.body else { return }
         scanner.position = body.lowerBound
-        guard found.isBase64 else {
+        guard fields.isBase64 else {
             _ = try scanner.appendString(to: &bytes)
             return
         }
-        let text = found.isBodyPlain ? scanner.bytes : Array(try scanner.string().utf8)
-        let range = found.isBodyPlain ? body.lowerBound + 1..<body.upperBound - 1 : text.indices
+        let text = fields.isBodyPlain ? scanner.bytes : Array(try scanner.string().utf8)
+        let range = fields.isBodyPlain ? body.lowerBound + 1..<body.upperBound - 1 : text.indices
         guard Base64.decode(text.span.extracting(range), into: &bytes) else {
             throw JSONError("the body is not Base64", offset: body.lowerBound)
         }

@@ -3,12 +3,13 @@ import OrderedCollections
 extension MessageError {
     /// Why the signed or encrypted envelope around a body could not be opened.
     package enum EnvelopeFault: Sendable, Hashable {
-        /// Nothing in the message can be trusted, not even its task ID.
+        /// The signature is missing or invalid. Nothing in the message can be trusted, not even its task ID.
         case signature
+        /// The body cannot be decrypted. That is temporary if only the key is missing.
         case cipher(isTemporary: Bool)
     }
 
-    /// The error of a message whose body was not reached.
+    /// Creates the error for a message whose envelope could not be opened, so that its body was never decoded.
     package init(_ fault: EnvelopeFault?, _ reason: String, _ properties: BasicProperties?) {
         self.init(.undecodable, reason)
         let headers = TaskHeaders(properties?.headers ?? [:])

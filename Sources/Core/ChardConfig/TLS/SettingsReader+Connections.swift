@@ -1,13 +1,13 @@
 import ChardIO
 
-/// What the sections of all outgoing connections share.
+/// Reading the settings that the sections of all outgoing connections share.
 extension SettingsReader {
     /// Whether the file or a layer above it sets one of the keys.
     package func setsAny(_ keys: [ConfigKey]) -> Bool { keys.contains(where: has) }
 
-    /// This section's `tls` block.
+    /// Reads this section's `tls` block.
     ///
-    /// - Parameter inherited: Nil for the shared block.
+    /// - Parameter inherited: The block whose settings it overrides, or nil for the shared block.
     package func tlsBlock(over inherited: TLSBlock? = nil) -> TLSBlock {
         TLSBlock(
             reading: section(ConfigKeys.TLS.block, known: ConfigKeys.TLS.all),
@@ -25,23 +25,23 @@ extension SettingsReader {
         noteConnection(tls, hosts: (try? URLParts(url))?.host.map { [$0] } ?? [])
     }
 
-    /// Reports a connection's own block as a problem, given that its URL does not use TLS.
+    /// Reports a problem if a connection has its own `tls` block. Call it when the connection's URL does not use TLS.
     ///
-    /// - Parameter url: Nil if no URL is set.
+    /// - Parameter url: The URL, or nil if none is set.
     package func reject(_ block: TLSBlock, for url: Value?, _ key: ConfigKey, fix: String) {
-        guard let own = block.ownPath else { return }
+        guard let blockPath = block.ownPath else { return }
         // The block may be meant for another URL: one that is set later, or one that this command replaces.
         guard let url, context.overrides[path(of: key)] == nil else {
-            return context.warning("\(own) has no effect, because \(path(of: key)) does not use TLS; \(fix)")
+            return context.warning("\(blockPath) has no effect, because \(path(of: key)) does not use TLS; \(fix)")
         }
-        problem("does not use TLS, but \(own) is set; \(fix), or remove \(own)", key, at: url)
+        problem("does not use TLS, but \(blockPath) is set; \(fix), or remove \(blockPath)", key, at: url)
     }
 
     /// The settings of an HTTP client whose server is set by `key`.
     ///
     /// - Parameters:
-    ///   - isTLS: Nil if there is no valid URL.
-    ///   - block: Nil for this section's block.
+    ///   - isTLS: Whether the URL uses TLS, or nil if there is no valid URL.
+    ///   - block: The `tls` block to use, or nil for this section's.
     package func httpClient(
         _ key: ConfigKey,
         isTLS: Bool?,
@@ -56,6 +56,8 @@ extension SettingsReader {
     }
 
     package func httpClient(_ key: ConfigKey, url: String?) -> HTTPClientSettings {
-        httpClient(key, isTLS: url?.lowercased().hasPrefix("https://"), host: url.flatMap { try? URLParts($0).host })
+        let isTLS = url?.lowercased().hasPrefix("https://")
+        let host = url.flatMap { try? URLParts($0).host }
+        return httpClient(key, isTLS: isTLS, host: host)
     }
 }

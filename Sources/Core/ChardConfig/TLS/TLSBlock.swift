@@ -11,7 +11,7 @@ package struct TLSBlock: Sendable, Hashable {
 
     package init() {}
 
-    /// The top-level block.
+    /// Reads the top-level block, from which all others inherit.
     package init(shared root: SettingsReader) {
         let keys = ConfigKeys.TLS.self
         let reader = root.section(ConfigKeys.Root.tls, known: keys.shared)
@@ -24,10 +24,13 @@ package struct TLSBlock: Sendable, Hashable {
     init(reading reader: SettingsReader, over inherited: TLSBlock) {
         self = inherited
         settings.read(reader)
-        if reader.setsAny(ConfigKeys.TLS.all) { (isSet, ownPath) = (true, reader.path) }
+        if reader.setsAny(ConfigKeys.TLS.all) {
+            isSet = true
+            ownPath = reader.path
+        }
     }
 
-    /// For destinations that a caller chooses. They must not be able to borrow the deployment's identity.
+    /// The block for destinations that a caller chooses, who must not be able to use the deployment's identity.
     package var withoutClientCertificate: TLSBlock {
         var block = self
         block.settings.certificatePath = nil
@@ -48,18 +51,11 @@ extension TLSSettings {
         if let value = reader.given(keys.authority) {
             authorityPath = value.text == "system" ? nil : Self.file(reader, keys.authority)
         }
-        let certificate = reader.given(keys.certificate)
-        let key = reader.given(keys.key)
-        if certificate != nil || key != nil {
-            certificatePath = Self.file(reader, keys.certificate)
-            keyPath = Self.file(reader, keys.key)
-            if (certificate?.isNone == false) != (key?.isNone == false) {
-                let (given, missing) =
-                    key?.isNone == false ? (keys.key, keys.certificate) : (keys.certificate, keys.key)
-                reader.problem("needs \(missing.name) as well", given)
-            }
+        readCertificateAndKey(reader)
+        if let verifies = reader.flag(keys.verify) {
+            verifiesPeer = verifies
+            verifiesHostname = verifies
         }
-        if let verifies = reader.flag(keys.verify) { (verifiesPeer, verifiesHostname) = (verifies, verifies) }
         if let verifies = reader.flag(keys.verifyHostname) {
             if verifies, !verifiesPeer { reader.problem("needs verify: true", keys.verifyHostname) }
             verifiesHostname = verifies
@@ -67,6 +63,22 @@ extension TLSSettings {
         minimumVersion = reader.choice(keys.minVersion, of: Version.self) ?? minimumVersion
     }
 
+    /// Reads the certificate and its key. They are inherited or replaced only as a pair.
+    private mutating func readCertificateAndKey(_ reader: SettingsReader) {
+        let keys = ConfigKeys.TLS.self
+        let certificate = reader.given(keys.certificate)
+        let key = reader.given(keys.key)
+        guard certificate != nil || key != nil else { return }
+
+        certificatePath = Self.file(reader, keys.certificate)
+        keyPath = Self.file(reader, keys.key)
+        let hasCertificate = certificate?.isNone == false
+        let hasKey = key?.isNone == false
+        if hasKey, !hasCertificate { reader.problem("needs \(keys.certificate.name) as well", keys.key) }
+        if hasCertificate, !hasKey { reader.problem("needs \(keys.key.name) as well", keys.certificate) }
+    }
+
+    /// Reads the path of a file, and reports a problem if the file is not readable.
     private static func file(_ reader: SettingsReader, _ key: ConfigKey) -> String? {
         guard let value = reader.keyFilePath(key) else { return nil }
         guard FileManager.default.isReadableFile(atPath: value.text) else {

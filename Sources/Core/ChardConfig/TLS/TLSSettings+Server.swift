@@ -26,7 +26,7 @@ extension ConfigKeys {
 }
 
 extension SettingsReader {
-    /// This section's `tls` block for a server, on top of the shared one. Nil stands for plain HTTP.
+    /// Reads this section's `tls` block for a server, on top of the shared one. Returns nil for plain HTTP.
     ///
     /// The files are not opened here, because machines that do not run the server read the same settings.
     ///
@@ -36,25 +36,33 @@ extension SettingsReader {
         let key = ConfigKeys.TLS.key
         let reader = section(keys.block, known: keys.all)
         var tls = context.tls
-        if let former { (tls.certificatePath, tls.keyPath) = former }
+        if let former {
+            tls.certificatePath = former.certificate
+            tls.keyPath = former.key
+        }
         let isEnabled = reader.flag(keys.enabled)
+
         let certificatePath = reader.keyFilePath(keys.certificate)?.text
         let keyPath = reader.keyFilePath(key)?.text
         if reader.setsAny([keys.certificate, key]) {
-            (tls.certificatePath, tls.keyPath) = (certificatePath, keyPath)
+            tls.certificatePath = certificatePath
+            tls.keyPath = keyPath
             if former != nil { reader.problem("cannot be combined with tls_certificate", keys.certificate) }
             if keyPath == nil, certificatePath != nil { reader.problem("needs key as well", keys.certificate) }
             if keyPath != nil, certificatePath == nil { reader.problem("needs certificate as well", key) }
         }
+
         let authority = reader.keyFilePath(keys.authority)?.text
         if reader.has(keys.authority) { tls.authorityPath = authority == "system" ? nil : authority }
         let version = reader.choice(ConfigKeys.TLS.minVersion, of: TLSSettings.Version.self)
         tls.minimumVersion = version ?? tls.minimumVersion
-        let requires = reader.flag(keys.requireClientCertificate)
-        tls.requiresClientCertificate = requires ?? tls.requiresClientCertificate
+        let requiresClientCertificate = reader.flag(keys.requireClientCertificate)
+        tls.requiresClientCertificate = requiresClientCertificate ?? tls.requiresClientCertificate
 
         if isEnabled == false {
-            if requires == true { reader.problem("cannot be true with enabled: false", keys.requireClientCertificate) }
+            if requiresClientCertificate == true {
+                reader.problem("cannot be true with enabled: false", keys.requireClientCertificate)
+            }
             return nil
         }
         guard tls.certificatePath != nil else {
@@ -64,12 +72,13 @@ extension SettingsReader {
             }
             return nil
         }
+
         if tls.requiresClientCertificate {
             if tls.authorityPath == nil {
                 reader.problem("must name the CA that signs client certificates, which are required", keys.authority)
             }
         } else {
-            if authority != nil, requires == nil {
+            if authority != nil, requiresClientCertificate == nil {
                 reader.problem("only verifies clients; set require_client_certificate: true", keys.authority)
             }
             tls.authorityPath = nil

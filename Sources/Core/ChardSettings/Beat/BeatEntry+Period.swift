@@ -7,24 +7,25 @@ extension BeatEntry {
     ///
     /// - Parameter anchor: The run that an interval counts from.
     package func next(after moment: Timestamp, anchor: Timestamp) -> Timestamp? {
-        var time: Timestamp?
-        if let startTime, moment < startTime {
-            let before = Timestamp(microsecondsSince1970: startTime.microsecondsSince1970 - 1)
-            if case .interval = schedule {
-                time = startTime
-            } else {
-                time = schedule.next(after: before, anchor: before, in: zone)
-            }
-        } else {
-            time = schedule.next(after: moment, anchor: max(anchor, startTime ?? anchor), in: zone)
+        guard let time = nextIgnoringEnd(after: moment, anchor: anchor) else { return nil }
+        if let endTime, time >= endTime { return nil }
+        return time
+    }
+
+    private func nextIgnoringEnd(after moment: Timestamp, anchor: Timestamp) -> Timestamp? {
+        guard let startTime, moment < startTime else {
+            return schedule.next(after: moment, anchor: max(anchor, startTime ?? anchor), in: zone)
         }
-        guard let time else { return nil }
-        return endTime.map { time < $0 } == false ? nil : time
+        if case .interval = schedule { return startTime }
+
+        // A run at the start time itself counts, so search from just before it.
+        let justBefore = Timestamp(microsecondsSince1970: startTime.microsecondsSince1970 - 1)
+        return schedule.next(after: justBefore, anchor: justBefore, in: zone)
     }
 }
 
 extension SettingsReader {
-    /// A time in ISO 8601. Without an offset it is a local time in `zone`.
+    /// Reads a time in ISO 8601. A time without an offset is local time in `zone`.
     func moment(_ key: ConfigKey, in zone: TimeZone) -> Timestamp? {
         guard let value = text(key) else { return nil }
         guard let time = Timestamp(iso: value.text) else {
@@ -38,5 +39,8 @@ extension SettingsReader {
 
 extension Timestamp {
     /// Whether a valid ISO 8601 text has a UTC offset.
-    package static func hasOffset(iso text: String) -> Bool { text.dropFirst(10).contains { "Zz+-".contains($0) } }
+    package static func hasOffset(iso text: String) -> Bool {
+        let afterDate = text.dropFirst("YYYY-MM-DD".count)
+        return afterDate.contains { "Zz+-".contains($0) }
+    }
 }

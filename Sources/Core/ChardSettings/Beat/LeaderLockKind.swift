@@ -2,7 +2,7 @@
 public enum LeaderLockKind: String, Sendable, CaseIterable {
     /// A key in the result backend's Redis.
     case redis
-    /// A Consul session, which a majority of its servers stores.
+    /// A Consul session, which a majority of Consul's servers store.
     case consul
     /// A Kubernetes Lease.
     case kubernetes

@@ -6,10 +6,11 @@ import Yams
 ///
 /// A value that is clearly not a number stays a string. An ambiguous one is sent as YAML reads it, with a `warning`.
 package struct UnquotedArgument {
+    /// The value that is sent.
     package var value: CeleryValue
     var warning: String?
 
-    /// Nil for an unambiguous value.
+    /// Returns nil if the scalar is unambiguous.
     package init?(_ scalar: Node.Scalar) {
         let text = scalar.string
         guard scalar.style == .plain, scalar.tag.rawValue.isEmpty, let plain = try? CeleryValue(yaml: .scalar(scalar))
@@ -20,12 +21,13 @@ package struct UnquotedArgument {
         case .bool(let flag):
             guard text.lowercased() != "\(flag)" else { return nil }
             // NO (Norway) and ON (Ontario) are written in capitals, booleans are not.
-            let isText = text == text.uppercased()
-            value = isText ? .string(text) : plain
-            warning =
-                isText
-                ? "\(text) is sent as a string; write \(flag) for a boolean, or \"\(text)\" for a string"
-                : "\(text) is sent as \(flag); write \(flag) for a boolean, or \"\(text)\" for a string"
+            if text == text.uppercased() {
+                value = .string(text)
+                warning = "\(text) is sent as a string; write \(flag) for a boolean, or \"\(text)\" for a string"
+            } else {
+                value = plain
+                warning = "\(text) is sent as \(flag); write \(flag) for a boolean, or \"\(text)\" for a string"
+            }
         case .int, .bigInt, .double:
             guard !Self.isText(text) else {
                 value = .string(text)
@@ -39,10 +41,10 @@ package struct UnquotedArgument {
         }
     }
 
-    /// Phone numbers, postcodes and times: a plus sign, a leading zero or a colon.
+    /// Whether a number looks like a phone number, a postcode or a time: it has a plus sign, a leading zero or a colon.
     private static func isText(_ text: String) -> Bool {
         let digits = text.drop { $0 == "-" }
-        let second = digits.dropFirst().first
-        return digits.hasPrefix("+") || digits.contains(":") || digits.hasPrefix("0") && second?.isNumber == true
+        let hasLeadingZero = digits.hasPrefix("0") && digits.dropFirst().first?.isNumber == true
+        return digits.hasPrefix("+") || digits.contains(":") || hasLeadingZero
     }
 }

@@ -15,7 +15,7 @@ struct BrokerTLSParameters: Sendable, Hashable {
     func applied(to configured: TLSSettings) -> TLSSettings {
         var settings = assigned ?? configured
         settings.authorityPath = authorityPath ?? settings.authorityPath
-        // Another certificate does not match the configured key.
+        // The configured key belongs to the configured certificate, so it is dropped if the URL names another one.
         settings.keyPath = keyPath ?? (certificatePath == nil ? settings.keyPath : nil)
         settings.certificatePath = certificatePath ?? settings.certificatePath
         if verifiesPeer == true, !settings.verifiesPeer { settings.verifiesHostname = true }

@@ -13,7 +13,7 @@ extension BrokerURL {
         text.drop(while: \.isWhitespace).lowercased().hasPrefix("sentinel://")
     }
 
-    /// `host` and `port` are those of the first server, and `virtualHost` is the database's number.
+    /// Parses a Redis URL. `host` and `port` are those of the first server, and `virtualHost` is the database's number.
     init(redis text: String, tls defaults: TLSSettings) throws(ConnectionURLError) {
         let scheme = text.prefix { $0 != ":" }.lowercased()
         guard !scheme.contains("cluster") else {
@@ -29,6 +29,7 @@ extension BrokerURL {
         guard ["redis", "rediss", "redis+socket", "redis+unix", "sentinel", "socket", "unix"].contains(scheme) else {
             throw Self.unknownScheme(scheme, of: text)
         }
+
         let url = try RedisURL(text, tls: defaults)
         var host = url.servers.first?.host ?? ""
         if case .unix(let path) = url.endpoint { host = path }

@@ -1,4 +1,5 @@
 extension ConfigKeys {
+    /// The keys of `broker.redis`. See ``RedisBrokerSettings``.
     package enum RedisBroker {
         package static let section = ConfigKey(
             "redis",

@@ -1,6 +1,7 @@
 import CeleryProtocol
 
-/// The exchanges for an application's remote control and events. Applications on one virtual host can use different ones.
+/// The exchanges for an application's remote control and events. Applications on one virtual host can use different
+/// ones.
 package struct ControlExchanges: Sendable, Hashable {
     /// The fanout exchange that all workers consume from; not durable.
     package let requests: String
@@ -15,7 +16,7 @@ package struct ControlExchanges: Sendable, Hashable {
         events = settings.eventExchange
     }
 
-    /// The queue of one worker.
+    /// The name of the queue in which one worker receives control commands.
     package func mailbox(of nodename: String) -> String { "\(nodename).\(requests)" }
 
     /// The queue in which one client receives its replies.
@@ -27,13 +28,15 @@ extension WorkerConfiguration {
 }
 
 extension Hostname {
-    /// The node name, if it fits into the name of its remote control queue.
-    package static func checked(_ nodename: String, _ exchanges: ControlExchanges) throws(ConfigurationError) -> String
-    {
-        let most = 255 - exchanges.mailbox(of: "").utf8.count
-        guard nodename.utf8.count > most else { return nodename }
+    /// Returns the node name, or throws if it makes the name of the worker's control queue exceed AMQP's 255 bytes.
+    package static func checked(
+        _ nodename: String,
+        _ exchanges: ControlExchanges
+    ) throws(ConfigurationError) -> String {
+        let maxLength = 255 - exchanges.mailbox(of: "").utf8.count
+        guard nodename.utf8.count > maxLength else { return nodename }
         let message =
-            "the node name must be at most \(most) bytes long, not \(nodename.utf8.count); choose a shorter one with -n"
+            "the node name must be at most \(maxLength) bytes long, not \(nodename.utf8.count); choose a shorter one with -n"
         throw ConfigurationError(problems: [ConfigurationProblem(source: "worker.hostname", key: "", message: message)])
     }
 }

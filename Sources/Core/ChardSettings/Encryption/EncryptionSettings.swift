@@ -10,7 +10,7 @@ public struct EncryptionSettings: Sendable {
     /// The path of the key file; nil if encryption is off.
     public var keyFile: String? { ring?.path }
 
-    /// No encryption.
+    /// Creates settings without encryption.
     public init() {}
 
     /// Reads a key file, which is read again whenever it changes.

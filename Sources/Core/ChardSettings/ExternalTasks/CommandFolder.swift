@@ -1,28 +1,32 @@
 import Foundation
 
 extension SettingsReader {
-    private static let scripts = [".py", ".js", ".sh", ".rb", ".pl", ".php"]
+    private static let scriptExtensions = [".py", ".js", ".sh", ".rb", ".pl", ".php"]
 
-    /// A path. One in the settings file is relative to that file.
+    /// Reads the path of a folder. A path in the settings file is relative to that file.
     package func folder(_ key: ConfigKey) -> String? {
         guard let value = text(key) else { return nil }
         guard value.isFromFile else { return value.text }
         return URL(fileURLWithPath: value.text, relativeTo: URL(fileURLWithPath: context.file)).path
     }
 
-    /// The default working directory of a command: the settings file's folder if the command's files exist only there,
-    /// and otherwise nil for this process's.
+    /// The default working directory of a command.
+    ///
+    /// It is the settings file's folder if one of the command's files exists only there. Otherwise it is nil, which
+    /// stands for this process's directory. A script that is in neither causes a warning.
     package func directory(of command: [String]) -> String? {
-        let files = FileManager.default
+        let fileManager = FileManager.default
         let folder = URL(fileURLWithPath: context.file).deletingLastPathComponent().path
-        var isBeside = false
-        for word in command where word.contains(".") && !word.hasPrefix("-") && !files.fileExists(atPath: word) {
-            if !word.hasPrefix("/"), files.fileExists(atPath: "\(folder)/\(word)") {
-                isBeside = true
-            } else if Self.scripts.contains(where: word.hasSuffix) {
-                context.warning("\(path): cannot find \(word) in \(files.currentDirectoryPath) or in \(folder)")
+        var isBesideSettings = false
+        for word in command {
+            let mayBeFile = word.contains(".") && !word.hasPrefix("-")
+            guard mayBeFile, !fileManager.fileExists(atPath: word) else { continue }
+            if !word.hasPrefix("/"), fileManager.fileExists(atPath: "\(folder)/\(word)") {
+                isBesideSettings = true
+            } else if Self.scriptExtensions.contains(where: word.hasSuffix) {
+                context.warning("\(path): cannot find \(word) in \(fileManager.currentDirectoryPath) or in \(folder)")
             }
         }
-        return isBeside ? folder : nil
+        return isBesideSettings ? folder : nil
     }
 }

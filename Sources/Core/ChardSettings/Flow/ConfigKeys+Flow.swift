@@ -18,6 +18,7 @@ extension ConfigKeys.Task {
         "throttle",
         "Limits starts across all workers: a rate, or a map with `rate`, `key`, `name` and `cost`. Default: none."
     )
+    /// All keys of a task that configure flow control.
     package static let flow = [concurrency, unique, debounce, throttle, ConfigKeys.Queue.fair]
 }
 
@@ -29,6 +30,7 @@ extension ConfigKeys.Queue {
 }
 
 extension ConfigKeys {
+    /// The keys of a task's `concurrency`.
     public enum TaskConcurrency {
         public static let limit = ConfigKey(
             "limit",
@@ -43,6 +45,7 @@ extension ConfigKeys {
         public static let all = [limit, key, name]
     }
 
+    /// The keys of a task's `throttle`.
     public enum TaskThrottle {
         public static let rate = ConfigKey("rate", "One or more rates, such as [10/s, 5000/h, 150/15m].")
         public static let key = ConfigKey("key", "The arguments whose values each get their own budget.")
@@ -51,6 +54,7 @@ extension ConfigKeys {
         public static let all = [rate, key, name, cost]
     }
 
+    /// The keys of a task's or a queue's `fair`.
     public enum Fair {
         public static let key = ConfigKey("key", "The arguments that identify a customer, or the header tenant_id.")
         public static let weights = ConfigKey(
@@ -61,6 +65,7 @@ extension ConfigKeys {
         public static let all = [key, weights]
     }
 
+    /// The keys of a task's `unique`.
     public enum TaskUnique {
         public static let key = ConfigKey("key", "The arguments that identify duplicates. Default: all arguments.")
         public static let stage = ConfigKey(
@@ -75,6 +80,7 @@ extension ConfigKeys {
         public static let all = [key, stage, time]
     }
 
+    /// The keys of a task's `debounce`.
     public enum TaskDebounce {
         public static let key = ConfigKey(
             "key",

@@ -2,13 +2,13 @@
 public struct Debounce: Sendable, Hashable {
     /// Each value of these arguments has its own burst. If empty, all tasks of that name share one.
     public var key: [String]
-    /// How long no further task must arrive.
+    /// The quiet period: the last task runs once no further task has arrived for this long.
     public var wait: Duration
     /// The longest that a continuing burst delays the task; nil for no limit.
     public var atMost: Duration?
 
     /// - Parameters:
-    ///   - wait: How long no further task must arrive.
+    ///   - wait: The quiet period after which the last task runs.
     ///   - key: Names of arguments, or their positions.
     ///   - atMost: The longest that a continuing burst delays the task.
     public init(_ wait: Duration, key: String..., atMost: Duration? = nil) {
@@ -17,8 +17,10 @@ public struct Debounce: Sendable, Hashable {
         self.atMost = atMost
     }
 
+    /// The valid range of `wait` and `at_most`.
     static let waits: ClosedRange<Duration> = .milliseconds(50) ... .seconds(7 * 86_400)
 
+    /// Reads the setting, which is a duration or a map. Returns nil if it is not set or is invalid.
     init?(reading reader: SettingsReader, below key: ConfigKey) {
         let keys = ConfigKeys.TaskDebounce.self
         guard let section = reader.sectionOrValue(key, known: keys.all) else { return nil }

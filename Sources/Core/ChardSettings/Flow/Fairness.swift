@@ -1,8 +1,8 @@
 /// Shares a queue's run time between the values of an argument (`fair` of a task or a queue in queues.yaml).
 public struct Fairness: Sendable, Hashable {
-    /// The arguments that say whom a task works for.
+    /// The arguments that identify the customer whom a task works for.
     public var key: [String]
-    /// By the key's value. All other values have the weight 1.
+    /// The relative shares, by the key's value. All other values have the weight 1.
     public var weights: [String: Double]
 
     package static let weightRange = 0.001...1000.0
@@ -10,8 +10,12 @@ public struct Fairness: Sendable, Hashable {
     /// - Parameters:
     ///   - key: Names of arguments, their positions, or the header `tenant_id`.
     ///   - weights: From 0.001 to 1,000. A value with the weight 2 gets twice the run time.
-    public init(key: String..., weights: [String: Double] = [:]) { (self.key, self.weights) = (key, weights) }
+    public init(key: String..., weights: [String: Double] = [:]) {
+        self.key = key
+        self.weights = weights
+    }
 
+    /// Reads the setting, which is a key or a map. Returns nil if it is not set.
     init?(reading reader: SettingsReader, below key: ConfigKey) {
         let keys = ConfigKeys.Fair.self
         guard let section = reader.sectionOrValue(key, known: keys.all) else { return nil }
@@ -21,11 +25,12 @@ public struct Fairness: Sendable, Hashable {
             if self.key.isEmpty || self.key == ["true"] { reader.problem("needs a key; \(Self.advice)", key) }
             return
         }
+
         self.key = section.values(keys.key)?.map(\.text) ?? []
         if self.key.isEmpty { section.problem("is missing; \(Self.advice)", keys.key) }
-        let given = section.section(keys.weights, known: nil)
-        for value in given.names {
-            weights[value] = given.number(ConfigKey(value, "", isScalar: false), in: Self.weightRange)
+        let weightsSection = section.section(keys.weights, known: nil)
+        for value in weightsSection.names {
+            weights[value] = weightsSection.number(ConfigKey(value, "", isScalar: false), in: Self.weightRange)
         }
     }
 

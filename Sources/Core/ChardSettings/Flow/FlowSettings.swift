@@ -23,7 +23,7 @@ public struct FlowSettings: Sendable, Hashable {
         setting(reader, ConfigKeys.Queue.fair, mayBeList: true) { Fairness(reading: reader, below: $0) }
     }
 
-    /// `none` and `false` turn off what a lower layer sets.
+    /// Reads one rule with `read`, unless its value is `none` or `false`, which turn off what a lower layer sets.
     private static func setting<Value>(
         _ reader: SettingsReader,
         _ key: ConfigKey,
@@ -47,8 +47,10 @@ package struct FlowRules: Sendable, Hashable {
     package var throttle: Throttle?
     package var fair: Fairness?
 
+    /// Describes the valid names of a shared rule, for error messages.
     package static let nameForm = "1 to 100 letters, digits, dots, hyphens or underscores"
 
+    /// Whether tasks can share a rule under this name.
     package static func isName(_ text: String) -> Bool {
         (1...100).contains(text.utf8.count)
             && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) }
@@ -64,6 +66,7 @@ package struct FlowRules: Sendable, Hashable {
         if let settings { apply(settings) }
     }
 
+    /// Overrides the rules with those that a higher layer sets or turns off.
     package mutating func apply(_ settings: FlowSettings) {
         if let concurrency = settings.concurrency { self.concurrency = concurrency.value }
         if let unique = settings.unique { self.unique = unique.value }
@@ -74,7 +77,7 @@ package struct FlowRules: Sendable, Hashable {
 
     package var isEmpty: Bool { concurrency == nil && unique == nil && debounce == nil && !isKeyed }
 
-    /// Whether its tasks wait in a `KeyedLine`.
+    /// Whether tasks with these rules wait in a `KeyedLine`.
     package var isKeyed: Bool { throttle != nil || fair != nil || concurrency?.name != nil }
 }
 

@@ -1,6 +1,6 @@
 /// A limit on starts across all workers (`throttle` of a task in queues.yaml).
 public struct Throttle: Sendable, Hashable {
-    /// At most `count` in any span of `period`: `10/s`, `5000/h`, `100000/d`, `150/15m`.
+    /// At most `count` starts in any span of `period`, such as `10/s`, `5000/h`, `100000/d` or `150/15m`.
     public struct Rate: Sendable, Hashable, CustomStringConvertible {
         public let count: Int
         public let period: Duration
@@ -9,27 +9,31 @@ public struct Throttle: Sendable, Hashable {
         static let periods: ClosedRange<Duration> = .milliseconds(100) ... .seconds(31 * 86_400)
         static let form = "a rate such as 10/s, 5000/h or 150/15m, with a whole number and a period of 100ms to 31d"
 
-        /// Nil if the text is no rate.
+        /// Parses a rate. Returns nil if the text is not a valid rate.
         public init?(_ text: String) {
             let parts = text.split(separator: "/", omittingEmptySubsequences: false).map(\.trimmed)
-            guard parts.count == 2, parts[1].last?.isLetter == true, let count = Int(parts[0]),
-                let period = Duration(settingText: parts[1].first?.isLetter == true ? "1" + parts[1] : parts[1]),
-                Self.counts.contains(count), Self.periods.contains(period)
+            guard parts.count == 2, parts[1].last?.isLetter == true, let count = Int(parts[0]) else { return nil }
+
+            // A unit on its own, as in `10/s`, means one of that unit.
+            let periodText = parts[1].first?.isLetter == true ? "1" + parts[1] : parts[1]
+            guard let period = Duration(settingText: periodText), Self.counts.contains(count),
+                Self.periods.contains(period)
             else { return nil }
             self.count = count
             self.period = period
         }
 
         public var description: String {
-            let unit = period.settingText
-            return "\(count)/\(unit.count == 2 && unit.first == "1" ? String(unit.dropFirst()) : unit)"
+            let text = period.settingText
+            let isOneUnit = text.count == 2 && text.first == "1"
+            return "\(count)/\(isOneUnit ? String(text.dropFirst()) : text)"
         }
     }
 
     /// How much of each rate one start uses.
     public enum Cost: Sendable, Hashable, ExpressibleByIntegerLiteral {
         case fixed(Int)
-        /// The number in this argument.
+        /// The cost is the number in the argument of this name.
         case argument(String)
 
         public init(integerLiteral value: Int) { self = .fixed(value) }
@@ -41,13 +45,13 @@ public struct Throttle: Sendable, Hashable {
     public var name: String?
     /// Each value of these arguments has its own budget. If empty, all tasks share one.
     public var key: [String]
-    /// All of them apply. Without any, only ``Throttled`` holds tasks back.
+    /// The rates, all of which apply. Without any, only ``Throttled`` holds tasks back.
     public var rates: [Rate]
     public var cost: Cost
 
     /// - Parameters:
-    ///   - rates: Such as `"10/s", "5000/h"`.
-    ///   - name: Shares the budget with other tasks.
+    ///   - rates: The rates, such as `"10/s", "5000/h"`.
+    ///   - name: The name under which other tasks share the budget.
     ///   - key: Names of arguments, or their positions.
     ///   - cost: A number, or `.argument("tokens")`.
     public init(_ rates: Rate..., name: String? = nil, key: String..., cost: Cost = 1) {
@@ -57,9 +61,10 @@ public struct Throttle: Sendable, Hashable {
         self.cost = cost
     }
 
-    /// The rate with the lowest count. A higher cost can never start.
+    /// The rate with the lowest count. A task whose cost exceeds that count can never start.
     package var narrowest: Rate? { rates.min { $0.count < $1.count } }
 
+    /// Reads the setting, which is one or more rates or a map. Returns nil if it is not set.
     init?(reading reader: SettingsReader, below key: ConfigKey) {
         let keys = ConfigKeys.TaskThrottle.self
         guard let section = reader.sectionOrValue(key, known: keys.all) else { return nil }
@@ -71,18 +76,22 @@ public struct Throttle: Sendable, Hashable {
         self.init(name: section.ruleName(keys.name))
         self.key = section.values(keys.key)?.map(\.text) ?? []
         rates = Self.rates(section, keys.rate)
-        guard let value = section.given(keys.cost) else { return }
-        guard Double(plainNumber: value.text.trimmed) != nil else {
-            cost = .argument(value.text)
-            return
+        if let cost = readCost(section) { self.cost = cost }
+    }
+
+    /// Reads `cost`, which must fit into each of the rates. Returns nil if it is not set or is invalid.
+    private func readCost(_ section: SettingsReader) -> Cost? {
+        let key = ConfigKeys.TaskThrottle.cost
+        guard let value = section.given(key) else { return nil }
+        guard Double(plainNumber: value.text.trimmed) != nil else { return .argument(value.text) }
+
+        let maxCost = narrowest?.count ?? Rate.counts.upperBound
+        guard let number = Int(value.text.trimmed), (0...maxCost).contains(number) else {
+            let text = "must be the name of an argument, or a whole number from 0 to \(maxCost), not \(value.quoted)"
+            section.problem(text, key, at: value)
+            return nil
         }
-        let most = narrowest?.count ?? Rate.counts.upperBound
-        guard let number = Int(value.text.trimmed), (0...most).contains(number) else {
-            let text = "must be the name of an argument, or a whole number from 0 to \(most), not \(value.quoted)"
-            section.problem(text, keys.cost, at: value)
-            return
-        }
-        cost = .fixed(number)
+        return .fixed(number)
     }
 
     private static func rates(_ reader: SettingsReader, _ key: ConfigKey) -> [Rate] {
@@ -102,7 +111,7 @@ public struct Throttle: Sendable, Hashable {
 }
 
 extension Throttle.Rate: ExpressibleByStringLiteral {
-    /// An invalid literal ends the program at its start.
+    /// Creates a rate from a literal. An invalid literal is a programming error, and traps.
     public init(stringLiteral text: String) {
         guard let rate = Self(text) else { preconditionFailure("the throttle \"\(text)\" must be \(Self.form)") }
         self = rate

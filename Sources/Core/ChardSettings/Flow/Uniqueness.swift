@@ -1,5 +1,6 @@
 /// Which tasks are duplicates, and for how long they are dropped (`unique` of a task in queues.yaml).
 public struct Uniqueness: Sendable, Hashable {
+    /// How long duplicates of a task are dropped.
     public enum Stage: String, Sendable, Hashable, CaseIterable {
         /// Until the first task starts, because a later one may see newer data.
         case waiting
@@ -25,6 +26,7 @@ public struct Uniqueness: Sendable, Hashable {
         self.time = time
     }
 
+    /// Reads the setting, which is a flag or a map. Returns nil if deduplication is not turned on.
     init?(reading reader: SettingsReader, below key: ConfigKey) {
         let keys = ConfigKeys.TaskUnique.self
         guard let section = reader.sectionOrValue(key, known: keys.all) else { return nil }

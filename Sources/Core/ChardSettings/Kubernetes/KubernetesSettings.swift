@@ -2,13 +2,13 @@ import ChardIO
 
 /// The connection to the Kubernetes API (`kubernetes:` in queues.yaml). In a pod, it defaults to the service account.
 package struct KubernetesSettings: Sendable {
-    /// Nil outside a pod, unless it is set.
+    /// The API server's URL. Nil outside a pod, unless it is configured.
     package var url: String?
     package var namespace: String?
     package var tokenFile: String?
-    /// Nil for an http:// URL.
+    /// The TLS settings, or nil for an http:// URL.
     package var tls: TLSSettings?
-    /// Nil outside Kubernetes.
+    /// The pod that this process runs in, or nil outside Kubernetes.
     package var pod: Pod?
 
     init() {}
@@ -18,14 +18,19 @@ package struct KubernetesSettings: Sendable {
         pod = reader.context.pod
         url = Self.url(reader) ?? pod?.apiURL
         namespace = reader.objectName(keys.namespace) ?? pod?.namespace
+
         let isPlain = url?.hasPrefix("http://") ?? false
         let account = pod == nil || isPlain ? nil : Pod.serviceAccount
         tokenFile = reader.text(keys.tokenFile)?.text ?? account.map { "\($0)/token" }
+
         let block = reader.section(keys.tls, known: ConfigKeys.TLS.all)
         var tls = TLSSettings(reading: block)
-        // The API server has its own CA, and would take the shared certificate for an attempt to log in.
+        // The API server has its own CA, and would treat the shared client certificate as an attempt to log in.
         if !block.has(ConfigKeys.TLS.authority), let account { tls.authorityPath = "\(account)/ca.crt" }
-        if !block.has(ConfigKeys.TLS.certificate) { (tls.certificatePath, tls.keyPath) = (nil, nil) }
+        if !block.has(ConfigKeys.TLS.certificate) {
+            tls.certificatePath = nil
+            tls.keyPath = nil
+        }
         if isPlain, ConfigKeys.TLS.all.contains(where: block.has) {
             reader.problem("has no effect with an http:// URL; use https:// in kubernetes.url", keys.tls)
         }
@@ -44,16 +49,18 @@ package struct KubernetesSettings: Sendable {
         return value.text.hasSuffix("/") ? String(value.text.dropLast()) : value.text
     }
 
-    /// Whether Kubernetes accepts it as an object's name (RFC 1123).
+    /// Whether Kubernetes accepts the name for an object, which must be a DNS subdomain as in RFC 1123.
     package static func isObjectName(_ name: String) -> Bool {
-        name.utf8.count <= 253 && name.utf8.allSatisfy { "abcdefghijklmnopqrstuvwxyz0123456789-.".utf8.contains($0) }
-            && name.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
-                !$0.isEmpty && $0.first != "-" && $0.last != "-"
-            }
+        let allowedBytes = "abcdefghijklmnopqrstuvwxyz0123456789-.".utf8
+        guard name.utf8.count <= 253, name.utf8.allSatisfy(allowedBytes.contains) else { return false }
+
+        let labels = name.split(separator: ".", omittingEmptySubsequences: false)
+        return labels.allSatisfy { !$0.isEmpty && $0.first != "-" && $0.last != "-" }
     }
 }
 
 extension SettingsReader {
+    /// Reads the name of a Kubernetes object.
     func objectName(_ key: ConfigKey) -> String? {
         guard let value = text(key) else { return nil }
         if KubernetesSettings.isObjectName(value.text) { return value.text }
@@ -65,7 +72,7 @@ extension SettingsReader {
         return nil
     }
 
-    /// The name of a leader election's Lease.
+    /// Reads the name of a leader election's Lease.
     package func leaseName(_ key: ConfigKey, lock: LeaderLockKind) -> String? {
         guard let name = objectName(key) else { return nil }
         if lock != .kubernetes { problem("requires lock: kubernetes", key) }

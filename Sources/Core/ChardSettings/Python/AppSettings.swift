@@ -8,7 +8,7 @@ import Yams
 
 /// The settings of a Python app, as the layer below queues.yaml.
 package struct AppSettings: Sendable {
-    /// How errors name this layer.
+    /// The name of this layer in error messages.
     private static let source = "the Celery app"
 
     /// Celery's own variables, which the app reads.
@@ -26,92 +26,110 @@ package struct AppSettings: Sendable {
     /// Whether queues are served in kombu's order on Redis: by the tasks' priorities, then by `queue_order_strategy`. A
     /// `priority` in queues.yaml selects Chard's order instead.
     package private(set) var keepsKombuOrder = false
-    /// What `check` has found that does not keep the worker from starting.
+    /// The findings of `check` that do not prevent the worker from starting.
     private(set) var notes: [String] = []
     private let broker: BrokerSettings
     package let backend: ResultBackendSettings
     private let deployment: DeploymentEnvironment
     private let encryption: EncryptionSettings
     private let signing: SigningSettings?
+    /// The text of queues.yaml, or nil if there is no such file.
     package let fileText: String?
 
     init(_ manifest: PythonManifest, fileText: String?) throws(ConfigurationError) {
         self.manifest = manifest
         self.fileText = fileText
-        let (own, tasks) = try Self.read(manifest)
+        let (app, tasks) = try Self.read(manifest)
         self.tasks = tasks
-        catalogue = own.catalogue
-        signing = own.signing
-        encryption = own.encryption
-        broker = own.broker
-        backend = own.resultBackend
-        deployment = own.environment
+        catalogue = app.catalogue
+        signing = app.signing
+        encryption = app.encryption
+        broker = app.broker
+        backend = app.resultBackend
+        deployment = app.environment
     }
 
-    /// The app's settings alone, so that their mistakes are not blamed on the file.
+    /// Reads the app's settings without the file's, so that mistakes in them are not attributed to the file.
     @discardableResult
     package static func read(
         _ manifest: PythonManifest
-    ) throws(ConfigurationError) -> (WorkerConfiguration, [PythonTask]) {
+    ) throws(ConfigurationError) -> (configuration: WorkerConfiguration, tasks: [PythonTask]) {
         let context = SettingsContext(file: source, environment: [:], overrides: [:])
         let node = node(.map(manifest.settings))
-        let own = WorkerConfiguration(
+        let configuration = WorkerConfiguration(
             reading: SettingsReader(node, path: "", line: nil, known: ConfigKeys.Root.allowed, context: context),
             file: nil
         )
         let tasks = PythonTask.all(in: manifest, context: context)
         try context.throwProblems()
-        return (own, tasks)
+        return (configuration, tasks)
     }
 
     package static func tasks(in manifest: PythonManifest) throws(ConfigurationError) -> [PythonTask] {
-        try read(manifest).1
+        try read(manifest).tasks
     }
 
-    /// The environment without Celery's own variables, which the app has read already. They may name what only Python
-    /// can use, such as `django-db`.
+    /// The environment without Celery's own variables, which the app has already read.
+    ///
+    /// Those variables may name a backend that only Python can use, such as `django-db`.
     static func environment(_ environment: [String: String]) -> [String: String] {
-        environment.filter { !urlVariables.contains(where: $0.key.hasPrefix) }
+        environment.filter { name, _ in !urlVariables.contains(where: name.hasPrefix) }
     }
 
-    /// The file's settings on top of the app's.
+    /// Returns the file's settings merged on top of the app's.
     mutating func layered(below file: Node?) -> Node {
         let queueSections = (file?["queues"]?.mapping?.map(\.value) ?? []) + [file?["defaults"]].compactMap(\.self)
         keepsKombuOrder = broker.isRedis && queueSections.allSatisfy { $0[ConfigKeys.Queue.priority.name] == nil }
+
         var base = manifest.settings
         var file = file
+        // A URL that the app has from the command line or the environment overrides the file's.
         for section in manifest.givenURLs where base[section]?["url"] != nil && file?[section]?.mapping != nil {
             file?[section]?.mapping?["url"] = nil
             file?[section]?.mapping?["urls"] = nil
         }
+        Self.adapt(&base, to: file)
+        return Self.merged(Self.node(.map(base)), file)
+    }
+
+    /// Removes the app's settings that would conflict with the file's, and adds the file's queues to those that are
+    /// consumed.
+    private static func adapt(_ base: inout CeleryMap, to file: Node?) {
         func remove(_ key: String, from section: String) {
             guard var map = base[section]?.mapValue else { return }
             map[key] = nil
             base[section] = .map(map)
         }
-        // These would clash with the file's setting, or outrank it.
+
         if file?["broker"]?["urls"] != nil || file?["broker"]?["url"] != nil {
             for key in ["url", "urls"] { remove(key, from: "broker") }
         }
         if file?["defaults"]?["prefetch"] != nil { remove("prefetch_multiplier", from: "worker") }
-        // The worker consumes the file's queues and partitions too.
-        var added = file?["queues"]?.mapping?.keys.compactMap(\.string) ?? []
+
+        var fileQueues = file?["queues"]?.mapping?.keys.compactMap(\.string) ?? []
         if let partitions = file?["partitions"], !partitions.isNull {
             let exchange = partitions["exchange"]?.string ?? PartitionSettings().exchange
             remove(exchange, from: "queues")
-            added.append(exchange)
+            fileQueues.append(exchange)
         }
         if var worker = base["worker"]?.mapValue, let queues = worker["queues"]?.arrayValue {
-            worker["queues"] = .array(queues + added.map(CeleryValue.string))
+            worker["queues"] = .array(queues + fileQueues.map(CeleryValue.string))
             base["worker"] = .map(worker)
         }
-        return Self.merged(Self.node(.map(base)), file)
     }
 
-    /// Checks the final settings against the app's, which its children go on using.
+    // MARK: Checks
+
+    /// Checks that the final settings agree with the app's, which the app's child processes continue to use.
     mutating func check(_ final: WorkerConfiguration, _ context: SettingsContext) {
-        let ours = final.broker.urls.map(Self.place)
-        let theirs = broker.urls.map(Self.place)
+        checkBroker(final, context)
+        checkEncryptionAndSigning(final, context)
+        checkResultBackend(final.resultBackend, context)
+    }
+
+    private func checkBroker(_ final: WorkerConfiguration, _ context: SettingsContext) {
+        let ours = final.broker.urls.map(Self.address)
+        let theirs = broker.urls.map(Self.address)
         if final.environment.name != deployment.name {
             context.problem(
                 "is \(final.environment.name ?? "not set"), but the app was loaded with \(deployment.name ?? "none"); "
@@ -134,6 +152,9 @@ package struct AppSettings: Sendable {
                 line: nil
             )
         }
+    }
+
+    private func checkEncryptionAndSigning(_ final: WorkerConfiguration, _ context: SettingsContext) {
         if final.encryption.ring !== encryption.ring || final.encryption.keys !== encryption.keys {
             context.problem(
                 "differs from the app's, whose tasks send messages and store results by themselves; remove it and any "
@@ -143,7 +164,11 @@ package struct AppSettings: Sendable {
                 line: nil
             )
         }
-        if let wanted = final.signing, !(signing?.fulfils(wanted) ?? (wanted.key == nil)) {
+
+        guard let required = final.signing else { return }
+        // An app that does not sign is acceptable only if the worker merely verifies.
+        let isFulfilled = signing?.fulfils(required) ?? (required.key == nil)
+        if !isFulfilled {
             context.problem(
                 "the app would not sign its own messages this way; call app.setup_security() or "
                     + "chard_worker.signing.setup(app), or use the CHARD_SIGNING_ variables, which apply to both",
@@ -151,20 +176,23 @@ package struct AppSettings: Sendable {
                 line: nil
             )
         }
-        let backend = final.resultBackend
-        let appBackend = self.backend
-        let isSamePlace =
-            backend.url?.endpoint == appBackend.url?.endpoint && backend.url?.database == appBackend.url?.database
-            && backend.keyPrefix == appBackend.keyPrefix
-        sharesBackend = manifest.sharesBackend && isSamePlace
-        if manifest.stepsFollowBackend, backend.url != nil, !isSamePlace {
+    }
+
+    /// Also sets `sharesBackend`.
+    private mutating func checkResultBackend(_ final: ResultBackendSettings, _ context: SettingsContext) {
+        let isSameBackend =
+            final.url?.endpoint == backend.url?.endpoint && final.url?.database == backend.url?.database
+            && final.keyPrefix == backend.keyPrefix
+        sharesBackend = manifest.sharesBackend && isSameBackend
+        if manifest.stepsFollowBackend, final.url != nil, !isSameBackend {
             notes.append(
                 "steps and checkpoints are stored as result_backend in Chard's settings says; for `celery worker` to "
                     + #"find them, repeat its url and key_prefix in the app: app.conf.chard_result_backend = {"url": "#
                     + #""redis://…"}"#
             )
         }
-        guard backend.url == nil else { return }
+
+        guard final.url == nil else { return }
         for task in tasks where task.options.leased || !FlowRules(task.options, nil).isEmpty {
             context.problem(
                 "concurrency, unique, debounce, throttle, fair and leased need Redis; set result_backend.url in "
@@ -176,16 +204,24 @@ package struct AppSettings: Sendable {
         }
     }
 
-    private static func place(_ url: BrokerURL) -> String { "\(url.host):\(url.port)/\(url.virtualHost)" }
+    private static func address(_ url: BrokerURL) -> String { "\(url.host):\(url.port)/\(url.virtualHost)" }
 
+    // MARK: YAML
+
+    /// Merges mappings key by key. Any other value in `top` replaces the one in `base`, but null keeps a mapping.
     private static func merged(_ base: Node, _ top: Node?) -> Node {
         guard let top, !top.isNull || base.mapping == nil else { return base }
         guard let lower = base.mapping, let upper = top.mapping else { return top }
+
         let kept = lower.filter { top[$0.key.string ?? ""] == nil }.map { ($0.key, $0.value) }
-        let overlaid = upper.map { key, value in (key, base[key.string ?? ""].map { merged($0, value) } ?? value) }
+        let overlaid = upper.map { key, value -> (Node, Node) in
+            guard let baseValue = base[key.string ?? ""] else { return (key, value) }
+            return (key, merged(baseValue, value))
+        }
         return .mapping(Node.Mapping(kept + overlaid, upper.tag, upper.style, upper.mark))
     }
 
+    /// Converts a value of the manifest to the YAML that a settings file would have for it.
     static func node(_ value: CeleryValue) -> Node {
         switch value {
         case .map(let map): .mapping(Node.Mapping(map.map { (node(.string($0)), node($1)) }))

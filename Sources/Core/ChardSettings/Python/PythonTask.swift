@@ -1,18 +1,18 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// A task of the Python app.
+/// A task of the Python app, as the ``PythonManifest`` describes it.
 package struct PythonTask: Sendable {
     package let name: String
     package let options: TaskOptions
     /// The task's own `max_deliveries`.
     package let maxDeliveries: Int?
-    /// Whether it turns its queue's fairness off.
+    /// Whether the task turns its queue's fairness off.
     package var disablesFairness = false
     /// The parameters that can be passed by position.
     package let parameters: [String]
     package let isVariadic: Bool
-    /// Whether it may get arguments that `parameters` does not name.
+    /// Whether the task may receive arguments that `parameters` does not name.
     package let acceptsOtherArguments: Bool
     /// The default values that JSON can express.
     package let defaults: CeleryMap
@@ -20,10 +20,10 @@ package struct PythonTask: Sendable {
     package let asyncConcurrency: Int?
     /// Celery's `send_events`.
     package let sendsEvents: Bool
-    /// Whether it has a `Request` class of its own, which is notified of soft time limits.
+    /// Whether the task has its own `Request` class, which is notified of soft time limits.
     package let hasOwnRequest: Bool
 
-    /// Reads the tasks of a manifest, and notes mistakes in their options in the context.
+    /// Reads the tasks of a manifest. Mistakes in their options are recorded in the context.
     static func all(in manifest: PythonManifest, context: SettingsContext) -> [PythonTask] {
         manifest.tasks.map { name, task in
             let reader = SettingsReader(

@@ -2,6 +2,7 @@
 /// its own queue.
 extension QueueSettings {
     private static let prefix = "bcast."
+    private static let broadcastExpiryMilliseconds: Int32 = 120_000
 
     /// The queue that one worker consumes: this one, or its own if the exchange is a fanout.
     package var ofOneWorker: QueueSettings {
@@ -18,7 +19,7 @@ extension QueueSettings {
     /// The queue's name in settings, logs and tasks.
     package var title: String { broadcast ?? name }
 
-    /// Whether that name refers to this queue in a control command.
+    /// Whether a control command that uses this name refers to this queue.
     package func isCalled(_ name: String) -> Bool { self.name == name || broadcast == name }
 
     /// Whether a queue of that name belongs to a single worker.
@@ -26,9 +27,11 @@ extension QueueSettings {
         name.hasPrefix(prefix) || name.hasPrefix(startupExchange + ".")
     }
 
-    /// kombu has the broker delete the queue with its last consumer. This queue and its messages survive a lost
-    /// connection, and expire soon after the worker is gone.
+    /// The arguments of a worker's own broadcast queue.
+    ///
+    /// kombu has the broker delete such a queue with its last consumer. With these arguments, the queue and its
+    /// messages survive a lost connection, and expire soon after the worker is gone.
     package var broadcastArguments: [String: QueueArgument] {
-        ["x-queue-type": .string("classic"), "x-expires": .integer(120_000)]
+        ["x-queue-type": .string("classic"), "x-expires": .integer(Self.broadcastExpiryMilliseconds)]
     }
 }

@@ -28,14 +28,16 @@ package struct QueueBinding: Sendable, Hashable {
         self.exchangeArguments = exchangeArguments
     }
 
-    /// The `bindings` of a queue; nil if it has none.
+    /// Reads the `bindings` of a queue. Returns nil if the queue has no such setting.
     static func all(reading reader: SettingsReader, queue: String) -> [QueueBinding]? {
-        reader.items(ConfigKeys.Queue.bindings, known: ConfigKeys.Binding.all)?.compactMap { item in
+        guard let items = reader.items(ConfigKeys.Queue.bindings, known: ConfigKeys.Binding.all) else { return nil }
+        let bindings = items.compactMap { item in
             switch item {
             case .value(let name): QueueBinding(exchange: name.text, routingKey: queue)
             case .section(let section): read(section)
             }
-        }.filter { binding in
+        }
+        return bindings.filter { binding in
             let fits = max(binding.exchange.utf8.count, binding.routingKey.utf8.count, binding.type.utf8.count) <= 255
             if !fits { reader.problem("names and keys must be at most 255 bytes long", ConfigKeys.Queue.bindings) }
             return fits
@@ -50,7 +52,7 @@ package struct QueueBinding: Sendable, Hashable {
         }
         var binding = QueueBinding(exchange: exchange.text)
         binding.type = reader.text(keys.type)?.text ?? binding.type
-        binding.routingKey = reader.value(keys.routingKey).flatMap { $0.isNull ? nil : $0.text } ?? ""
+        if let key = reader.value(keys.routingKey), !key.isNull { binding.routingKey = key.text }
         binding.isDurable = reader.flag(keys.durable) ?? true
         binding.isAutoDeleted = reader.flag(keys.autoDelete) ?? false
         binding.arguments = reader.amqpArguments(keys.arguments) ?? [:]

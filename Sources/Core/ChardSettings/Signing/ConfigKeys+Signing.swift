@@ -1,4 +1,5 @@
 extension ConfigKeys {
+    /// The keys of `signing`. See ``SigningSettings``.
     package enum Signing {
         static let section = ConfigKey(
             "signing",
@@ -38,6 +39,7 @@ extension ConfigKeys {
         static let all = [key, keyPassword, certificate, trusted, digest, mode, signHeaders, maxAge, events]
     }
 
+    /// The keys of `control`. See ``ControlSettings``.
     package enum Control {
         static let section = ConfigKey("control", "Restrictions on remote control.", isScalar: false)
         static let allow = ConfigKey(

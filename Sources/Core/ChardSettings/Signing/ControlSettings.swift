@@ -12,8 +12,7 @@ package struct ControlSettings: Sendable {
     init() {}
 
     init(reading reader: SettingsReader) {
-        allowed = reader.values(ConfigKeys.Control.allow).map { values in
-            Set(values.flatMap { $0.text == "inspect" ? Self.inspect : [$0.text] })
-        }
+        guard let values = reader.values(ConfigKeys.Control.allow) else { return }
+        allowed = Set(values.flatMap { $0.text == "inspect" ? Self.inspect : [$0.text] })
     }
 }

@@ -2,9 +2,11 @@ import ChardCrypto
 
 /// How messages are signed and verified (`signing:` in queues.yaml).
 package struct SigningSettings: Sendable {
+    /// Which messages are accepted.
     package enum Mode: String, Sendable, CaseIterable {
-        /// For a migration: a signature is verified if there is one.
+        /// A signature is verified if there is one. This mode is for a migration.
         case optional
+        /// The body must be signed.
         case required
         /// Headers and destination must be signed too, and a message runs only once.
         case strict
@@ -12,9 +14,11 @@ package struct SigningSettings: Sendable {
 
     static let maxAges = Duration.seconds(1) ... .seconds(365 * 86_400)
 
-    /// The paths. Key and certificate are nil for a program that only verifies.
+    /// The path of the private key, or nil for a program that only verifies.
     package let key: String?
+    /// The path of the key's certificate, or nil for a program that only verifies.
     package let certificate: String?
+    /// The folder or pattern of the certificates whose signatures are accepted.
     package let trusted: String
     package let signer: Signer?
     package let trustedSigners: TrustedSigners
@@ -22,9 +26,10 @@ package struct SigningSettings: Sendable {
     package let mode: Mode
     package let signsHeaders: Bool
     package let signsEvents: Bool
+    /// How long strict workers accept this program's messages after they are due.
     package let maxAge: Duration
 
-    /// Nil if signing is off or its settings are wrong.
+    /// Returns nil if signing is off or its settings are invalid.
     init?(reading reader: SettingsReader) {
         let keys = ConfigKeys.Signing.self
         let key = reader.keyFilePath(keys.key)
@@ -42,9 +47,9 @@ package struct SigningSettings: Sendable {
         guard keys.all.contains(where: reader.has) else { return nil }
 
         if mode == .strict, !signsHeaders { reader.problem("must be true in strict mode", keys.signHeaders) }
-        let signs =
-            mode != .optional || signsHeaders || signsEvents || [key, certificate, password].contains { $0 != nil }
-        for (name, value) in [(keys.key, key), (keys.certificate, certificate)] where signs && value == nil {
+        let hasCredentials = key != nil || certificate != nil || password != nil
+        let mustSign = mode != .optional || signsHeaders || signsEvents || hasCredentials
+        for (name, value) in [(keys.key, key), (keys.certificate, certificate)] where mustSign && value == nil {
             reader.problem("is missing; signing needs a key and its certificate", name)
         }
         guard let trusted else {
@@ -54,10 +59,11 @@ package struct SigningSettings: Sendable {
             )
             return nil
         }
+
         self.key = key?.text
         self.certificate = certificate?.text
         self.trusted = trusted.text
-        signer = Self.signer(key, password, certificate, reader)
+        signer = Self.signer(key: key, password: password, certificate: certificate, reader: reader)
         do {
             trustedSigners = try TrustedSigners(path: trusted.text)
         } catch {
@@ -71,17 +77,17 @@ package struct SigningSettings: Sendable {
         }
     }
 
-    /// Whether a Python app with these settings signs its messages as `other` asks for.
+    /// Whether a Python app with these settings signs its messages as `other` requires.
     func fulfils(_ other: SigningSettings) -> Bool {
         if other.key != nil, key == nil { return false }
         return (signsEvents || !other.signsEvents) && digest == other.digest && maxAge == other.maxAge
     }
 
     private static func signer(
-        _ key: SettingsReader.Value?,
-        _ password: SettingsReader.Value?,
-        _ certificate: SettingsReader.Value?,
-        _ reader: SettingsReader
+        key: SettingsReader.Value?,
+        password: SettingsReader.Value?,
+        certificate: SettingsReader.Value?,
+        reader: SettingsReader
     ) -> Signer? {
         guard let key, let certificate else { return nil }
         do {

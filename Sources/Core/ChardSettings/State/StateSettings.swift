@@ -3,13 +3,13 @@ import ChardRedis
 
 /// Where sessions and other shared state are kept (`state:` in queues.yaml).
 public struct StateSettings: Sendable {
-    /// Nil: the result backend's Redis.
+    /// The Redis for shared state, or nil to use the result backend's.
     package var url: RedisURL?
-    /// `state.key_prefix`, including the environment's part. Nil: the result backend's prefix applies.
+    /// `state.key_prefix`, including the environment's part. If it is nil, the result backend's prefix applies.
     package var ownPrefix: String?
     /// How long a session is kept after its last write; nil for no limit.
     public var sessionTTL: Duration? = .seconds(86_400)
-    /// Sessions and agent states of more bytes are compressed.
+    /// Sessions and agent states that are larger than this many bytes are compressed.
     public var compressAbove = 1_024
     /// The most memory for a worker's cached sessions, in bytes. 0 turns the cache off.
     public var cacheSize = 64 << 20
@@ -38,7 +38,10 @@ extension StateSettings: SettingsSection {
 
     private static func keyPrefix(_ reader: SettingsReader) -> String? {
         let key = ConfigKeys.State.keyPrefix
-        guard let value = reader.text(key) else { return reader.value(key)?.isNone == true ? "" : nil }
+        guard let value = reader.text(key) else {
+            // `none` selects an empty prefix, while a missing value selects the result backend's.
+            return reader.value(key)?.isNone == true ? "" : nil
+        }
         let prefix = value.untrimmed ?? value.text
         if prefix.contains(where: { "{}".contains($0) }), !RedisSlot.hasTag(prefix) {
             reader.problem("has a brace but no hash tag; use a prefix such as shop: or {shop}", key, at: value)
@@ -64,7 +67,7 @@ extension WorkerConfiguration {
         set { sections[StateSettings.key.name] = newValue }
     }
 
-    /// Builds the keys of shared state, inference and vectors.
+    /// The namespace that builds the Redis keys of shared state, inference and vectors.
     package func stateNamespace(backend: RedisClient? = nil) -> RedisNamespace {
         RedisNamespace(
             keyPrefix: resultBackend.keyPrefix,

@@ -3,22 +3,27 @@ import Foundation
 /// OpenTelemetry's variables that decide whether and how spans are exported
 /// (https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/).
 ///
-/// They are meant for the app's own SDK too, so a value that Chard cannot follow is never an error.
+/// The variables are meant for the app's own SDK too, so a value that Chard does not support is never an error.
 struct TelemetrySwitches {
+    private static let grpcPort = 4317
+
     private let context: SettingsContext
 
     init(_ context: SettingsContext) { self.context = context }
 
+    /// Whether the variables turn tracing off.
     var isOff: Bool {
         choice("OTEL_SDK_DISABLED", among: ["true", "false"]) == "true" || exporters == ["none"]
             || sampler == "always_off"
     }
 
+    /// Whether only traces that a sampled parent has started are recorded.
     var samplesNoNewTraces: Bool { sampler == "parentbased_always_off" }
 
     /// Why Chard cannot export as the variables ask. Nil if it can.
     ///
-    /// - Parameter endpoint: Nil if the URL is from queues.yaml, to which the protocol variables do not apply.
+    /// - Parameter endpoint: The collector's URL. Pass nil if it is from queues.yaml, because the protocol variables do
+    ///   not apply then.
     func obstacle(endpoint: URL?) -> String? {
         guard exporters.contains("otlp") || exporters.contains("otlp_proto_http") else {
             return "OTEL_TRACES_EXPORTER does not name otlp, which is Chard's only exporter"
@@ -29,7 +34,7 @@ struct TelemetrySwitches {
             return chosen == "http/protobuf" ? nil : "\(name) is \(chosen), and Chard has only http/protobuf"
         }
         // Python's SDK uses gRPC if no protocol is set.
-        return endpoint.port == 4317 ? "port 4317 is for gRPC, and Chard has only http/protobuf" : nil
+        return endpoint.port == Self.grpcPort ? "port 4317 is for gRPC, and Chard has only http/protobuf" : nil
     }
 
     private var exporters: [String] { (value("OTEL_TRACES_EXPORTER") ?? "otlp").split(separator: ",").map(\.trimmed) }
@@ -38,7 +43,7 @@ struct TelemetrySwitches {
 
     private func value(_ name: String) -> String? { context.variable(name)?.trimmed.lowercased() }
 
-    /// An invalid value counts as unset.
+    /// Reads a variable that has a fixed set of values. Any other value causes a warning, and counts as unset.
     private func choice(_ name: String, among known: [String]) -> String? {
         guard let value = value(name) else { return nil }
         if known.contains(value) { return value }

@@ -1,6 +1,6 @@
 /// How log lines are written.
 public enum LogFormat: String, Sendable, Hashable, CaseIterable {
-    /// As Celery writes them.
+    /// Plain text, as Celery writes it.
     case text
     /// One JSON object per line. A task's lines include its name, ID, attempt, queue and worker.
     case json
