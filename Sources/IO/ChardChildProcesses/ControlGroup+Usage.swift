@@ -1,21 +1,24 @@
 /// What the group has used, for health checks and the autoscaler.
 extension ControlGroup {
-    /// The CPU time of all its processes, including those that have exited.
+    /// The CPU time of all the group's processes, including those that have exited.
     package var cpuSeconds: Double? {
         guard let folder = cpuAccounting.folders.first else { return nil }
-        return cpuAccounting.isUnified
-            ? KernelFile.number("usage_usec", in: "\(folder)/cpu.stat").map { Double($0) / 1e6 }
-            : KernelFile.number(in: "\(folder)/cpuacct.usage").map { Double($0) / 1e9 }
+        if cpuAccounting.isUnified {
+            return KernelFile.number("usage_usec", in: "\(folder)/cpu.stat").map { Double($0) / 1e6 }
+        }
+        return KernelFile.number(in: "\(folder)/cpuacct.usage").map { Double($0) / 1e9 }
     }
 
     /// The text of `cpu.pressure`, which only version 2 has.
     package var cpuPressure: String? { cpu.folders.first.flatMap { KernelFile.text("\($0)/cpu.pressure") } }
 
-    /// Bytes, without the inactive page cache. Kubernetes and Docker report the same figure.
+    /// The used memory in bytes, without the inactive page cache. Kubernetes and Docker report the same value.
     package var workingSet: Int? {
-        let (file, cache) =
-            memory.isUnified ? ("memory.current", "inactive_file") : ("memory.usage_in_bytes", "total_inactive_file")
-        let used = memory.folders.first.flatMap { KernelFile.number(in: "\($0)/\(file)") }
-        return used.map { max(0, $0 - (statistics[cache[...]] ?? 0)) }
+        let usageFile = memory.isUnified ? "memory.current" : "memory.usage_in_bytes"
+        let cacheCounter: Substring = memory.isUnified ? "inactive_file" : "total_inactive_file"
+        guard let folder = memory.folders.first, let used = KernelFile.number(in: "\(folder)/\(usageFile)") else {
+            return nil
+        }
+        return max(0, used - statistics[cacheCounter, default: 0])
     }
 }

@@ -4,9 +4,24 @@ import Foundation
 package struct ControlGroup: Sendable {
     /// Where the files of one controller are.
     struct Controller {
-        /// The process's own group, and then those above it. Empty if it is in no group that it can read.
+        /// The folder of the process's own group, followed by those of the groups above it. Empty if none is readable.
         var folders: [String]
+        /// Whether the controller belongs to cgroup version 2.
         var isUnified: Bool
+    }
+
+    /// One line of `/proc/self/cgroup`, which has the form `ID:CONTROLLERS:PATH`.
+    private struct Membership {
+        /// The controllers, separated by commas. Version 2 names none.
+        let controllers: Substring
+        let path: Substring
+
+        init?(line: Substring) {
+            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
+            guard fields.count == 3 else { return nil }
+            controllers = fields[1]
+            path = fields[2]
+        }
     }
 
     package static let own = ControlGroup()
@@ -18,21 +33,23 @@ package struct ControlGroup: Sendable {
 
     /// - Parameter root: The folder that contains `proc` and `sys`; empty for the real ones.
     package init(root: String = "") {
-        // Each line is `ID:CONTROLLERS:PATH`. Version 2 names no controllers.
-        let entries = KernelFile.lines(root + "/proc/self/cgroup")
-            .map { $0.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false) }.filter { $0.count == 3 }
+        let memberships = KernelFile.lines(root + "/proc/self/cgroup").compactMap(Membership.init(line:))
+
+        // A folder belongs to the controller if it has the file for the cgroup version in use.
         func find(_ name: Substring, unified unifiedFile: String, legacy legacyFile: String) -> Controller {
-            let legacy = entries.first { $0[1].split(separator: ",").contains(name) }
-            let mount = root + (legacy == nil ? "/sys/fs/cgroup" : "/sys/fs/cgroup/\(name)")
-            let path = (legacy ?? entries.first { $0[1].isEmpty })?[2].split(separator: "/") ?? []
-            let folder = { (parts: ArraySlice<Substring>) in ([mount[...]] + parts).joined(separator: "/") }
-            let file = legacy == nil ? unifiedFile : legacyFile
-            // A container may have its own group as the mount's root, and still see the host's path.
-            let own = (0...path.count).map { path.dropFirst($0) }
-                .first { FileManager.default.isReadableFile(atPath: "\(folder($0))/\(file)") }
-            let folders = own.map { own in (0...own.count).map { folder(own.dropLast($0)) } }
-            return Controller(folders: folders ?? [], isUnified: legacy == nil)
+            if let legacy = memberships.first(where: { $0.controllers.split(separator: ",").contains(name) }) {
+                let folders = Self.folders(
+                    of: legacy.path,
+                    mount: "\(root)/sys/fs/cgroup/\(name)",
+                    containing: legacyFile
+                )
+                return Controller(folders: folders, isUnified: false)
+            }
+            let path = memberships.first { $0.controllers.isEmpty }?.path ?? ""
+            let folders = Self.folders(of: path, mount: "\(root)/sys/fs/cgroup", containing: unifiedFile)
+            return Controller(folders: folders, isUnified: true)
         }
+
         memory = find("memory", unified: Self.eventsFile(isUnified: true), legacy: Self.eventsFile(isUnified: false))
         // In version 2, a group has `cpu.max` only if its parent has enabled the controller.
         cpu = find("cpu", unified: "cgroup.procs", legacy: "cpu.cfs_quota_us")
@@ -45,6 +62,24 @@ package struct ControlGroup: Sendable {
         let file = Self.eventsFile(isUnified: memory.isUnified)
         return memory.folders.first.flatMap { KernelFile.number("oom_kill", in: "\($0)/\(file)") }
             ?? KernelFile.number("oom_kill", in: root + "/proc/vmstat")
+    }
+
+    /// The folders of a group and of the groups above it, or none if the group has no readable `file`.
+    ///
+    /// A container may have its own group as the mount's root, and still see the host's path. So leading components of
+    /// the path are dropped until the file is found.
+    private static func folders(of path: Substring, mount: String, containing file: String) -> [String] {
+        func folder(_ components: ArraySlice<Substring>) -> String {
+            ([Substring(mount)] + components).joined(separator: "/")
+        }
+
+        let components = path.split(separator: "/")
+        for start in 0...components.count {
+            let group = components[start...]
+            guard FileManager.default.isReadableFile(atPath: "\(folder(group))/\(file)") else { continue }
+            return (0...group.count).map { folder(group.dropLast($0)) }
+        }
+        return []
     }
 
     private static func eventsFile(isUnified: Bool) -> String { isUnified ? "memory.events" : "memory.oom_control" }

@@ -2,26 +2,30 @@ import CChardReactor
 import Glibc
 import Synchronization
 
-/// A process that a ``ForkServer`` has made, and the socket over which it exchanges frames.
+/// A process that a ``ForkServer`` has forked, and the socket over which it exchanges frames.
 package final class Fork: Sendable {
     private struct Output {
+        /// The socket, or -1 once the process has ended.
         var socket: Int32
-        /// Bytes that the socket has not taken yet, from `sent` on.
+        /// Buffered bytes. Those from index `sent` on have not been written yet.
         var bytes: [UInt8] = []
         var sent = 0
         /// Signals that were sent before the pid was known.
         var signals: [Int32] = []
     }
 
+    /// Identifies the fork in the server's orders and reports.
     let number: UInt32
     private let server: ForkServer
     private let callbacks: ForkServer.Callbacks
     private let output: Mutex<Output>
     private let reader = Mutex(FrameReader())
     private let processID = Atomic<Int32>(0)
-    /// Whether this process has sent it SIGKILL.
+    /// Whether this process has sent SIGKILL to the fork.
     let wasKilled = Atomic<Bool>(false)
+    /// What the server has learned about the fork's exit.
     let knownDeath = Mutex(ProcessDeath())
+    /// Set by `blameMemory`.
     private let memoryKill = Mutex<(used: Int, limit: Int)?>(nil)
 
     init(number: UInt32, socket: Int32, server: ForkServer, _ callbacks: ForkServer.Callbacks) {
@@ -33,13 +37,13 @@ package final class Fork: Sendable {
 
     deinit { output.withLock { Descriptors.close($0.socket) } }
 
-    /// Nil until the server has reported it.
+    /// The process ID, or nil until the server has reported it.
     package var pid: Int32? {
         let pid = processID.load(ordering: .relaxed)
         return pid == 0 ? nil : pid
     }
 
-    /// Empty until `onEnd` is called.
+    /// What is known about the process's memory at its exit. It is empty until `onEnd` is called.
     package var death: ProcessDeath {
         var death = knownDeath.withLock { $0 }
         if let (used, limit) = memoryKill.withLock({ $0 }) {
@@ -54,9 +58,9 @@ package final class Fork: Sendable {
     /// Records that the process is about to be killed to keep the container below its memory limit.
     package func blameMemory(used: Int, limit: Int) { memoryKill.withLock { $0 = (used, limit) } }
 
-    /// Sends a whole frame, length included, without blocking. It is dropped if the process is gone.
+    /// Sends a whole frame, including its length, without blocking. The frame is dropped if the process is gone.
     package func send(_ frame: [UInt8]) {
-        let isFirstRest = output.withLock { output -> Bool in
+        let hasStartedBuffering = output.withLock { output -> Bool in
             guard output.socket >= 0 else { return false }
             guard output.bytes.isEmpty else {
                 output.bytes.append(contentsOf: frame)
@@ -68,7 +72,7 @@ package final class Fork: Sendable {
             output.sent = sent
             return true
         }
-        if isFirstRest { server.hasOutput() }
+        if hasStartedBuffering { server.hasOutput() }
     }
 
     /// Closes the process's input, which asks it to exit.
@@ -96,6 +100,7 @@ package final class Fork: Sendable {
 
     // MARK: The server's thread
 
+    /// Records the pid, and sends the signals that were waiting for it.
     func started(as pid: Int32) {
         let signals = output.withLock { output in
             processID.store(pid, ordering: .relaxed)
@@ -104,6 +109,7 @@ package final class Fork: Sendable {
         for signal in signals { server.signal(pid, signal) }
     }
 
+    /// The events to poll the socket for.
     var interest: pollfd {
         output.withLock {
             pollfd(fd: $0.socket, events: Int16($0.bytes.isEmpty ? POLLIN : POLLIN | POLLOUT), revents: 0)
@@ -131,6 +137,7 @@ package final class Fork: Sendable {
         callbacks.onEnd(end)
     }
 
+    /// Delivers the frames that have arrived. Returns false at the end of the stream.
     private func read(_ socket: Int32, _ buffer: inout [UInt8]) -> Bool {
         let isOpen = reader.withLock { Descriptors.readAll(socket, into: &$0, buffer: &buffer) }
         while let frame = reader.withLock({ $0.next() }) { callbacks.onFrame(frame) }
@@ -141,7 +148,10 @@ package final class Fork: Sendable {
         output.withLock { output in
             let rest = output.bytes[output.sent...]
             output.sent += Descriptors.send(rest, to: output.socket, waits: false) ?? rest.count
-            if output.sent == output.bytes.count { (output.bytes, output.sent) = ([], 0) }
+            if output.sent == output.bytes.count {
+                output.bytes = []
+                output.sent = 0
+            }
         }
     }
 }

@@ -11,21 +11,24 @@ struct GroupKillOnExit {
     private let group: Int32
     private let ends: [Int32]
 
-    /// Nil if there are no descriptors left.
+    /// Returns nil if there are no descriptors left.
     init?(group: Int32) {
         guard let pipe = Descriptors.pipe() else { return nil }
         self.group = group
         ends = [pipe.read, pipe.write]
-        for end in ends where fcntl(end, Self.setSignal, SIGKILL) == 0 && fcntl(end, F_SETOWN, -group) == 0 {
+        for end in ends {
+            guard fcntl(end, Self.setSignal, SIGKILL) == 0, fcntl(end, F_SETOWN, -group) == 0 else { continue }
             _ = fcntl(end, F_SETFL, O_ASYNC)
         }
     }
 
     var isGroupEmpty: Bool { kill(-group, 0) < 0 && errno == ESRCH }
 
-    /// Closes the pipe. Call it once.
+    /// Closes the pipe, which kills the group if `killing` is true. Call it only once.
     func close(killing: Bool) {
-        if !killing { for end in ends { _ = fcntl(end, F_SETFL, 0) } }
+        if !killing {
+            for end in ends { _ = fcntl(end, F_SETFL, 0) }
+        }
         for end in ends { Descriptors.close(end) }
     }
 }

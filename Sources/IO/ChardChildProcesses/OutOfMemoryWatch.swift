@@ -19,6 +19,8 @@ final class OutOfMemoryWatch: Sendable {
         }
     }
 
-    /// Call it once for a process that died of a SIGKILL that this process did not send.
+    /// Returns whether the kernel has probably killed a process for lack of memory.
+    ///
+    /// Call it once for each process that died of a SIGKILL that this process did not send.
     func explainsKill() -> Bool { kills.withLock { $0.claim(count: group.outOfMemoryKills, at: .now) } }
 }

@@ -3,7 +3,7 @@ import Glibc
 
 /// Changes to this process that daemons make at startup.
 package enum OwnProcess {
-    /// Switches to another user for good.
+    /// Switches to another user permanently.
     package static func become(user: UInt32, group: UInt32, groups: [UInt32]) throws(ProcessError) {
         guard user != getuid() || group != getgid() else { return }
         guard chard_become_user(user, group, groups, groups.count) == 0 else {
@@ -17,10 +17,10 @@ package enum OwnProcess {
         signal(SIGHUP) { _ in }
     }
 
-    /// As a container's first process, runs the program again as a child, acts as its init and never returns.
+    /// If this is a container's first process, runs the program again as a child, acts as its init and never returns.
     ///
-    /// PID 1 must reap orphans, and Linux drops the signals that it does not handle. A separate process does this without
-    /// taking the exit status of a child that the worker waits for.
+    /// PID 1 must reap orphans, and Linux drops the signals that it does not handle. A separate process does this
+    /// without taking the exit status of a child that the worker waits for.
     package static func actAsInitIfFirst() {
         guard getpid() == 1, let path = ProcessImage.path else { return }
         let pointers = CommandLine.arguments.map { strdup($0) } + [nil]

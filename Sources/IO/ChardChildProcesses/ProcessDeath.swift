@@ -1,12 +1,12 @@
 /// What is known about the memory of a process that has exited.
 package struct ProcessDeath: Sendable, Hashable {
-    /// The most resident bytes that it, or a subprocess that it waited for, has had (`ru_maxrss`).
+    /// The peak resident bytes of the process, or of a subprocess that it waited for (`ru_maxrss`).
     package var peakMemory: Int?
-    /// Whether it was killed for lack of memory, by the kernel or by this process.
+    /// Whether the process was killed for lack of memory, by the kernel or by Chard.
     package var isOutOfMemory = false
-    /// The container's memory limit, if this process killed it to stay below that.
+    /// The container's memory limit, if Chard killed the process to stay below it.
     package var guardedLimit: Int?
-    /// Whether this describes the ``ForkServer``, which took the process with it.
+    /// Whether these values describe the ``ForkServer``, whose exit has also ended the process.
     package var isOfParent = false
 
     package init(peakMemory: Int? = nil, isOutOfMemory: Bool = false, isOfParent: Bool = false) {
@@ -17,13 +17,21 @@ package struct ProcessDeath: Sendable, Hashable {
 
     /// A sentence for a log line or an exception, with a space before it. Empty if nothing is known.
     package var sentence: String {
+        let mebibyte = 1 << 20
         let subject = isOfParent ? "parent process" : "process"
-        let size = peakMemory.map { "\(($0 + (1 << 19)) >> 20) MiB" }
-        guard isOutOfMemory else { return size.map { " The \(subject) had used up to \($0) of memory." } ?? "" }
+        let size = peakMemory.map { "\(($0 + mebibyte / 2) / mebibyte) MiB" }
+        guard isOutOfMemory else {
+            guard let size else { return "" }
+            return " The \(subject) had used up to \(size) of memory."
+        }
+
         let cause =
-            guardedLimit.map {
-                " Chard killed the \(subject) because the container was near its memory limit of \($0 >> 20) MiB"
-            } ?? " The kernel killed the \(subject) because memory ran out"
-        return cause + (size.map { "; it had used \($0)." } ?? ".")
+            if let guardedLimit {
+                " Chard killed the \(subject) because the container was near its memory limit of \(guardedLimit / mebibyte) MiB"
+            } else {
+                " The kernel killed the \(subject) because memory ran out"
+            }
+        guard let size else { return "\(cause)." }
+        return "\(cause); it had used \(size)."
     }
 }

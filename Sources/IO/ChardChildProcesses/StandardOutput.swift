@@ -8,7 +8,7 @@ package enum StandardOutput {
     /// Call it before anything is printed.
     package static func flushEachLine() { setvbuf(stdout, nil, _IOLBF, 0) }
 
-    /// Flushes the stream. Returns why some output was lost, or nil.
+    /// Flushes the stream. Returns the reason if some output was lost, and otherwise nil.
     package static func finish() -> String? {
         if fflush(nil) == 0 {
             guard ferror(stdout) != 0 else { return nil }

@@ -1,8 +1,10 @@
 import Synchronization
 
-/// Compresses a stream so that the receiver can decode each part at once. A part that resembles an earlier one stays small.
+/// Compresses a stream in parts, each of which the receiver can decode as soon as it arrives.
+///
+/// The parts share one window, so a part that resembles an earlier one stays small.
 package final class StreamCompressor: Sendable {
-    /// By its name in HTTP (https://www.iana.org/assignments/http-parameters).
+    /// A content coding, with its name in HTTP (https://www.iana.org/assignments/http-parameters).
     package enum Coding: String, Sendable, CaseIterable { case zstd, gzip }
 
     private let encoder: Mutex<StreamEncoder>
@@ -12,6 +14,8 @@ package final class StreamCompressor: Sendable {
         encoder = Mutex(try StreamEncoder(coding, isQuick: isQuick))
     }
 
+    /// Compresses the next part of the stream.
+    ///
     /// - Parameter isLast: Whether this part ends the stream.
     package func compress(_ bytes: [UInt8], isLast: Bool = false) throws(CompressionError) -> [UInt8] {
         try encoder.withLock { encoder throws(CompressionError) in try encoder.compress(bytes, isLast: isLast) }

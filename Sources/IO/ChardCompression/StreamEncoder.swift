@@ -4,12 +4,18 @@ import CChardCompression
 struct StreamEncoder: ~Copyable {
     private enum Context {
         case zstd(OpaquePointer)
-        /// zlib keeps a pointer back to it, so it must not move.
+        /// zlib keeps a pointer back to the stream, so the stream must not move.
         case gzip(UnsafeMutablePointer<z_stream>)
     }
 
-    /// 512 KiB: several times a large page of the monitor. Browsers accept up to 8 MiB (RFC 9659).
+    /// zstd's window is 512 KiB, several times a large page of the monitor. Browsers accept up to 8 MiB (RFC 9659).
     private static let windowLog: Int32 = 19
+    /// zlib's largest window is 15 bits, and adding 16 selects gzip's header.
+    private static let gzipWindowBits: Int32 = 15 + 16
+    /// zlib's default `memLevel`.
+    private static let gzipMemoryLevel: Int32 = 8
+    private static let chunkSize = 32 << 10
+
     private let context: Context
 
     init(_ coding: StreamCompressor.Coding, isQuick: Bool) throws(CompressionError) {
@@ -22,14 +28,13 @@ struct StreamEncoder: ~Copyable {
         case .gzip:
             let stream = UnsafeMutablePointer<z_stream>.allocate(capacity: 1)
             stream.initialize(to: z_stream())
-            // The largest window, plus 16: gzip's header.
             let size = Int32(MemoryLayout<z_stream>.size)
             let status = deflateInit2_(
                 stream,
                 isQuick ? 1 : 6,
                 Z_DEFLATED,
-                15 + 16,
-                8,
+                Self.gzipWindowBits,
+                Self.gzipMemoryLevel,
                 Z_DEFAULT_STRATEGY,
                 ZLIB_VERSION,
                 size
@@ -52,37 +57,37 @@ struct StreamEncoder: ~Copyable {
     }
 
     mutating func compress(_ bytes: [UInt8], isLast: Bool) throws(CompressionError) -> [UInt8] {
-        let chunk = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: 32 << 10)
+        let chunk = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: Self.chunkSize)
         defer { chunk.deallocate() }
         return try bytes.withUnsafeBufferPointer { input throws(CompressionError) in
-            var packed: [UInt8] = []
+            var compressed: [UInt8] = []
             var consumed = 0
             var isDone = false
             while !isDone {
-                let step = try step(UnsafeBufferPointer(rebasing: input[consumed...]), chunk, isLast)
+                let step = try step(UnsafeBufferPointer(rebasing: input[consumed...]), into: chunk, isLast: isLast)
                 consumed += step.consumed
-                packed += chunk[..<step.produced]
+                compressed += chunk[..<step.produced]
                 isDone = step.ended
             }
-            return packed
+            return compressed
         }
     }
 
-    /// Flushes, so that the receiver can decode all of the input.
+    /// Compresses until the output is full. It also flushes, so that the receiver can decode all of the input.
     private func step(
         _ input: UnsafeBufferPointer<UInt8>,
-        _ output: UnsafeMutableBufferPointer<UInt8>,
-        _ isLast: Bool
+        into output: UnsafeMutableBufferPointer<UInt8>,
+        isLast: Bool
     ) throws(CompressionError) -> StreamStep {
         switch context {
         case .zstd(let encoder):
             var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
             var target = ZSTD_outBuffer(dst: output.baseAddress, size: output.count, pos: 0)
-            let left = ZSTD_compressStream2(encoder, &target, &source, isLast ? ZSTD_e_end : ZSTD_e_flush)
-            guard ZSTD_isError(left) == 0 else {
-                throw .unpackable(.zstd, reason: String(cString: ZSTD_getErrorName(left)))
+            let remaining = ZSTD_compressStream2(encoder, &target, &source, isLast ? ZSTD_e_end : ZSTD_e_flush)
+            guard ZSTD_isError(remaining) == 0 else {
+                throw .unpackable(.zstd, reason: String(cString: ZSTD_getErrorName(remaining)))
             }
-            return StreamStep(consumed: source.pos, produced: target.pos, ended: left == 0)
+            return StreamStep(consumed: source.pos, produced: target.pos, ended: remaining == 0)
         case .gzip(let stream):
             stream.pointee.next_in = UnsafeMutablePointer(mutating: input.baseAddress)
             stream.pointee.avail_in = UInt32(input.count)

@@ -4,11 +4,12 @@ import Foundation
 package struct ConsulPermission: Sendable, Hashable, Codable, CustomStringConvertible {
     package enum Access: String, Sendable, Codable { case read, write }
 
-    /// `service`, `key`, `session`, …
+    /// The kind of resource, such as `service`, `key` or `session`.
     var resource: String
     /// The name of the service or the key. Consul's response omits an empty one.
     var segment: String?
     var access: Access
+    /// Consul's decision. It is set only in a response.
     private var isAllowed: Bool?
 
     package init(_ access: Access, _ resource: String, _ segment: String) {
@@ -30,14 +31,14 @@ package struct ConsulPermission: Sendable, Hashable, Codable, CustomStringConver
 }
 
 extension ConsulClient {
-    /// The permissions that the token lacks, from the endpoint that Consul's UI uses. Nothing is changed.
+    /// Returns the permissions that the token lacks. It uses the same read-only endpoint as Consul's UI.
     package func missing(_ permissions: [ConsulPermission]) async throws -> [ConsulPermission] {
         let attempt = "checking the token's permissions"
         let response = try await send(
             "POST",
             "internal/acl/authorize",
             bytes: [UInt8](try JSONEncoder().encode(permissions)),
-            // ACLs are disabled.
+            // Consul responds with 401 if ACLs are disabled.
             allowed: [401],
             attempt: attempt
         )

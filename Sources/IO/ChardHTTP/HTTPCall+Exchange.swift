@@ -2,7 +2,7 @@ import ChardIO
 import Foundation
 
 extension HTTPCall {
-    private static let mostRedirects = 20
+    private static let maxRedirects = 20
 
     /// Sends the request and passes the response to `read`. When that returns, the rest of the response is discarded.
     func exchange<Value>(_ read: (HTTPHead, HTTPTransfer) async throws -> Value) async throws -> Value {
@@ -14,9 +14,9 @@ extension HTTPCall {
     }
 
     /// Sends the request and waits for the response head. The caller must end the transfer.
-    private func begin() async throws -> (HTTPHead, HTTPTransfer) {
+    private func begin() async throws -> (head: HTTPHead, transfer: HTTPTransfer) {
         var call = self
-        for _ in 0...Self.mostRedirects {
+        for _ in 0...Self.maxRedirects {
             let transfer = HTTPTransfer(call)
             HTTPEngine.shared.post(.start(transfer))
             do {
@@ -29,24 +29,27 @@ extension HTTPCall {
             }
             HTTPEngine.shared.post(.end(transfer))
         }
-        throw Failure.unreachable("more than \(Self.mostRedirects) redirects")
+        throw Failure.unreachable("more than \(Self.maxRedirects) redirects")
     }
 
-    /// The same call for a redirect's location. Another server gets no headers, because they may hold secrets.
+    /// The same call for a redirect's location, or nil if the response is not a redirect that is followed.
+    ///
+    /// Another server gets no headers, because they may hold secrets.
     private func redirected(by head: HTTPHead) -> HTTPCall? {
         guard followsRedirects, [301, 302, 303, 307, 308].contains(head.status),
-            let location = head.header("location"), let here = URL(string: url)
+            let location = head.header("location"), let currentURL = URL(string: url)
         else { return nil }
+
         var call = self
-        call.url = URL(string: location, relativeTo: here)?.absoluteString ?? ""
-        guard let there = try? call.checkedURL() else { return nil }
-        if there.server != here.server || there.scheme != here.scheme { call.headers = [] }
+        call.url = URL(string: location, relativeTo: currentURL)?.absoluteString ?? ""
+        guard let newURL = try? call.checkedURL() else { return nil }
+        if newURL.server != currentURL.server || newURL.scheme != currentURL.scheme { call.headers = [] }
         return call
     }
 
     /// The URL, with forbidden characters percent-encoded.
     ///
-    /// - Throws: `Failure.invalid`
+    /// - Throws: `Failure.invalid` if it is not an HTTP or HTTPS URL.
     func checkedURL() throws(Failure) -> URL {
         guard let url = URL(string: url), ["http", "https"].contains(url.scheme?.lowercased()), !url.server.host.isEmpty
         else { throw .invalid("not an http or https URL") }
@@ -55,9 +58,10 @@ extension HTTPCall {
 }
 
 extension URL {
-    /// Its host, without brackets, and its port.
+    /// The URL's host, without brackets, and its port.
     var server: ServerAddress {
         let host = (host() ?? "").filter { $0 != "[" && $0 != "]" }
-        return ServerAddress(host, port ?? (scheme?.lowercased() == "https" ? 443 : 80))
+        let defaultPort = scheme?.lowercased() == "https" ? 443 : 80
+        return ServerAddress(host, port ?? defaultPort)
     }
 }

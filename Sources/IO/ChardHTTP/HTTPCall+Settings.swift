@@ -1,8 +1,13 @@
 import ChardIO
 
 extension HTTPCall {
-    package mutating func use(_ settings: HTTPClientSettings) { (tls, proxy) = (settings.tls, settings.proxy) }
+    /// Applies a client's TLS and proxy settings to this call.
+    package mutating func use(_ settings: HTTPClientSettings) {
+        tls = settings.tls
+        proxy = settings.proxy
+    }
 
+    /// Returns a copy of this call with a client's TLS and proxy settings.
     package func using(_ settings: HTTPClientSettings) -> HTTPCall {
         var call = self
         call.use(settings)

@@ -32,6 +32,7 @@ extension HTTPCall {
     }
 }
 
+/// Adds the trace context to a request's headers.
 private struct HeaderInjector: Injector {
     func inject(_ value: String, forKey name: String, into headers: inout [(name: String, value: String)]) {
         headers.append((name, value))

@@ -3,14 +3,15 @@ import Synchronization
 
 /// Sends all HTTP requests of the process on one thread, which starts with the first request.
 final class HTTPEngine: Sendable {
-    enum Order: Sendable {
+    /// A request from another thread to the engine's thread.
+    enum Command: Sendable {
         case start(HTTPTransfer)
-        /// The task has caught up.
+        /// Continues a paused transfer, because its task has read the buffered bytes.
         case resume(HTTPTransfer)
         /// Cancels the transfer, unless it has ended.
         case end(HTTPTransfer)
-        /// The addresses of a host.
-        case found(String, Result<[String], LookupFailure>)
+        /// Delivers the result of a host's lookup.
+        case resolved(String, Result<[String], LookupFailure>)
     }
 
     static let shared: HTTPEngine = {
@@ -20,17 +21,14 @@ final class HTTPEngine: Sendable {
     }()
 
     private let waker = Waker()
-    private let orders = Mutex<[Order]>([])
+    private let commands = Mutex<[Command]>([])
 
-    func post(_ order: Order) {
-        orders.withLock { $0.append(order) }
+    func post(_ command: Command) {
+        commands.withLock { $0.append(command) }
         waker.wake()
     }
 
-    func takeOrders() -> [Order] {
-        orders.withLock { orders in
-            defer { orders = [] }
-            return orders
-        }
+    func takeCommands() -> [Command] {
+        commands.withLock { exchange(&$0, with: []) }
     }
 }

@@ -9,11 +9,13 @@ extension HTTPHandle {
 
     private func failure(_ code: CURLcode) -> HTTPCall.Failure {
         switch code {
-        case CURLE_OPERATION_TIMEDOUT: .timedOut
-        case CURLE_BAD_CONTENT_ENCODING: .unreachable("the response cannot be decompressed")
-        case CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY: .unreachable("the response is not HTTP")
+        case CURLE_OPERATION_TIMEDOUT: return .timedOut
+        case CURLE_BAD_CONTENT_ENCODING: return .unreachable("the response cannot be decompressed")
+        case CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY: return .unreachable("the response is not HTTP")
         default:
-            .unreachable(curl.reason(code, host: url.server.host) + (proxy.map { ", through the proxy \($0)" } ?? ""))
+            let reason = curl.reason(code, host: url.server.host)
+            guard let proxy else { return .unreachable(reason) }
+            return .unreachable("\(reason), through the proxy \(proxy)")
         }
     }
 }

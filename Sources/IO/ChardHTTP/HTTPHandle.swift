@@ -9,59 +9,74 @@ final class HTTPHandle {
     let curl: CurlTransfer
     let transfer: HTTPTransfer
     let url: URL
-    /// Nil for a direct connection.
+    /// The proxy to use, or nil for a direct connection.
     let proxy: HTTPProxy?
-    /// Whether it was stopped because the host must be resolved first.
+    /// Whether the transfer was aborted because the host must be resolved first.
     private(set) var needsAddresses = false
     private var hasAddresses = false
     private var head = HTTPHead()
     private(set) var hasHead = false
     private var wasSent = false
-    private let hold: (HTTPHandle) -> Void
+    private let onBufferFull: (HTTPHandle) -> Void
 
-    /// - Parameter hold: Called when the reading task falls behind.
+    /// - Parameter onBufferFull: Called when the reading task falls behind, so that the transfer must be paused.
     /// - Throws: `Failure.invalid` for a request that cannot be sent.
-    init(_ transfer: HTTPTransfer, hold: @escaping (HTTPHandle) -> Void) throws(HTTPCall.Failure) {
+    init(_ transfer: HTTPTransfer, onBufferFull: @escaping (HTTPHandle) -> Void) throws(HTTPCall.Failure) {
         url = try transfer.call.checkedURL()
         let isProxied = transfer.call.socket == nil && transfer.call.proxy?.isUsed(for: url.server.host) == true
         proxy = isProxied ? transfer.call.proxy : nil
         guard let curl = CurlTransfer() else { throw .unreachable("out of memory") }
         self.curl = curl
         self.transfer = transfer
-        self.hold = hold
+        self.onBufferFull = onBufferFull
         try setOptions(transfer.call)
+        installCallbacks()
+    }
+
+    private func installCallbacks() {
         let context = Unmanaged.passUnretained(self).toOpaque()
         chard_curl_on_answer(
             easy,
             context,
-            { line, _, count, context in HTTPHandle.at(context).takeLine(.init(start: line, count: count)) },
-            { bytes, _, count, context in HTTPHandle.at(context).takeBody(.init(start: bytes, count: count)) }
+            { line, _, count, context in
+                HTTPHandle.fromContext(context).receiveHeaderLine(.init(start: line, count: count))
+            },
+            { bytes, _, count, context in HTTPHandle.fromContext(context).receiveBody(.init(start: bytes, count: count))
+            }
         )
-        chard_curl_on_request(easy, context) { context, _, _, _, _ in HTTPHandle.at(context).mayBeSent ? 0 : 1 }
+        // The following callbacks abort the transfer by returning 1.
+        chard_curl_on_request(easy, context) { context, _, _, _, _ in
+            HTTPHandle.fromContext(context).allowSending() ? 0 : 1
+        }
         if !HostResolver.isNumeric(proxy?.server.host ?? transfer.call.address ?? url.server.host) {
-            chard_curl_on_lookup(easy, context) { _, _, context in HTTPHandle.at(context).mayLookUp ? 0 : 1 }
+            chard_curl_on_lookup(easy, context) { _, _, context in HTTPHandle.fromContext(context).allowLookup() ? 0 : 1
+            }
         }
     }
 
     /// The server that the connection goes to.
     var peer: ServerAddress { proxy?.server ?? url.server }
 
+    /// libcurl's easy handle.
     var easy: UnsafeMutableRawPointer { curl.pointer }
 
     /// The handle that was passed to libcurl as a callback's context.
-    static func at(_ context: UnsafeMutableRawPointer?) -> HTTPHandle {
+    static func fromContext(_ context: UnsafeMutableRawPointer?) -> HTTPHandle {
         Unmanaged.fromOpaque(context!).takeUnretainedValue()
     }
 
     // MARK: Addresses
 
+    /// Denies libcurl's own lookup until `HTTPMulti` has resolved the host.
+    ///
     /// libcurl would start a thread for each request, and wait for it when the request is cancelled.
-    private var mayLookUp: Bool {
+    private func allowLookup() -> Bool {
         needsAddresses = !hasAddresses
         return hasAddresses
     }
 
-    /// Allows the request to start again. libcurl briefly caches the addresses for other requests too.
+    /// Supplies the host's addresses, so that the request can start again. libcurl briefly caches them for other
+    /// requests.
     func use(_ addresses: [String]) {
         needsAddresses = false
         hasAddresses = true
@@ -72,14 +87,17 @@ final class HTTPHandle {
 
     // MARK: Callbacks
 
+    /// Denies a second attempt of a request that is not idempotent.
+    ///
     /// When a reused connection is broken, libcurl sends the request again. The server may have acted on the first one,
-    /// so only callers who know that it is safe may retry.
-    private var mayBeSent: Bool {
-        defer { wasSent = true }
-        return !wasSent || !["POST", "PATCH"].contains(transfer.call.method)
+    /// so only a caller who knows that it is safe may retry.
+    private func allowSending() -> Bool {
+        let isFirstAttempt = !wasSent
+        wasSent = true
+        return isFirstAttempt || !["POST", "PATCH"].contains(transfer.call.method)
     }
 
-    private func takeLine(_ line: UnsafeRawBufferPointer) -> Int {
+    private func receiveHeaderLine(_ line: UnsafeRawBufferPointer) -> Int {
         // Trailers arrive here too.
         if !hasHead, head.add(line) {
             hasHead = true
@@ -88,14 +106,16 @@ final class HTTPHandle {
         return line.count
     }
 
-    private func takeBody(_ bytes: UnsafeRawBufferPointer) -> Int {
+    private func receiveBody(_ bytes: UnsafeRawBufferPointer) -> Int {
         switch transfer.add(bytes) {
-        case .on: return bytes.count
-        case .hold:
-            hold(self)
+        case .proceed:
             return bytes.count
-        // Returning anything but the byte count aborts the transfer.
-        case .stop: return -1
+        case .pause:
+            onBufferFull(self)
+            return bytes.count
+        case .stop:
+            // Returning anything but the byte count aborts the transfer.
+            return -1
         }
     }
 }

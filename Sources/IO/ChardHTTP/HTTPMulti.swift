@@ -4,26 +4,31 @@ import Foundation
 
 /// The libcurl multi handle: all HTTP requests of the process, and the pool of idle connections.
 ///
-/// libcurl reports which sockets it waits for, and epoll which are ready, at a cost that does not grow with their number.
+/// libcurl reports which sockets it waits for, and epoll reports which are ready. The cost does not grow with their
+/// number.
 final class HTTPMulti: ReactorSource {
     private let engine: HTTPEngine
     private let poller = chard_poller()
-    /// Nil after an idle period, which closes all connections.
+    /// libcurl's multi handle. It is released after an idle period, which closes all connections.
     private var multi: UnsafeMutableRawPointer?
+    /// The running requests, by the identity of their `HTTPTransfer`.
     private var handles: [ObjectIdentifier: HTTPHandle] = [:]
-    /// The requests that wait for a host lookup.
+    /// The requests that wait for a lookup, by host.
     private var lookups: [String: [HTTPHandle]] = [:]
-    /// The requests whose tasks have fallen behind since libcurl was called.
-    private var behind: [HTTPHandle] = []
+    /// The requests to pause once libcurl returns, because their tasks have fallen behind.
+    private var handlesToPause: [HTTPHandle] = []
     /// The deadline of libcurl's timer.
-    private var due = MonotonicTime.distantFuture
+    private var timerDeadline = MonotonicTime.distantFuture
+    /// When the last request ended.
     private var lastEnd = MonotonicTime.now
 
-    /// The limit on idle connections, and how long they are kept without any request.
-    private static let mostResting = 256
-    private static let longestRest = Duration.seconds(60)
+    private static let maxIdleConnections = 256
+    /// How long idle connections are kept without any request.
+    private static let idleTimeout = Duration.seconds(60)
+    /// The most socket events in one turn. The limit lets new commands be handled in between.
+    private static let maxEventsPerTurn = 256
 
-    /// Must be created on the thread that uses it.
+    /// Call it on the thread that will use the handle.
     init(_ engine: HTTPEngine) {
         self.engine = engine
         precondition(poller >= 0, "cannot create an epoll: errno \(errno)")
@@ -35,13 +40,13 @@ final class HTTPMulti: ReactorSource {
     var interest: ReactorInterest? { ReactorInterest(descriptor: poller, events: .read) }
 
     func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
-        for order in engine.takeOrders() { obey(order) }
-        if ready.contains(.read) { useSockets() }
-        if due <= .now {
-            due = .distantFuture
-            run(CURL_SOCKET_TIMEOUT, 0)
+        for command in engine.takeCommands() { execute(command) }
+        if ready.contains(.read) { handleReadySockets() }
+        if timerDeadline <= .now {
+            timerDeadline = .distantFuture
+            run(socket: CURL_SOCKET_TIMEOUT, events: 0)
         }
-        return min(due, rest(now))
+        return min(timerDeadline, closeIfIdle(now: now))
     }
 
     func shutDown() {
@@ -52,9 +57,9 @@ final class HTTPMulti: ReactorSource {
     /// Closes the pooled connections after an idle period.
     ///
     /// - Returns: When to check again.
-    private func rest(_ now: MonotonicTime) -> MonotonicTime {
+    private func closeIfIdle(now: MonotonicTime) -> MonotonicTime {
         guard multi != nil, handles.isEmpty else { return .distantFuture }
-        let end = lastEnd.advanced(by: Self.longestRest)
+        let end = lastEnd.advanced(by: Self.idleTimeout)
         guard end <= now else { return end }
         close()
         return .distantFuture
@@ -63,16 +68,16 @@ final class HTTPMulti: ReactorSource {
     private func close() {
         if let multi { curl_multi_cleanup(multi) }
         multi = nil
-        due = .distantFuture
+        timerDeadline = .distantFuture
     }
 
-    // MARK: Orders
+    // MARK: Commands
 
-    private func obey(_ order: HTTPEngine.Order) {
-        switch order {
+    private func execute(_ command: HTTPEngine.Command) {
+        switch command {
         case .start(let transfer):
             do {
-                let handle = try HTTPHandle(transfer) { [unowned self] in behind.append($0) }
+                let handle = try HTTPHandle(transfer) { [unowned self] in handlesToPause.append($0) }
                 handles[ObjectIdentifier(transfer)] = handle
                 add(handle)
             } catch {
@@ -82,7 +87,7 @@ final class HTTPMulti: ReactorSource {
             if let handle = handles[ObjectIdentifier(transfer)] { curl_easy_pause(handle.easy, CURLPAUSE_CONT) }
         case .end(let transfer):
             if let handle = handles[ObjectIdentifier(transfer)] { end(handle, .failure(CancellationError())) }
-        case .found(let host, let result):
+        case .resolved(let host, let result):
             for handle in lookups.removeValue(forKey: host) ?? [] { resume(handle, result) }
         }
     }
@@ -93,25 +98,27 @@ final class HTTPMulti: ReactorSource {
         curl_multi_add_handle(multi, handle.easy)
     }
 
+    /// Creates the multi handle, with callbacks that keep the poller and the timer up to date.
     private func open() -> UnsafeMutableRawPointer {
         guard let multi = curl_multi_init() else { preconditionFailure("out of memory") }
         chard_curl_on_events(
             multi,
             Unmanaged.passUnretained(self).toOpaque(),
-            { _, socket, what, context, _ in
-                chard_poller_watch(HTTPMulti.at(context).poller, socket, what)
+            { _, socket, events, context, _ in
+                chard_poller_watch(HTTPMulti.fromContext(context).poller, socket, events)
                 return 0
             },
             { _, milliseconds, context in
                 let wait = Duration.milliseconds(milliseconds)
-                HTTPMulti.at(context).due = milliseconds < 0 ? .distantFuture : .now.advanced(by: wait)
+                HTTPMulti.fromContext(context).timerDeadline =
+                    milliseconds < 0 ? .distantFuture : .now.advanced(by: wait)
                 return 0
             }
         )
         return multi
     }
 
-    private static func at(_ context: UnsafeMutableRawPointer?) -> HTTPMulti {
+    private static func fromContext(_ context: UnsafeMutableRawPointer?) -> HTTPMulti {
         Unmanaged.fromOpaque(context!).takeUnretainedValue()
     }
 
@@ -124,28 +131,29 @@ final class HTTPMulti: ReactorSource {
 
     // MARK: libcurl
 
-    private func useSockets() {
-        var what: Int32 = 0
-        // The limit lets new orders be handled in between.
-        for _ in 0..<256 {
-            let socket = chard_poller_next(poller, &what)
+    private func handleReadySockets() {
+        var events: Int32 = 0
+        for _ in 0..<Self.maxEventsPerTurn {
+            let socket = chard_poller_next(poller, &events)
             guard socket >= 0 else { return }
-            run(socket, what)
+            run(socket: socket, events: events)
         }
     }
 
-    /// Lets libcurl make progress.
-    private func run(_ socket: Int32, _ what: Int32) {
+    /// Passes a socket's events or a timeout to libcurl, and ends the requests that have finished.
+    private func run(socket: Int32, events: Int32) {
         guard let multi else { return }
         var count: Int32 = 0
-        // libcurl counts busy connections too.
-        chard_curl_keep(multi, handles.count + Self.mostResting)
-        curl_multi_socket_action(multi, socket, what, &count)
+        // libcurl's limit counts busy connections too.
+        chard_curl_keep(multi, handles.count + Self.maxIdleConnections)
+        curl_multi_socket_action(multi, socket, events, &count)
+
         // If paused inside a callback, libcurl would buffer and decompress all that it has read.
-        for handle in behind { curl_easy_pause(handle.easy, CURLPAUSE_RECV) }
-        behind = []
+        for handle in handlesToPause { curl_easy_pause(handle.easy, CURLPAUSE_RECV) }
+        handlesToPause = []
+
         while let message = curl_multi_info_read(multi, &count)?.pointee {
-            let handle = HTTPHandle.at(chard_curl_context(message.easy_handle))
+            let handle = HTTPHandle.fromContext(chard_curl_context(message.easy_handle))
             if handle.needsAddresses {
                 curl_multi_remove_handle(multi, handle.easy)
                 lookUp(handle)
@@ -157,18 +165,19 @@ final class HTTPMulti: ReactorSource {
 
     // MARK: Addresses
 
-    /// One lookup thread for each host, shared by all of its requests.
+    /// Resolves a request's host on a new thread, which all requests for that host share.
     private func lookUp(_ handle: HTTPHandle) {
         let host = handle.peer.host
         lookups[host, default: []].append(handle)
         guard lookups[host]?.count == 1 else { return }
         let thread = Thread { [engine] in
-            engine.post(.found(host, Result { () throws(LookupFailure) in try HostResolver.addresses(of: host) }))
+            engine.post(.resolved(host, Result { () throws(LookupFailure) in try HostResolver.addresses(of: host) }))
         }
         thread.name = "chard-lookup"
         thread.start()
     }
 
+    /// Restarts a request after its lookup, unless it was cancelled meanwhile.
     private func resume(_ handle: HTTPHandle, _ result: Result<[String], LookupFailure>) {
         guard handles[ObjectIdentifier(handle.transfer)] != nil else { return }
         do {

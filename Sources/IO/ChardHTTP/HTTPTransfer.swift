@@ -6,114 +6,123 @@ final class HTTPTransfer: Sendable {
         var head: HTTPHead?
         /// Body bytes that were received but not read yet.
         var unread: [UInt8] = []
-        var total = 0
-        var isHeld = false
+        var receivedCount = 0
+        var isPaused = false
+        /// The outcome, once the transfer has ended.
         var end: Result<Void, any Error>?
         /// Whether anything has changed since the task last checked.
-        var hasNews = false
+        var hasChanged = false
+        /// The task, while it waits for a change.
         var reader: CheckedContinuation<Void, Never>?
     }
 
+    /// What the engine does after it has added bytes.
     enum Flow {
-        case on
-        /// The task has fallen behind, so reading pauses until the engine gets a resume order.
-        case hold
+        case proceed
+        /// The task has fallen behind, so reading pauses until the engine gets a `resume` command.
+        case pause
         case stop
     }
 
     /// Above this many buffered bytes, the transfer pauses.
-    private static let mostUnread = 256 << 10
+    private static let maxUnreadBytes = 256 << 10
 
     let call: HTTPCall
     private let state = Mutex(State())
 
     init(_ call: HTTPCall) { self.call = call }
 
-    // MARK: The task
+    // MARK: The reading task
 
+    /// Waits for the response's status and headers.
     func head() async throws -> HTTPHead {
-        try await first { state in
+        try await wait { state in
             if let head = state.head { return head }
             try state.end?.get()
             return nil
         }
     }
 
-    /// All body bytes that are buffered; nil at the end.
+    /// Waits for body bytes, and returns all that are buffered. Returns nil at the end of the body.
     func next() async throws -> [UInt8]? {
-        let (bytes, wasHeld) = try await first { state -> ([UInt8], Bool)? in
-            guard state.unread.isEmpty else {
-                defer { (state.unread, state.isHeld) = ([], false) }
-                return (state.unread, state.isHeld)
+        let (bytes, wasPaused) = try await wait { state -> ([UInt8], Bool)? in
+            if !state.unread.isEmpty {
+                return (exchange(&state.unread, with: []), exchange(&state.isPaused, with: false))
             }
             guard let end = state.end else { return nil }
             try end.get()
             return ([], false)
         }
-        if wasHeld { HTTPEngine.shared.post(.resume(self)) }
+        if wasPaused { HTTPEngine.shared.post(.resume(self)) }
         return bytes.isEmpty ? nil : bytes
     }
 
-    /// Waits until `look` returns a value.
-    private func first<Found: Sendable>(_ look: (inout State) throws -> Found?) async throws -> Found {
+    /// Waits until `poll` returns a value. It is called under the lock after each change.
+    private func wait<Value: Sendable>(_ poll: (inout State) throws -> Value?) async throws -> Value {
         while true {
             // Otherwise a cancelled task would continue while data keeps arriving.
             try Task.checkCancellation()
-            if let found = try state.withLock({ try look(&$0) }) { return found }
+            if let value = try state.withLock({ try poll(&$0) }) { return value }
             await withTaskCancellationHandler {
-                await withCheckedContinuation(waitForNews)
+                await withCheckedContinuation(waitForChange)
             } onCancel: {
                 finish(.failure(CancellationError()))
             }
         }
     }
 
-    private func waitForNews(_ reader: CheckedContinuation<Void, Never>) {
-        let hasNews = state.withLock { state in
-            defer { state.hasNews = false }
-            if !state.hasNews { state.reader = reader }
-            return state.hasNews
+    private func waitForChange(_ reader: CheckedContinuation<Void, Never>) {
+        let hasChanged = state.withLock { state in
+            if state.hasChanged {
+                state.hasChanged = false
+                return true
+            }
+            state.reader = reader
+            return false
         }
-        if hasNews { reader.resume() }
+        if hasChanged { reader.resume() }
     }
 
-    // MARK: The thread
+    // MARK: The engine's thread
 
-    func begin(_ head: HTTPHead) { change { $0.head = head } }
+    func begin(_ head: HTTPHead) { update { $0.head = head } }
 
+    /// Buffers body bytes, up to the call's size limit.
     func add(_ bytes: UnsafeRawBufferPointer) -> Flow {
-        change { state in
+        update { state in
             guard state.end == nil else { return .stop }
-            let room = call.maxBytes - state.total
-            state.total += bytes.count
-            guard bytes.count <= room || call.isCut else {
+            let remainingCapacity = call.maxBytes - state.receivedCount
+            state.receivedCount += bytes.count
+            guard bytes.count <= remainingCapacity || call.isCut else {
                 state.end = .failure(HTTPCall.Failure.tooLarge)
                 return .stop
             }
-            state.unread.append(contentsOf: UnsafeRawBufferPointer(rebasing: bytes.prefix(room)))
-            if call.isCut, bytes.count >= room {
+
+            state.unread.append(contentsOf: UnsafeRawBufferPointer(rebasing: bytes.prefix(remainingCapacity)))
+            if call.isCut, bytes.count >= remainingCapacity {
                 state.end = .success(())
                 return .stop
             }
-            guard !state.isHeld, state.unread.count >= Self.mostUnread else { return .on }
-            state.isHeld = true
-            return .hold
+            guard !state.isPaused, state.unread.count >= Self.maxUnreadBytes else { return .proceed }
+            state.isPaused = true
+            return .pause
         }
     }
 
     /// Records the result. Buffered bytes stay readable, and only the first call counts.
     func finish(_ end: Result<Void, any Error>) {
-        change { state in
+        update { state in
             if state.end == nil { state.end = end }
         }
     }
 
-    private func change<Value: Sendable>(_ body: (inout State) -> Value) -> Value {
+    /// Changes the state, and wakes the task if it is waiting.
+    private func update<Value: Sendable>(_ body: (inout State) -> Value) -> Value {
         let (value, reader) = state.withLock { state in
             let value = body(&state)
-            defer { state.reader = nil }
-            state.hasNews = state.reader == nil
-            return (value, state.reader)
+            let reader = exchange(&state.reader, with: nil)
+            state.hasChanged = reader == nil
+            return (value, reader)
         }
         reader?.resume()
         return value

@@ -4,9 +4,10 @@ extension HTTPCall.Answer {
     /// How long the server asks clients to wait before the next attempt.
     package var retryDelay: Duration? { retryAfter.flatMap { Self.retryDelay($0, now: Date()) } }
 
-    /// A `Retry-After` header: seconds, or a date (RFC 9110 §10.2.3).
+    /// Parses a `Retry-After` header, which has a number of seconds or a date (RFC 9110 §10.2.3).
     static func retryDelay(_ text: String, now: Date) -> Duration? {
         if let seconds = UInt32(text) { return .seconds(seconds) }
+
         let formatter = DateFormatter()
         formatter.locale = Locale(identifier: "en_US_POSIX")
         formatter.timeZone = TimeZone(secondsFromGMT: 0)

@@ -10,6 +10,7 @@ package enum ErrorName {
         return released + name[module.endIndex...]
     }
 
+    /// For each current module, the module that its errors had in the first release.
     private static let releasedModules: [Substring: String] = [
         "ChardAdmin": "CeleryWorker",
         "ChardAIClients": "Connections",

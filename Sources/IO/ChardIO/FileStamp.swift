@@ -1,16 +1,24 @@
 import Glibc
 
-/// Changes when a file is written, replaced or made readable. It follows links, which Kubernetes swaps in a Secret.
+/// The version of a file. Two stamps differ if the file was written, replaced or made readable in between.
+///
+/// Symbolic links are followed, because Kubernetes updates a Secret by swapping them.
 package struct FileStamp: Sendable, Hashable {
-    private let facts: [Int]
+    private let device: dev_t
+    private let inode: ino_t
+    private let size: Int
+    // The time of the last change of the file's content or metadata.
+    private let changeSeconds: Int
+    private let changeNanoseconds: Int
 
-    /// Nil if there is no regular file at the path.
+    /// Returns nil if there is no regular file at the path.
     package init?(_ path: String) {
         var file = stat()
         guard stat(path, &file) == 0, file.st_mode & S_IFMT == S_IFREG else { return nil }
-        facts = [
-            Int(truncatingIfNeeded: file.st_dev), Int(truncatingIfNeeded: file.st_ino), file.st_size,
-            file.st_ctim.tv_sec, file.st_ctim.tv_nsec,
-        ]
+        device = file.st_dev
+        inode = file.st_ino
+        size = file.st_size
+        changeSeconds = file.st_ctim.tv_sec
+        changeNanoseconds = file.st_ctim.tv_nsec
     }
 }

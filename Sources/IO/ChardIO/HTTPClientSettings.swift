@@ -1,6 +1,6 @@
 /// How an HTTP client connects to its server.
 package struct HTTPClientSettings: Sendable, Hashable {
-    /// Applies to https:// URLs.
+    /// The settings for https:// URLs.
     package var tls: TLSSettings
     package var proxy: HTTPProxy?
 

@@ -2,7 +2,7 @@
 package struct HTTPProxy: Sendable, Hashable, CustomStringConvertible, CustomReflectable {
     /// An entry of `no_proxy`.
     package enum Exception: Sendable, Hashable {
-        /// The name itself and all names below it.
+        /// Matches the name itself and all names below it.
         case domain(String)
         /// Matches only URLs that contain an address. Names are not resolved.
         case network(IPNetwork)
@@ -34,8 +34,8 @@ package struct HTTPProxy: Sendable, Hashable, CustomStringConvertible, CustomRef
     package var tls = TLSSettings()
     package var exceptions: [Exception] = []
 
-    /// These mean another machine to the proxy.
-    private static let ownNames: Set = ["localhost", "127.0.0.1", "::1"]
+    /// These hosts are never proxied, because to the proxy they would mean its own machine.
+    private static let loopbackHosts: Set = ["localhost", "127.0.0.1", "::1"]
 
     package init(_ text: String) throws(ConnectionURLError) {
         let parts = try URLParts(text)
@@ -55,8 +55,9 @@ package struct HTTPProxy: Sendable, Hashable, CustomStringConvertible, CustomRef
     /// Keeps the password out of `dump`.
     package var customMirror: Mirror { Mirror(self, children: ["url": description]) }
 
+    /// Whether requests to this host go through the proxy.
     package func isUsed(for host: String) -> Bool {
         let host = (host.hasSuffix(".") ? String(host.dropLast()) : host).lowercased()
-        return !Self.ownNames.contains(host) && !exceptions.contains { $0.matches(host) }
+        return !Self.loopbackHosts.contains(host) && !exceptions.contains { $0.matches(host) }
     }
 }

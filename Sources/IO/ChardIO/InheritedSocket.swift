@@ -4,11 +4,15 @@ import Glibc
 package enum InheritedSocket {
     package static let descriptor: Int32 = 3
 
-    /// Reads one frame of a known size and nothing after it, before the socket is set up. Nil if the parent is gone.
+    private static let maxFrameSize = 16 << 20
+
+    /// Reads one frame of a known size and nothing after it, before the socket is set up.
+    ///
+    /// - Returns: The frame's payload, or nil if the parent is gone.
     package static func firstFrame(of size: Int, from descriptor: Int32) -> [UInt8]? {
-        guard (0...(16 << 20)).contains(size) else { return nil }
-        let header = MemoryLayout<UInt32>.size
-        var bytes = [UInt8](repeating: 0, count: header + size)
+        guard (0...maxFrameSize).contains(size) else { return nil }
+        let headerSize = MemoryLayout<UInt32>.size
+        var bytes = [UInt8](repeating: 0, count: headerSize + size)
         var filled = 0
         while filled < bytes.count {
             let count = bytes[filled...].withUnsafeMutableBytes { read(descriptor, $0.baseAddress, $0.count) }
@@ -16,6 +20,6 @@ package enum InheritedSocket {
             guard count > 0 else { return nil }
             filled += count
         }
-        return Array(bytes[header...])
+        return Array(bytes[headerSize...])
     }
 }

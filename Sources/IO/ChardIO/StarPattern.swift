@@ -4,27 +4,28 @@ package enum StarPattern {
         matches(Array(text.utf8), Array(pattern.utf8))
     }
 
-    /// Backtracks to the last star only.
+    /// Matches UTF-8 bytes. After a mismatch it backtracks only to the last star, so the time is never exponential.
     package static func matches(_ text: [UInt8], _ pattern: [UInt8]) -> Bool {
         let star = UInt8(ascii: "*")
-        var at = 0
-        var next = 0
-        var back: (text: Int, pattern: Int)?
-        while at < text.count {
-            if next < pattern.count, pattern[next] == star {
-                back = (at, next)
-                next += 1
-            } else if next < pattern.count, pattern[next] == text[at] {
-                at += 1
-                next += 1
-            } else if let last = back {
-                back = (last.text + 1, last.pattern)
-                at = last.text + 1
-                next = last.pattern + 1
+        var textIndex = 0
+        var patternIndex = 0
+        // The position of the last star, and where in the text its match ends.
+        var lastStar: (text: Int, pattern: Int)?
+        while textIndex < text.count {
+            if patternIndex < pattern.count, pattern[patternIndex] == star {
+                lastStar = (textIndex, patternIndex)
+                patternIndex += 1
+            } else if patternIndex < pattern.count, pattern[patternIndex] == text[textIndex] {
+                textIndex += 1
+                patternIndex += 1
+            } else if let last = lastStar {
+                lastStar = (last.text + 1, last.pattern)
+                textIndex = last.text + 1
+                patternIndex = last.pattern + 1
             } else {
                 return false
             }
         }
-        return pattern[next...].allSatisfy { $0 == star }
+        return pattern[patternIndex...].allSatisfy { $0 == star }
     }
 }

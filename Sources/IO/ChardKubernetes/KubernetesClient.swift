@@ -10,10 +10,15 @@ package struct KubernetesClient: Sendable {
     package typealias Response = (status: Int, body: [UInt8], retryDelay: Duration?)
     package typealias Transport = @Sendable (HTTPCall) async throws -> Response
 
+    private static let maxResponseBytes = 64 << 20
+    private static let maxTokenBytes = 1 << 16
+    /// The shortest wait before a retry, and the least time that must be left for the retry itself.
+    private static let minRetryTime = Duration.milliseconds(100)
+
     package let url: String
     package let namespace: String
     package var timeout = Duration.seconds(10)
-    /// Tests replace it.
+    /// Sends one HTTP request. Tests replace it.
     package var transport: Transport = { call in
         let response = try await call.send()
         return (response.status, response.body, response.retryDelay)
@@ -29,12 +34,16 @@ package struct KubernetesClient: Sendable {
         self.tls = try tls?.checked(attempt: "setting up TLS for Kubernetes at \(url)")
     }
 
+    /// The path of an object in this namespace, or of all objects of a kind if `name` is nil.
+    ///
     /// - Parameter group: `api/v1` or `apis/GROUP/VERSION`.
     func path(_ group: String, _ kind: String, _ name: String? = nil) -> String {
-        "/\(group)/namespaces/\(URLParts.encode(namespace))/\(kind)" + (name.map { "/" + URLParts.encode($0) } ?? "")
+        let collection = "/\(group)/namespaces/\(URLParts.encode(namespace))/\(kind)"
+        guard let name else { return collection }
+        return "\(collection)/\(URLParts.encode(name))"
     }
 
-    /// Nil if the object does not exist.
+    /// Reads an object. Returns nil if it does not exist.
     func get<Value: Decodable>(_ path: String, attempt: String) async throws -> Value? {
         let body: [UInt8]
         do {
@@ -43,12 +52,16 @@ package struct KubernetesClient: Sendable {
             return nil
         }
         guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
-            throw failure(.malformed, attempt, "the response is not a Kubernetes object; check kubernetes.url")
+            throw failure(
+                .malformed,
+                attempt: attempt,
+                reason: "the response is not a Kubernetes object; check kubernetes.url"
+            )
         }
         return value
     }
 
-    /// False if another client has created or changed the object in the meantime.
+    /// Creates or changes an object. Returns false if another client has done so in the meantime.
     func write(_ method: String, _ path: String, _ body: JSONValue, attempt: String) async throws -> Bool {
         do {
             _ = try await send(method, path, body: body, attempt: attempt)
@@ -66,65 +79,79 @@ package struct KubernetesClient: Sendable {
             headers: [("Accept", "application/json"), ("Content-Type", type)],
             body: try body?.sortedBytes() ?? [],
             timeout: timeout,
-            maxBytes: 64 << 20
+            maxBytes: Self.maxResponseBytes
         )
-        if let token = try token(attempt) { call.headers.append(("Authorization", "Bearer \(token)")) }
+        if let token = try token(attempt: attempt) { call.headers.append(("Authorization", "Bearer \(token)")) }
         call.tls = tls
         call.isTraced = false
+
         let response: Response
         do {
-            response = try await exchange(call)
+            response = try await sendWithRetries(call)
         } catch let error as HTTPCall.Failure {
             switch error {
-            case .timedOut: throw failure(.timedOut, attempt, "no response within \(timeout.inSeconds) s")
-            case .tooLarge: throw failure(.malformed, attempt, "the response is larger than 64 MiB")
+            case .timedOut:
+                throw failure(.timedOut, attempt: attempt, reason: "no response within \(timeout.inSeconds) s")
+            case .tooLarge: throw failure(.malformed, attempt: attempt, reason: "the response is larger than 64 MiB")
             case .unreachable(let reason), .invalid(let reason):
-                throw failure(.unreachable, attempt, "cannot connect (\(reason))")
+                throw failure(.unreachable, attempt: attempt, reason: "cannot connect (\(reason))")
             }
         }
-        guard (200..<300).contains(response.status) else { throw rejection(response.status, response.body, attempt) }
+        guard (200..<300).contains(response.status) else {
+            throw rejection(status: response.status, body: response.body, attempt: attempt)
+        }
         return response.body
     }
 
+    /// Sends a request, and repeats it after a `Retry-After` for as long as the timeout allows.
+    ///
     /// An overloaded or starting API server rejects a request before it has any effect, so writes are repeated too.
-    private func exchange(_ call: HTTPCall) async throws -> Response {
+    private func sendWithRetries(_ call: HTTPCall) async throws -> Response {
         let deadline = ContinuousClock.now + timeout
         var call = call
         while true {
             let response = try await transport(call)
-            guard [429, 503].contains(response.status), let asked = response.retryDelay else { return response }
-            let delay = max(asked, .milliseconds(100))
+            guard [429, 503].contains(response.status), let requestedDelay = response.retryDelay else {
+                return response
+            }
+            let delay = max(requestedDelay, Self.minRetryTime)
             call.timeout = deadline - .now - delay
-            guard call.timeout > .milliseconds(100) else { return response }
+            guard call.timeout > Self.minRetryTime else { return response }
             try await Task.sleep(for: delay)
         }
     }
 
-    /// Read for every request, because the kubelet replaces the token before it expires.
-    private func token(_ attempt: String) throws(ServiceError) -> String? {
+    /// Reads the token. That is done for every request, because the kubelet replaces the token before it expires.
+    private func token(attempt: String) throws(ServiceError) -> String? {
         guard let tokenFile else { return nil }
-        let bytes = try? FileHandle(forReadingAtPath: tokenFile)?.read(upToCount: 1 << 16)
+        let bytes = try? FileHandle(forReadingAtPath: tokenFile)?.read(upToCount: Self.maxTokenBytes)
         let token = String(decoding: bytes ?? Data(), as: UTF8.self).trimmingCharacters(in: .whitespacesAndNewlines)
-        guard !token.isEmpty, token.utf8.allSatisfy({ (33...126).contains($0) }) else {
+        let visibleASCII = UInt8(ascii: "!")...UInt8(ascii: "~")
+        guard !token.isEmpty, token.utf8.allSatisfy({ visibleASCII.contains($0) }) else {
             let advice =
                 "mount the service account's token (automountServiceAccountToken), or set kubernetes.token_file"
-            throw failure(.unauthorized, attempt, "cannot read a token from \(tokenFile); \(advice)")
+            throw failure(.unauthorized, attempt: attempt, reason: "cannot read a token from \(tokenFile); \(advice)")
         }
         return token
     }
 
-    private func rejection(_ status: Int, _ body: [UInt8], _ attempt: String) -> ServiceError {
+    private func rejection(status: Int, body: [UInt8], attempt: String) -> ServiceError {
         let message = (try? JSONDecoder().decode(JSONValue.self, from: Data(body)))?["message"]?.string
         let reason = "\((message ?? "the request was rejected").prefix(500)) (HTTP \(status))"
         return switch status {
-        case 401: failure(.unauthorized, attempt, "\(reason); check the token")
-        case 403: failure(.unauthorized, attempt, "\(reason); add this permission to the service account's Role")
-        case 404: failure(.notFound, attempt, reason)
-        default: failure(.refused(status), attempt, reason)
+        case 401: failure(.unauthorized, attempt: attempt, reason: "\(reason); check the token")
+        case 403:
+            failure(
+                .unauthorized,
+                attempt: attempt,
+                reason: "\(reason); add this permission to the service account's Role"
+            )
+        case 404: failure(.notFound, attempt: attempt, reason: reason)
+        default: failure(.refused(status), attempt: attempt, reason: reason)
         }
     }
 
-    private func failure(_ code: ServiceError.Code, _ attempt: String, _ reason: String) -> ServiceError {
+    private func failure(_ code: ServiceError.Code, attempt: String, reason: String) -> ServiceError {
         ServiceError(code: code, attempt: "\(attempt) in Kubernetes at \(url)", reason: reason)
     }
 }

@@ -2,34 +2,55 @@ import ChardHTTP
 
 /// The parts of a Deployment (`apps/v1`) that scaling needs.
 package struct KubernetesDeployment: Sendable {
+    /// Kubernetes's default for `terminationGracePeriodSeconds`.
+    private static let defaultGracePeriod = 30
+
     package var name: String
     package var replicas: Int
     /// Whether a rollout is in progress or stuck.
     package var isUpdating: Bool
-    /// Seconds.
+    /// How long a pod may take to shut down, in seconds.
     package var gracePeriod: Double
-    /// Cores of the first container; nil if it has no limit.
+    /// The CPU limit of the first container in cores, or nil if it has none.
     package var cpuLimit: Double?
+    /// The `resourceVersion`, with which a write detects a concurrent change.
     var version: String
-    /// In the syntax of `labelSelector`.
+    /// The selector of the Deployment's pods, in the syntax of `labelSelector`.
     var selector: String
 
     init?(_ object: JSONValue) {
         guard let metadata = object["metadata"], let name = metadata["name"]?.string, let spec = object["spec"],
             let version = metadata["resourceVersion"]?.string
         else { return nil }
-        func number(_ value: JSONValue?) -> Int? { if case .integer(let number)? = value { number } else { nil } }
-        (self.name, self.version) = (name, version)
-        replicas = number(spec["replicas"]) ?? 1
-        let (status, pod) = (object["status"], spec["template"]?["spec"])
-        isUpdating =
-            number(status?["observedGeneration"]) ?? 0 < number(metadata["generation"]) ?? 0
-            || number(status?["updatedReplicas"]) ?? 0 < number(status?["replicas"]) ?? 0
-        gracePeriod = Double(number(pod?["terminationGracePeriodSeconds"]) ?? 30)
-        if let limit = Self.items(pod?["containers"]).first?["resources"]?["limits"]?["cpu"]?.string {
-            cpuLimit = limit.hasSuffix("m") ? Double(limit.dropLast()).map { $0 / 1000 } : Double(limit)
-        }
+
+        self.name = name
+        self.version = version
+        replicas = Self.integer(spec["replicas"]) ?? 1
+        isUpdating = Self.isUpdating(metadata: metadata, status: object["status"])
         selector = Self.selector(spec["selector"])
+
+        let pod = spec["template"]?["spec"]
+        gracePeriod = Double(Self.integer(pod?["terminationGracePeriodSeconds"]) ?? Self.defaultGracePeriod)
+        let limits = Self.items(pod?["containers"]).first?["resources"]?["limits"]
+        cpuLimit = limits?["cpu"]?.string.flatMap(Self.cores)
+    }
+
+    private static func isUpdating(metadata: JSONValue, status: JSONValue?) -> Bool {
+        let generation = integer(metadata["generation"]) ?? 0
+        let observedGeneration = integer(status?["observedGeneration"]) ?? 0
+        let replicas = integer(status?["replicas"]) ?? 0
+        let updatedReplicas = integer(status?["updatedReplicas"]) ?? 0
+        return observedGeneration < generation || updatedReplicas < replicas
+    }
+
+    /// Parses a CPU quantity, such as `2` or `500m`.
+    private static func cores(_ quantity: String) -> Double? {
+        guard quantity.hasSuffix("m") else { return Double(quantity) }
+        return Double(quantity.dropLast()).map { $0 / 1000 }
+    }
+
+    private static func integer(_ value: JSONValue?) -> Int? {
+        if case .integer(let number)? = value { number } else { nil }
     }
 
     private static func items(_ value: JSONValue?) -> [JSONValue] {
@@ -56,6 +77,7 @@ package struct KubernetesDeployment: Sendable {
 }
 
 extension KubernetesClient {
+    /// Reads a Deployment. Returns nil if it does not exist.
     package func deployment(named name: String) async throws -> KubernetesDeployment? {
         let object: JSONValue? = try await get(
             path("apis/apps/v1", "deployments", name),
@@ -64,7 +86,7 @@ extension KubernetesClient {
         return object.flatMap(KubernetesDeployment.init)
     }
 
-    /// False if the Deployment has changed since it was read.
+    /// Sets the number of replicas. Returns false if the Deployment has changed since it was read.
     package func scale(_ deployment: KubernetesDeployment, to replicas: Int) async throws -> Bool {
         try await write(
             "PATCH",

@@ -12,14 +12,15 @@ package struct KubernetesPod: Sendable, Hashable {
     package var isReady = true
     /// Among pods in the same state, a ReplicaSet removes those with the lowest cost first.
     package var deletionCost = 0
-    /// Why the scheduler has found no node for it.
+    /// Why the scheduler has found no node for the pod.
     package var schedulingProblem: String?
-    /// RFC 3339.
+    /// When the pod was created, in the format of RFC 3339.
     package var createdAt: String?
 
     package init(name: String) { self.name = name }
 }
 
+/// The parts of the API's list of pods that ``KubernetesPod`` is made from.
 private struct PodList: Decodable {
     struct Item: Decodable {
         var metadata: Metadata
@@ -53,7 +54,7 @@ private struct PodList: Decodable {
 }
 
 extension KubernetesPod {
-    /// Nil for a pod that the Deployment does not count as a replica.
+    /// Returns nil for a pod that the Deployment does not count as a replica.
     fileprivate init?(_ item: PodList.Item, of deployment: String) {
         let metadata = item.metadata
         let phase = item.status?.phase ?? "Pending"
@@ -62,14 +63,16 @@ extension KubernetesPod {
         guard metadata.ownerReferences?.contains(where: { $0.name == replicaSet }) == true,
             metadata.deletionTimestamp == nil, phase != "Succeeded", phase != "Failed"
         else { return nil }
+
         let conditions = item.status?.conditions ?? []
         self.init(name: metadata.name)
         isPending = phase == "Pending"
         isRunning = item.status?.containerStatuses?.contains { $0.state?["running"] != nil } ?? false
         isReady = conditions.contains { $0.type == "Ready" && $0.status == "True" }
         deletionCost = metadata.annotations?[Self.costAnnotation].flatMap { Int($0) } ?? 0
-        schedulingProblem = conditions.first { $0.type == "PodScheduled" && $0.status == "False" }
-            .map { $0.message ?? "no node has accepted them yet" }
+        if let unscheduled = conditions.first(where: { $0.type == "PodScheduled" && $0.status == "False" }) {
+            schedulingProblem = unscheduled.message ?? "no node has accepted them yet"
+        }
         createdAt = metadata.creationTimestamp
     }
 }
@@ -84,7 +87,7 @@ extension KubernetesClient {
         return (list?.items ?? []).compactMap { KubernetesPod($0, of: deployment.name) }
     }
 
-    /// Nil removes the annotation. A pod that is gone is not an error.
+    /// Sets a pod's deletion cost, or removes it if `cost` is nil.
     package func setDeletionCost(_ cost: Int?, ofPod name: String) async throws {
         let annotations = JSONValue.object([KubernetesPod.costAnnotation: cost.map { .string("\($0)") } ?? .null])
         do {
@@ -94,6 +97,8 @@ extension KubernetesClient {
                 .object(["metadata": .object(["annotations": annotations])]),
                 attempt: "annotating the pod \(name)"
             )
-        } catch let error as ServiceError where error.code == .notFound {}
+        } catch let error as ServiceError where error.code == .notFound {
+            // A pod that is gone needs no annotation.
+        }
     }
 }

@@ -4,10 +4,11 @@ import ChardIO
 ///
 /// The chosen mode is required: there is no fallback to plain text if a server lacks STARTTLS.
 package struct MailCall: Sendable {
+    /// How the connection is encrypted.
     package enum Security: Sendable, Hashable {
         /// The connection starts in plain text, and is upgraded before any data is sent.
         case starttls
-        /// Encrypted from the first byte.
+        /// The connection is encrypted from the first byte.
         case tls
         case none
     }
@@ -26,9 +27,9 @@ package struct MailCall: Sendable {
     package var hello: String
     package var from: String
     package var to: [String]
-    /// Header and body, with CRLF line endings.
+    /// The email's header and body, with CRLF line endings.
     package var message: [UInt8]
-    /// For the whole exchange.
+    /// The time limit for the whole exchange.
     package var timeout = Duration.seconds(30)
 
     package init(
@@ -50,13 +51,13 @@ package struct MailCall: Sendable {
     /// A recipient that the server rejected.
     package struct Refusal: Sendable, Hashable, CustomStringConvertible {
         package let address: String
-        /// 4xx: the server may accept it later.
+        /// The SMTP reply code. After a 4xx code, the server may accept the recipient later.
         package let code: Int
-        /// The server's message; may be empty.
+        /// The server's message, which may be empty.
         package let reason: String
 
         package var isFinal: Bool { code >= 500 }
-        package var description: String { "\(address) (\(code)\(reason.isEmpty ? "" : " \(reason)"))" }
+        package var description: String { reason.isEmpty ? "\(address) (\(code))" : "\(address) (\(code) \(reason))" }
     }
 
     /// Why the email reached no recipient, in one line without secrets.
@@ -68,7 +69,7 @@ package struct MailCall: Sendable {
         case refused(String, code: Int)
         /// The server lacks a required feature.
         case unable(String)
-        /// No connection, or a broken one.
+        /// The connection could not be opened, or it broke.
         case unreachable(String)
     }
 

@@ -13,7 +13,7 @@ final class MailTransfer: Sendable {
 
     init(_ call: MailCall) { self.call = call }
 
-    /// libcurl checks it about once a second.
+    /// Asks the transfer to stop. libcurl checks for that about once a second.
     func cancel() { isCancelled.store(true, ordering: .relaxed) }
 
     func start(_ continuation: CheckedContinuation<Outcome, Never>) {
@@ -34,7 +34,8 @@ final class MailTransfer: Sendable {
         private let call: MailCall
         private let isCancelled: () -> Bool
         private var dialogue: MailDialogue
-        private var sent = 0
+        /// How many bytes of the message libcurl has read.
+        private var bytesSent = 0
 
         init(_ call: MailCall, isCancelled: @escaping () -> Bool) {
             self.call = call
@@ -48,13 +49,16 @@ final class MailTransfer: Sendable {
                 curl.pointer,
                 Unmanaged.passUnretained(self).toOpaque(),
                 { buffer, size, count, context in
-                    Session.at(context).fill(UnsafeMutableRawBufferPointer(start: buffer, count: size * count))
+                    Session.fromContext(context).fill(UnsafeMutableRawBufferPointer(start: buffer, count: size * count))
                 },
                 { _, kind, bytes, count, context in
-                    Session.at(context).listen(kind, UnsafeRawBufferPointer(start: bytes, count: count))
+                    Session.fromContext(context).recordDialogue(
+                        kind,
+                        UnsafeRawBufferPointer(start: bytes, count: count)
+                    )
                     return 0
                 },
-                { context, _, _, _, _ in Session.at(context).isCancelled() ? 1 : 0 }
+                { context, _, _, _, _ in Session.fromContext(context).isCancelled() ? 1 : 0 }
             )
             if let refusal = curl.refusal { return .failure(.unable(refusal)) }
             let code = curl_easy_perform(curl.pointer)
@@ -68,12 +72,13 @@ final class MailTransfer: Sendable {
             curl.set(CURLOPT_PROTOCOLS_STR, "smtp,smtps")
             if call.security == .starttls { curl.set(CURLOPT_USE_SSL, chard_curl_always_tls) }
             curl.trust(call.tls)
-            // Ignores the environment's proxy.
+            // An empty proxy makes libcurl ignore the one in the environment.
             curl.set(CURLOPT_PROXY, "")
             curl.set(CURLOPT_NOSIGNAL, 1)
             curl.set(CURLOPT_CONNECTTIMEOUT_MS, 10_000)
             curl.set(CURLOPT_TIMEOUT_MS, max(1, Int(call.timeout / .milliseconds(1))))
             curl.set(CURLOPT_QUICK_EXIT, 1)
+
             switch call.login {
             case .password(let user, let password):
                 curl.set(CURLOPT_USERNAME, user)
@@ -85,6 +90,7 @@ final class MailTransfer: Sendable {
                 curl.set(CURLOPT_LOGIN_OPTIONS, "AUTH=OAUTHBEARER;AUTH=XOAUTH2")
             case nil: break
             }
+
             curl.set(CURLOPT_MAIL_FROM, call.from)
             curl.set(CURLOPT_MAIL_RCPT, call.to)
             curl.note(chard_curl_allow_refusals(curl.pointer))
@@ -108,20 +114,22 @@ final class MailTransfer: Sendable {
 
         // MARK: Callbacks
 
-        private static func at(_ context: UnsafeMutableRawPointer?) -> Session {
+        private static func fromContext(_ context: UnsafeMutableRawPointer?) -> Session {
             Unmanaged.fromOpaque(context!).takeUnretainedValue()
         }
 
+        /// Copies the next part of the message into libcurl's buffer, and returns its size.
         private func fill(_ buffer: UnsafeMutableRawBufferPointer) -> Int {
-            let part = call.message[sent...].prefix(buffer.count)
+            let part = call.message[bytesSent...].prefix(buffer.count)
             buffer.copyBytes(from: part)
-            sent += part.count
+            bytesSent += part.count
             return part.count
         }
 
-        private func listen(_ kind: curl_infotype, _ bytes: UnsafeRawBufferPointer) {
+        /// Passes the commands and replies in libcurl's debug output to the dialogue.
+        private func recordDialogue(_ kind: curl_infotype, _ bytes: UnsafeRawBufferPointer) {
             guard kind == CURLINFO_HEADER_IN || kind == CURLINFO_HEADER_OUT else { return }
-            for line in bytes.split(whereSeparator: { $0 == 0x0A || $0 == 0x0D }) {
+            for line in bytes.split(whereSeparator: { $0 == UInt8(ascii: "\n") || $0 == UInt8(ascii: "\r") }) {
                 let text = String(decoding: line, as: UTF8.self)
                 if kind == CURLINFO_HEADER_OUT { dialogue.sent(text) } else { dialogue.received(text) }
             }

@@ -8,10 +8,11 @@ import Synchronization
 /// Unusable files, such as a certificate that was replaced before its key, leave the previous ones in use.
 package final class Certificate: Sendable {
     private struct State {
-        var used: TLSContext
-        /// Of the files that were read last, whether they could be used or not.
+        var context: TLSContext
+        /// The versions of the files that were read last, whether they could be used or not.
         var stamps: [FileStamp?]
-        var looked: Double
+        /// When the files were last checked, in seconds since 1970.
+        var lastCheck: Double
     }
 
     private let settings: TLSSettings
@@ -26,29 +27,33 @@ package final class Certificate: Sendable {
         self.name = name
         self.logger = logger
         let stamps = Self.stamps(settings)
-        state = Mutex(State(used: try Self.read(settings, name), stamps: stamps, looked: WallClock.seconds))
+        state = Mutex(State(context: try Self.read(settings, name), stamps: stamps, lastCheck: WallClock.seconds))
     }
 
-    /// For a connection that begins now.
+    /// The context for a new connection. The files are read again first if they have changed.
     package func current() -> TLSContext {
         state.withLock { state in
             let now = WallClock.seconds
-            guard abs(now - state.looked) >= 1 else { return state.used }
-            state.looked = now
+            guard abs(now - state.lastCheck) >= 1 else { return state.context }
+            state.lastCheck = now
+
             let stamps = Self.stamps(settings)
-            guard stamps != state.stamps else { return state.used }
+            guard stamps != state.stamps else { return state.context }
             state.stamps = stamps
+
             do {
-                state.used = try Self.read(settings, name)
+                state.context = try Self.read(settings, name)
                 logger.notice("\(name): reloaded the certificate \(settings.certificatePath ?? "") for new connections")
             } catch {
                 logger.error("\(name): still using the previous certificate: \(error)")
             }
-            return state.used
+            return state.context
         }
     }
 
-    /// - Throws: `TLSError` that says how to fix the files of the server with this name.
+    /// Reads the files of the server with this name.
+    ///
+    /// - Throws: A `TLSError` that says how to fix them.
     package static func read(_ settings: TLSSettings, _ name: String) throws(TLSError) -> TLSContext {
         do {
             return try TLSContext(server: settings)
@@ -70,6 +75,7 @@ package final class Certificate: Sendable {
     }
 
     private static func stamps(_ settings: TLSSettings) -> [FileStamp?] {
-        [settings.certificatePath, settings.keyPath, settings.authorityPath].map { $0.flatMap { FileStamp($0) } }
+        let paths = [settings.certificatePath, settings.keyPath, settings.authorityPath]
+        return paths.map { $0.flatMap(FileStamp.init) }
     }
 }

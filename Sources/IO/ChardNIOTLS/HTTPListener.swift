@@ -10,9 +10,9 @@ package struct HTTPListener: Sendable {
     }
 
     package let address: String
-    /// 0 selects a free port.
+    /// The port to listen on. 0 selects a free one.
     package let port: Int
-    /// Nil for plain HTTP.
+    /// The certificate, or nil for plain HTTP.
     package let certificate: Certificate?
 
     /// - Parameter name: The server's section in the settings.
@@ -23,9 +23,11 @@ package struct HTTPListener: Sendable {
         certificate = try tls.map { try Certificate($0, name: name, logger: logger) }
     }
 
-    /// For example `http://127.0.0.1:8080`.
+    /// The server's URL, for example `http://127.0.0.1:8080`.
     package func url(boundPort: Int) -> String {
-        "\(certificate == nil ? "http" : "https")://\(address.contains(":") ? "[\(address)]" : address):\(boundPort)"
+        let scheme = certificate == nil ? "http" : "https"
+        let host = address.contains(":") ? "[\(address)]" : address
+        return "\(scheme)://\(host):\(boundPort)"
     }
 
     /// Explains why a command with `--port` cannot bind the address. Other errors are returned unchanged.

@@ -3,8 +3,8 @@ import NIOCore
 
 /// TLS between a channel's socket and its other handlers, which read and write plaintext.
 ///
-/// They get a `TLSError`, and the channel closes, if the peer is untrusted or does not speak TLS. The same happens if
-/// the peer closes without a close_notify, because its data may be truncated.
+/// If the peer is untrusted or does not speak TLS, those handlers get a `TLSError` and the channel closes. The same
+/// happens if the peer closes without a close_notify, because its data may be truncated.
 package final class TLSHandler: ChannelDuplexHandler {
     package typealias InboundIn = ByteBuffer
     package typealias InboundOut = ByteBuffer
@@ -12,38 +12,43 @@ package final class TLSHandler: ChannelDuplexHandler {
     package typealias OutboundOut = ByteBuffer
 
     private enum State {
-        /// Not connected yet.
+        /// The channel is not connected yet.
         case idle
         case handshaking
         case open
-        /// Closed locally. The peer gets the pending writes, and time to close its side.
+        /// The channel was closed locally. The peer gets the pending writes, and time to close its side.
         case closing
         case closed
     }
 
     /// An operation that was requested before the handshake finished.
-    private enum Held {
+    private enum PendingOperation {
         case write(ByteBuffer, EventLoopPromise<Void>?)
         case closeOutput(EventLoopPromise<Void>?)
     }
 
     /// The maximum payload of a TLS record (RFC 8446 §5.1).
     private static let recordSize = 16 << 10
+    /// Room for the header and the tag of one record.
+    private static let recordOverhead = 64
     private static let closeTimeout = TimeAmount.seconds(5)
 
     private let session: TLSSession
     private let handshakeTimeout: TimeAmount
     private var state = State.idle
-    private var held = CircularBuffer<Held>()
-    private var (isInputClosed, isOutputClosed) = (false, false)
+    private var pendingOperations = CircularBuffer<PendingOperation>()
+    private var isInputClosed = false
+    private var isOutputClosed = false
     /// Whether the socket has taken everything up to our close_notify.
     private var isCloseNotifySent = false
+    /// Whether plaintext was passed on since the last `channelReadComplete`.
     private var hasDelivered = false
+    /// The timeout of the handshake, or of closing.
     private var deadline: Scheduled<Void>?
 
     /// - Parameters:
     ///   - host: For a client, the name or IP address that the server's certificate must contain.
-    ///   - handshakeTimeout: Slower peers are disconnected.
+    ///   - handshakeTimeout: The time after which a peer that has not finished the handshake is disconnected.
     package init(
         _ context: TLSContext,
         host: String = "",
@@ -75,8 +80,8 @@ package final class TLSHandler: ChannelDuplexHandler {
             hasDelivered = false
             context.fireChannelReadComplete()
         } else if state != .closed {
-            // Read again if no plaintext was delivered, because readers still wait, or if closing, because nobody else
-            // reads.
+            // No plaintext was delivered, so the other handlers will not ask for more. They do not while closing,
+            // either.
             context.read()
         }
     }
@@ -85,70 +90,79 @@ package final class TLSHandler: ChannelDuplexHandler {
         guard case ChannelEvent.inputClosed = event else { return context.fireUserInboundEventTriggered(event) }
         switch state {
         case .idle, .closed: context.fireUserInboundEventTriggered(event)
-        case .handshaking: fail(context, Self.interruption)
-        case .open, .closing: endInput(context, isOrderly: false)
+        case .handshaking: fail(context, Self.interruptedHandshake)
+        case .open, .closing: endInput(context, isGraceful: false)
         }
     }
 
     package func channelInactive(context: ChannelHandlerContext) {
-        let before = state
-        end(ChannelError.ioOnClosedChannel)
-        if before == .handshaking {
-            context.fireErrorCaught(Self.interruption)
-        } else if before == .open, !isInputClosed {
+        let previousState = state
+        markClosed(ChannelError.ioOnClosedChannel)
+        if previousState == .handshaking {
+            context.fireErrorCaught(Self.interruptedHandshake)
+        } else if previousState == .open, !isInputClosed {
             context.fireErrorCaught(Self.truncation)
         }
         context.fireChannelInactive()
     }
 
-    package func handlerRemoved(context: ChannelHandlerContext) { end(ChannelError.ioOnClosedChannel) }
+    package func handlerRemoved(context: ChannelHandlerContext) { markClosed(ChannelError.ioOnClosedChannel) }
 
     // MARK: - From the other handlers
 
     package func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         let bytes = unwrapOutboundIn(data)
-        if isHolding { held.append(.write(bytes, promise)) } else { write(context, bytes, promise) }
+        if mustBuffer { pendingOperations.append(.write(bytes, promise)) } else { write(context, bytes, promise) }
     }
 
     package func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         switch mode {
         case .all: close(context, promise)
-        case .output: if isHolding { held.append(.closeOutput(promise)) } else { closeOutput(context, promise) }
-        // TLS cannot express this.
-        case .input: promise?.fail(ChannelError.operationUnsupported)
+        case .output:
+            if mustBuffer { pendingOperations.append(.closeOutput(promise)) } else { closeOutput(context, promise) }
+        case .input:
+            // TLS cannot close only the input.
+            promise?.fail(ChannelError.operationUnsupported)
         }
     }
 
-    /// New operations queue behind earlier ones that are still held.
-    private var isHolding: Bool { state == .idle || state == .handshaking || !held.isEmpty }
+    /// Whether a new operation must wait, for the handshake or behind earlier operations that are still pending.
+    private var mustBuffer: Bool { state == .idle || state == .handshaking || !pendingOperations.isEmpty }
 }
 
-// MARK: - The course of a connection
+// MARK: - Handshake and data
 
 extension TLSHandler {
-    private static let interruption = TLSError("the peer closed the connection before the TLS handshake finished")
+    private static let interruptedHandshake = TLSError(
+        "the peer closed the connection before the TLS handshake finished"
+    )
     private static let truncation = TLSError("the peer closed the connection unexpectedly; data may be truncated")
 
     private func begin(_ context: ChannelHandlerContext) {
         guard state == .idle else { return }
         state = .handshaking
         let seconds = handshakeTimeout.nanoseconds / 1_000_000_000
-        limit(context, handshakeTimeout, TLSError("the peer did not finish the TLS handshake within \(seconds) s"))
+        setDeadline(
+            context,
+            after: handshakeTimeout,
+            error: TLSError("the peer did not finish the TLS handshake within \(seconds) s")
+        )
         handshake(context)
     }
 
     private func handshake(_ context: ChannelHandlerContext) {
         do {
             let isDone = try session.handshake()
-            send(context)
+            sendRecords(context)
             // Sending can close the connection at once.
             guard isDone, state == .handshaking else { return }
         } catch {
             return fail(context, error)
         }
+
         deadline?.cancel()
         state = .open
-        while let next = held.popFirst() {
+        while let next = pendingOperations.popFirst() {
             switch next {
             case .write(let bytes, let promise): write(context, bytes, promise)
             case .closeOutput(let promise): closeOutput(context, promise)
@@ -160,24 +174,26 @@ extension TLSHandler {
     }
 
     private func read(_ context: ChannelHandlerContext) {
-        var plain = context.channel.allocator.buffer(capacity: Self.recordSize)
-        let result = Result { try decrypt(into: &plain) }
-        send(context)
-        if plain.readableBytes > 0, state == .open {
+        var plaintext = context.channel.allocator.buffer(capacity: Self.recordSize)
+        let result = Result { try decrypt(into: &plaintext) }
+        sendRecords(context)
+        if plaintext.readableBytes > 0, state == .open {
             hasDelivered = true
-            context.fireChannelRead(wrapInboundOut(plain))
+            context.fireChannelRead(wrapInboundOut(plaintext))
         }
         switch result {
-        case .success(let hasEnded): if hasEnded { endInput(context, isOrderly: true) }
+        case .success(let hasEnded): if hasEnded { endInput(context, isGraceful: true) }
         case .failure(let error): fail(context, error)
         }
     }
 
+    /// Decrypts all complete records.
+    ///
     /// - Returns: Whether the peer has sent close_notify.
-    private func decrypt(into plain: inout ByteBuffer) throws -> Bool {
+    private func decrypt(into plaintext: inout ByteBuffer) throws -> Bool {
         while true {
             var reading = TLSSession.Reading.nothing
-            try plain.writeWithUnsafeMutableBytes(minimumWritableBytes: Self.recordSize) { space in
+            try plaintext.writeWithUnsafeMutableBytes(minimumWritableBytes: Self.recordSize) { space in
                 reading = try session.read(into: space)
                 guard case .bytes(let count) = reading else { return 0 }
                 return count
@@ -190,21 +206,21 @@ extension TLSHandler {
         }
     }
 
-    private func write(_ context: ChannelHandlerContext, _ plain: ByteBuffer, _ promise: EventLoopPromise<Void>?) {
+    private func write(_ context: ChannelHandlerContext, _ plaintext: ByteBuffer, _ promise: EventLoopPromise<Void>?) {
         guard state == .open, !isOutputClosed else {
             promise?.fail(state == .open ? ChannelError.outputClosed : ChannelError.ioOnClosedChannel)
             return
         }
-        var sealed = context.channel.allocator.buffer(capacity: plain.readableBytes + 64)
+        var ciphertext = context.channel.allocator.buffer(capacity: plaintext.readableBytes + Self.recordOverhead)
         do {
-            try plain.withUnsafeReadableBytes { bytes in
+            try plaintext.withUnsafeReadableBytes { bytes in
                 for start in stride(from: 0, to: bytes.count, by: Self.recordSize) {
-                    let end = min(start + Self.recordSize, bytes.count)
-                    try session.write(UnsafeRawBufferPointer(rebasing: bytes[start..<end]))
-                    takeUnsent(into: &sealed)
+                    let recordEnd = min(start + Self.recordSize, bytes.count)
+                    try session.write(UnsafeRawBufferPointer(rebasing: bytes[start..<recordEnd]))
+                    takeUnsent(into: &ciphertext)
                 }
             }
-            context.write(wrapOutboundOut(sealed), promise: promise)
+            context.write(wrapOutboundOut(ciphertext), promise: promise)
         } catch {
             promise?.fail(error)
             fail(context, error)
@@ -216,7 +232,7 @@ extension TLSHandler {
     }
 
     /// Sends the records that TLS has produced.
-    private func send(_ context: ChannelHandlerContext) {
+    private func sendRecords(_ context: ChannelHandlerContext) {
         guard session.unsentCount > 0 else { return }
         var bytes = context.channel.allocator.buffer(capacity: session.unsentCount)
         takeUnsent(into: &bytes)
@@ -224,18 +240,18 @@ extension TLSHandler {
     }
 }
 
-// MARK: - Its end
+// MARK: - Closing
 
 extension TLSHandler {
     private func close(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
         switch state {
         case .idle, .handshaking, .closed:
-            end(ChannelError.ioOnClosedChannel)
+            markClosed(ChannelError.ioOnClosedChannel)
             context.close(promise: promise)
         case .open:
             context.channel.closeFuture.cascade(to: promise)
             state = .closing
-            limit(context, Self.closeTimeout, Self.truncation)
+            setDeadline(context, after: Self.closeTimeout, error: Self.truncation)
             sendCloseNotify(context)
             closeWhenDone(context)
             context.read()
@@ -244,7 +260,7 @@ extension TLSHandler {
     }
 
     private func closeOutput(_ context: ChannelHandlerContext, _ promise: EventLoopPromise<Void>?) {
-        // Both directions are closed.
+        // If the input is already closed, this closes the whole connection.
         guard state == .open, !isInputClosed else { return close(context, promise) }
         sendCloseNotify(context)
         context.close(mode: .output, promise: promise)
@@ -265,46 +281,49 @@ extension TLSHandler {
     }
 
     /// Handles the end of the peer's input.
-    private func endInput(_ context: ChannelHandlerContext, isOrderly: Bool) {
+    private func endInput(_ context: ChannelHandlerContext, isGraceful: Bool) {
         guard !isInputClosed else { return }
         isInputClosed = true
         guard state == .open else { return closeWhenDone(context) }
-        if !isOrderly { context.fireErrorCaught(Self.truncation) }
+        if !isGraceful { context.fireErrorCaught(Self.truncation) }
         let option = try? context.channel.syncOptions?.getOption(.allowRemoteHalfClosure)
         let staysHalfOpen = option ?? false
         if staysHalfOpen { context.fireUserInboundEventTriggered(ChannelEvent.inputClosed) }
         if !staysHalfOpen || isOutputClosed { close(context, nil) }
     }
 
-    /// Wait for the peer to close its side. Closing a socket with incoming data resets the connection, and the peer may
-    /// lose our writes.
+    /// Closes the socket once both sides have finished.
+    ///
+    /// Closing a socket that still receives data resets the connection, and the peer may then lose our writes.
     private func closeWhenDone(_ context: ChannelHandlerContext) {
         guard state == .closing, isInputClosed, isCloseNotifySent else { return }
-        end(ChannelError.ioOnClosedChannel)
+        markClosed(ChannelError.ioOnClosedChannel)
         context.close(promise: nil)
     }
 
     private func fail(_ context: ChannelHandlerContext, _ error: any Error) {
         guard state != .closed else { return }
         let isExpected = state == .closing
-        end(error)
+        markClosed(error)
         // An alert reports the reason to the peer.
-        send(context)
+        sendRecords(context)
         if !isExpected { context.fireErrorCaught(error) }
         context.close(promise: nil)
     }
 
-    private func end(_ error: any Error) {
+    /// Enters the final state, and fails the pending operations.
+    private func markClosed(_ error: any Error) {
         state = .closed
         deadline?.cancel()
-        while let next = held.popFirst() {
+        while let next = pendingOperations.popFirst() {
             switch next {
             case .write(_, let promise), .closeOutput(let promise): promise?.fail(error)
             }
         }
     }
 
-    private func limit(_ context: ChannelHandlerContext, _ time: TimeAmount, _ error: TLSError) {
+    /// Fails the connection with `error` unless the deadline is cancelled or replaced in time.
+    private func setDeadline(_ context: ChannelHandlerContext, after time: TimeAmount, error: TLSError) {
         deadline?.cancel()
         deadline = context.eventLoop.assumeIsolated().scheduleTask(in: time) { [self] in fail(context, error) }
     }

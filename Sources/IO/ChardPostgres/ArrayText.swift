@@ -1,9 +1,10 @@
-/// Arrays in PostgreSQL's input syntax (manual, §8.15.2), as one parameter for many rows.
+/// Builds an array in PostgreSQL's input syntax (manual, §8.15.2), so that one parameter can carry many rows.
 package struct ArrayText {
     private var bytes: [UInt8] = [UInt8(ascii: "{")]
 
     package init() {}
 
+    /// The array as a statement's parameter.
     package var value: PostgresValue { .text(String(decoding: bytes + [UInt8(ascii: "}")], as: UTF8.self)) }
 
     package mutating func append(_ text: String?) {
@@ -17,9 +18,9 @@ package struct ArrayText {
     }
 
     private mutating func appendQuoted(_ text: Span<UInt8>) {
-        separate()
+        appendSeparator()
         bytes.append(UInt8(ascii: "\""))
-        // PostgreSQL strings cannot contain U+0000. JSON escapes it.
+        // U+0000 is dropped, because PostgreSQL strings cannot contain it. JSON is not affected, since it escapes it.
         for index in text.indices where text[index] != 0 {
             let byte = text[index]
             if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { bytes.append(UInt8(ascii: "\\")) }
@@ -37,11 +38,14 @@ package struct ArrayText {
     package mutating func append(_ flag: Bool) { appendPlain(flag ? "t" : "f") }
 
     private mutating func appendPlain(_ text: String) {
-        separate()
+        appendSeparator()
         bytes += text.utf8
     }
 
-    private mutating func separate() { if bytes.count > 1 { bytes.append(UInt8(ascii: ",")) } }
+    private mutating func appendSeparator() {
+        let hasElements = bytes.count > 1
+        if hasElements { bytes.append(UInt8(ascii: ",")) }
+    }
 
     package static func of(_ texts: some Sequence<String>) -> PostgresValue {
         var array = ArrayText()
@@ -51,6 +55,7 @@ package struct ArrayText {
 
     package static func of(_ numbers: some Sequence<Int>) -> PostgresValue { .text(text(numbers)) }
 
+    /// The text of an array of numbers, such as `{1,2,3}`.
     package static func text(_ numbers: some Sequence<Int>) -> String {
         "{\(Array(numbers).map { String($0) }.joined(separator: ","))}"
     }

@@ -14,24 +14,28 @@ extension PostgresURL {
         PQdefaultSSLKeyPassHook_OpenSSL($0, $1, $2)
     }
 
+    /// An environment variable, or nil if it is unset or empty.
     static func variable(_ name: String) -> String? {
-        getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+        guard let pointer = getenv(name) else { return nil }
+        let value = String(cString: pointer)
+        return value.isEmpty ? nil : value
     }
 
     /// Takes whatever the URL does not set itself from a `tls` block. Without `sslmode`, the block turns TLS on.
     package mutating func use(_ tls: TLSSettings) {
         guard !isUnixSocket else { return }
-        if chosenSSLMode == nil {
-            sslMode = !tls.verifiesPeer ? .require : tls.verifiesHostname ? .verifyFull : .verifyCA
-        }
+        if chosenSSLMode == nil { sslMode = PostgresSSLMode(tls) }
         guard sslMode != .disable else { return }
+
         // With a CA file, libpq verifies in every mode. `prefer` would fall back to clear text if that failed.
-        if sslRootCertificate == nil, sslMode.isVerified || sslMode == .require && tls.verifiesPeer {
+        if sslRootCertificate == nil, sslMode.isVerified || (sslMode == .require && tls.verifiesPeer) {
             let system = sslMode.isVerified ? TLSSettings.environmentBundle ?? TLSSettings.systemBundle : nil
             sslRootCertificate = tls.authorityPath ?? Self.variable("PGSSLROOTCERT") ?? system
         }
+
         if sslCertificate == nil, let certificate = tls.certificatePath {
-            (sslCertificate, sslKey) = (certificate, sslKey ?? tls.keyPath ?? certificate)
+            sslCertificate = certificate
+            sslKey = sslKey ?? tls.keyPath ?? certificate
         }
         if tls.minimumVersion == .v1_3, parameters[Self.minimumVersion] == nil {
             parameters[Self.minimumVersion] = "TLSv1.3"
@@ -42,22 +46,34 @@ extension PostgresURL {
     package var tls: TLSSettings? {
         guard sslMode.isEncrypted, !isUnixSocket else { return nil }
         let authority = sslRootCertificate ?? Self.variable("PGSSLROOTCERT")
+        let isSystemAuthority = [TLSSettings.systemBundle, "system"].contains(authority ?? "")
+        // With `require`, libpq verifies only if the CA file exists.
+        let hasAuthorityFile = authority.map { access($0, F_OK) == 0 } ?? false
         var settings = TLSSettings(
-            authorityPath: [TLSSettings.systemBundle, "system"].contains(authority ?? "") ? nil : authority,
+            authorityPath: isSystemAuthority ? nil : authority,
             certificatePath: sslCertificate ?? Self.variable("PGSSLCERT"),
             keyPath: sslKey ?? Self.variable("PGSSLKEY"),
-            // With `require`, libpq verifies only if the file exists.
-            verifiesPeer: sslMode.isVerified || authority.map { access($0, F_OK) == 0 } == true,
+            verifiesPeer: sslMode.isVerified || hasAuthorityFile,
             verifiesHostname: sslMode == .verifyFull
         )
         if parameters[Self.minimumVersion] == "TLSv1.3" { settings.minimumVersion = .v1_3 }
         return settings
     }
 
+    /// The name of libpq's parameter for the lowest TLS version.
     private static let minimumVersion = "ssl_min_protocol_version"
 }
 
 extension PostgresSSLMode {
+    /// The mode that encrypts, and verifies as much as the settings ask for.
+    fileprivate init(_ tls: TLSSettings) {
+        if !tls.verifiesPeer {
+            self = .require
+        } else {
+            self = tls.verifiesHostname ? .verifyFull : .verifyCA
+        }
+    }
+
     var isVerified: Bool { self == .verifyCA || self == .verifyFull }
     var isEncrypted: Bool { self == .require || isVerified }
 }

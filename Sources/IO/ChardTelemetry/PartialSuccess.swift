@@ -1,36 +1,62 @@
 /// The spans that a receiver rejected while it accepted the others: an `ExportTraceServiceResponse`
 /// (https://opentelemetry.io/docs/specs/otlp/#partial-success-1).
 struct PartialSuccess: Sendable, Hashable {
+    /// The field numbers in OTLP's messages.
+    private enum FieldNumber {
+        static let partialSuccess: UInt64 = 1
+        static let rejectedSpans: UInt64 = 1
+        static let errorMessage: UInt64 = 2
+    }
+
+    private enum WireType: UInt64 {
+        case varint = 0
+        case lengthDelimited = 2
+    }
+
+    private struct Field {
+        var number: UInt64
+        /// The value of a varint field.
+        var value: UInt64 = 0
+        /// The content of a length-delimited field.
+        var bytes: ArraySlice<UInt8> = []
+    }
+
     private(set) var rejected = 0
     private(set) var message = ""
 
-    /// Nil if the receiver accepted all spans, or did not report any.
+    /// Returns nil if the receiver accepted all spans, or did not report any as rejected.
     init?(_ response: [UInt8]) {
-        guard let body = Self.fields(of: response[...])?.first(where: { $0.number == 1 })?.bytes,
+        guard
+            let body = Self.fields(of: response[...])?.first(where: { $0.number == FieldNumber.partialSuccess })?.bytes,
             let fields = Self.fields(of: body)
         else { return nil }
         for field in fields {
-            if field.number == 1 { rejected = Int(clamping: field.value) }
-            if field.number == 2 { message = String(decoding: field.bytes, as: UTF8.self) }
+            switch field.number {
+            case FieldNumber.rejectedSpans: rejected = Int(clamping: field.value)
+            case FieldNumber.errorMessage: message = String(decoding: field.bytes, as: UTF8.self)
+            default: break
+            }
         }
         guard rejected > 0 else { return nil }
     }
 
-    private typealias Field = (number: UInt64, value: UInt64, bytes: ArraySlice<UInt8>)
-
-    /// The fields of a Protobuf message, for the wire types that this one uses. Nil if it is malformed.
+    /// The fields of a Protobuf message, or nil if it is malformed or uses another wire type.
     private static func fields(of bytes: ArraySlice<UInt8>) -> [Field]? {
         var fields: [Field] = []
         var rest = bytes
         while !rest.isEmpty {
             guard let tag = varint(&rest), let value = varint(&rest) else { return nil }
-            switch tag & 7 {
-            case 0: fields.append((tag >> 3, value, []))
-            case 2:
+            // The lowest three bits of a tag are the wire type, and the others are the field's number.
+            let number = tag >> 3
+            switch WireType(rawValue: tag & 0b111) {
+            case .varint:
+                fields.append(Field(number: number, value: value))
+            case .lengthDelimited:
                 guard value <= UInt64(rest.count) else { return nil }
-                fields.append((tag >> 3, 0, rest.prefix(Int(value))))
+                fields.append(Field(number: number, bytes: rest.prefix(Int(value))))
                 rest = rest.dropFirst(Int(value))
-            default: return nil
+            case nil:
+                return nil
             }
         }
         return fields

@@ -10,9 +10,9 @@ struct HTTPTransferTests {
         let transfer = HTTPTransfer(call)
         let piece = [UInt8](repeating: 7, count: 100_000)
         let flows = (0..<4).map { _ in piece.withUnsafeBytes(transfer.add) }
-        #expect(flows == [.on, .on, .hold, .on])
+        #expect(flows == [.proceed, .proceed, .pause, .proceed])
         #expect(try await transfer.next()?.count == 400_000)
-        #expect(piece.withUnsafeBytes(transfer.add) == .on)
+        #expect(piece.withUnsafeBytes(transfer.add) == .proceed)
     }
 
     @Test func whatCameBeforeAnErrorIsReadFirst() async throws {

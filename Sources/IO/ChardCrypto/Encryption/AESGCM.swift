@@ -2,7 +2,9 @@ import CChardOpenSSL
 
 /// AES-256-GCM and the random bytes that it needs; OpenSSL computes both.
 enum AESGCM {
-    static let (keySize, nonceSize, tagSize) = (32, 12, 16)
+    static let keySize = 32
+    static let nonceSize = 12
+    static let tagSize = 16
 
     /// Fetched once, because an implicit fetch costs more than encrypting a short message. OpenSSL never changes it.
     nonisolated(unsafe) private static let algorithm: OpaquePointer? = {
@@ -13,8 +15,8 @@ enum AESGCM {
     static func random(_ count: Int) -> [UInt8] {
         chard_openssl_prepare()
         var bytes = [UInt8](repeating: 0, count: count)
-        let done = RAND_bytes(&bytes, Int32(count))
-        precondition(done == 1, "OpenSSL has no source of random numbers")
+        let status = RAND_bytes(&bytes, Int32(count))
+        precondition(status == 1, "OpenSSL has no source of random numbers")
         return bytes
     }
 
@@ -25,14 +27,16 @@ enum AESGCM {
         authenticating header: [UInt8],
         to output: inout [UInt8]
     ) {
-        let (nonce, algorithm) = (random(nonceSize), algorithm)
+        let nonce = random(nonceSize)
+        let algorithm = algorithm
         output += nonce
         let start = output.count
         output += plain
         output += repeatElement(0, count: tagSize)
+        // The plaintext is encrypted in place.
         let context = EVP_CIPHER_CTX_new()
         defer { EVP_CIPHER_CTX_free(context) }
-        let isDone = output.withUnsafeMutableBufferPointer { buffer in
+        let succeeded = output.withUnsafeMutableBufferPointer { buffer in
             guard let text = buffer.baseAddress.map({ $0 + start }) else { return false }
             var size: Int32 = 0
             return EVP_EncryptInit_ex(context, algorithm, nil, key, nonce) == 1
@@ -41,15 +45,17 @@ enum AESGCM {
                 && EVP_EncryptFinal_ex(context, text + plain.count, &size) == 1
                 && EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, Int32(tagSize), text + plain.count) == 1
         }
-        precondition(isDone, "OpenSSL cannot encrypt with AES-256-GCM")
+        precondition(succeeded, "OpenSSL cannot encrypt with AES-256-GCM")
     }
 
-    /// - Returns: Nil if the bytes or the header were changed, or the key is another.
+    /// Decrypts what `encrypt` has appended. Returns nil if the bytes or the header were changed, or the key is wrong.
     static func decrypt(_ sealed: ArraySlice<UInt8>, key: [UInt8], authenticating header: [UInt8]) -> [UInt8]? {
         guard sealed.count >= nonceSize + tagSize else { return nil }
-        let (nonce, algorithm) = (Array(sealed.prefix(nonceSize)), algorithm)
+        let nonce = Array(sealed.prefix(nonceSize))
+        let algorithm = algorithm
         var output = Array(sealed.dropFirst(nonceSize))
         let count = output.count - tagSize
+
         let context = EVP_CIPHER_CTX_new()
         defer { EVP_CIPHER_CTX_free(context) }
         let isAuthentic = output.withUnsafeMutableBufferPointer { buffer in

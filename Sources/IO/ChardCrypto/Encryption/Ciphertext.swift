@@ -19,16 +19,20 @@ package enum DecryptionError: Error, Hashable, CustomStringConvertible {
 ///
 ///     chard:1:<key ID>:<base64 of salt, nonce, ciphertext and tag>
 ///
-/// It is text, so that it fits into JSON, headers and SQL, and so that a key's remaining uses can be found by searching.
-/// Encrypting needs a `KeyRing`. Decrypting does not, because the ID finds the key among all key files of the process.
+/// The format is text, so that it fits into JSON, headers and SQL, and so that a search finds a key's remaining uses.
+/// Encrypting needs a `KeyRing`. Decrypting does not, because the key is looked up by its ID in all key files of the
+/// process.
 package enum Ciphertext {
     package static let prefix = "chard:1:"
-    /// Of a message whose body is a ciphertext.
+    /// The content type of a message whose body is a ciphertext.
     package static let contentType = "application/x-chard-encrypted"
-    static let (idSize, saltSize) = (8, 16)
+    /// The number of hexadecimal digits in a key's ID.
+    static let idSize = 8
+    static let saltSize = 16
     private static let prefixBytes = Array(prefix.utf8)
     private static let headerSize = prefixBytes.count + idSize + 1
 
+    /// Whether the bytes start like a ciphertext.
     package static func matches(_ bytes: some Sequence<UInt8>) -> Bool { bytes.starts(with: prefixBytes) }
 
     package static func decrypt(_ text: ArraySlice<UInt8>) throws(DecryptionError) -> [UInt8] {
@@ -41,28 +45,28 @@ package enum Ciphertext {
         return plain
     }
 
-    /// For values that were stored with or without encryption, and whose plain form never has the prefix.
+    /// Decrypts a value that may have been stored without encryption. Its plain form must never have the prefix.
     package static func decryptIfNeeded(_ bytes: [UInt8]) throws(DecryptionError) -> [UInt8] {
         matches(bytes) ? try decrypt(bytes[...]) : bytes
     }
 
-    /// For text that is shown to a person. Plain text, and a ciphertext that cannot be read, are returned unchanged.
+    /// Decrypts text for display. Plain text, and a ciphertext that cannot be read, are returned unchanged.
     package static func revealed(_ text: String) -> String {
         guard matches(text.utf8), let plain = try? decrypt(Array(text.utf8)[...]) else { return text }
         return String(decoding: plain, as: UTF8.self)
     }
 
-    /// The ciphertexts inside a stored value, such as a JSON document.
+    /// Finds the ciphertexts inside a stored value, such as a JSON document.
     package static func all(in bytes: [UInt8]) -> [(range: Range<Int>, keyID: String)] {
-        var found: [(range: Range<Int>, keyID: String)] = []
+        var ciphertexts: [(range: Range<Int>, keyID: String)] = []
         var next = 0
         while let start = bytes[next...].firstIndex(of: prefixBytes[0]) {
             next = start + 1
             guard let id = keyID(of: bytes[start...]) else { continue }
             next = bytes[(start + headerSize)...].firstIndex { !Base64Text.contains($0) } ?? bytes.count
-            found.append((start..<next, id))
+            ciphertexts.append((start..<next, id))
         }
-        return found
+        return ciphertexts
     }
 
     static func header(keyID: String) -> [UInt8] { Array("\(prefix)\(keyID):".utf8) }
@@ -71,13 +75,20 @@ package enum Ciphertext {
         guard matches(text), text.count >= headerSize, text[text.startIndex + headerSize - 1] == UInt8(ascii: ":")
         else { return nil }
         let id = text.dropFirst(prefixBytes.count).prefix(idSize)
-        let isHex = id.allSatisfy { (0x30...0x39).contains($0) || (0x61...0x66).contains($0) }
-        return isHex ? String(decoding: id, as: UTF8.self) : nil
+        return id.allSatisfy(isLowercaseHexDigit) ? String(decoding: id, as: UTF8.self) : nil
+    }
+
+    private static func isLowercaseHexDigit(_ byte: UInt8) -> Bool {
+        switch byte {
+        case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "f"): true
+        default: false
+        }
     }
 }
 
-/// Padded base64 by OpenSSL, which needs no `Data`.
+/// Padded Base64, computed by OpenSSL so that no `Data` is needed.
 enum Base64Text {
+    /// Whether the byte is in the alphabet, including the padding.
     static func contains(_ byte: UInt8) -> Bool {
         switch Unicode.Scalar(byte) {
         case "a"..."z", "A"..."Z", "0"..."9", "+", "/", "=": true
@@ -85,6 +96,7 @@ enum Base64Text {
         }
     }
 
+    /// Returns `head` followed by the encoded bytes.
     static func encode(_ bytes: [UInt8], after head: [UInt8] = []) -> [UInt8] {
         // OpenSSL adds a zero byte.
         var text = [UInt8](repeating: 0, count: head.count + (bytes.count + 2) / 3 * 4 + 1)

@@ -1,8 +1,8 @@
 import ChardIO
 
-/// One line of a key file. It never encrypts by itself: each use derives its own value with HMAC and a label.
+/// One key of a key file. The key is never used directly: each purpose derives its own value with HMAC and a label.
 package struct EncryptionKey: Sendable, Hashable, CustomStringConvertible {
-    /// Derived from the key, so that two different keys never share a name.
+    /// The key's name in ciphertexts. It is derived from the key, so that two different keys never share one.
     package let id: String
     private let secret: [UInt8]
 
@@ -22,7 +22,9 @@ package struct EncryptionKey: Sendable, Hashable, CustomStringConvertible {
 
     var base64: String { String(decoding: Base64Text.encode(secret), as: UTF8.self) }
 
+    /// Derives the AES key for one salt.
     func subkey(salt: [UInt8]) -> [UInt8] { Digest.hmac(Array("encrypt".utf8) + salt, key: secret) }
 
+    /// Computes a keyed hash, which does not reveal the bytes.
     func hash(_ bytes: [UInt8]) -> [UInt8] { Digest.hmac(Array("hash".utf8) + bytes, key: secret) }
 }

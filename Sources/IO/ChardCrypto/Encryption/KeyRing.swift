@@ -3,8 +3,8 @@ import Synchronization
 
 /// The keys of one key file, which is read again every second while it is in use.
 ///
-/// GCM with random nonces allows 2^32 messages for one key, which a busy cluster sends within days. So the ring encrypts
-/// with a subkey that it derives from a random salt, and replaces the salt long before that limit.
+/// GCM with random nonces allows 2^32 messages for one key, which a busy cluster sends within days. So the ring
+/// encrypts with a subkey that it derives from a random salt, and replaces the salt long before that limit.
 package final class KeyRing: Sendable {
     private struct Subkey {
         let header: [UInt8]
@@ -20,17 +20,21 @@ package final class KeyRing: Sendable {
     }
 
     private struct State {
-        /// Never empty. The first is the active key.
+        /// The keys in the file, of which there is at least one. The first is the active key.
         var keys: [EncryptionKey]
+        /// The subkey that encrypts.
         var current: Subkey
-        /// By salt, the subkeys of other processes.
+        /// The cached subkeys for decrypting, by salt.
         var derived: [[UInt8]: (id: String, bytes: [UInt8])] = [:]
         var nextRead = MonotonicTime.now
+        /// Why the file could not be read the last time, so that the same problem is reported only once.
         var problem: String?
         var report: (@Sendable (String) -> Void)?
     }
 
-    private static let (mostUses, mostDerived) = (1 << 24, 4096)
+    private static let maxSubkeyUses = 1 << 24
+    private static let maxCachedSubkeys = 4096
+    /// All rings of this process.
     private static let loaded = Mutex<[KeyRing]>([])
 
     package let path: String
@@ -41,13 +45,14 @@ package final class KeyRing: Sendable {
         state = Mutex(State(keys: keys, current: Subkey(of: keys[0])))
     }
 
-    /// The ring of that file. From now on, its keys decrypt everywhere in this process.
+    /// Returns the ring of a key file. From now on, its keys are used for decrypting everywhere in this process.
     package static func load(_ path: String) throws(EncryptionKeyFile.Problem) -> KeyRing {
         let keys = try EncryptionKeyFile(path: path).keys
         let ring = loaded.withLock { rings in
-            if let known = rings.first(where: { $0.path == path }) { return known }
-            rings.append(KeyRing(path: path, keys: keys))
-            return rings[rings.count - 1]
+            if let existing = rings.first(where: { $0.path == path }) { return existing }
+            let ring = KeyRing(path: path, keys: keys)
+            rings.append(ring)
+            return ring
         }
         ring.state.withLock { Self.adopt(keys, &$0) }
         return ring
@@ -56,14 +61,15 @@ package final class KeyRing: Sendable {
     /// - Parameter report: Called once whenever the file becomes unusable. The previous keys stay in use.
     package func onProblem(_ report: @escaping @Sendable (String) -> Void) { state.withLock { $0.report = report } }
 
+    /// The ID of the key that encrypts.
     package var activeID: String { withKeys { $0.keys[0].id } }
 
     // MARK: Encrypting
 
-    /// - Returns: A `Ciphertext`.
+    /// Encrypts bytes with the active key, in the format of `Ciphertext`.
     package func encrypt(_ plain: [UInt8]) -> [UInt8] {
         let subkey = withKeys { state in
-            if state.current.uses >= Self.mostUses { state.current = Subkey(of: state.keys[0]) }
+            if state.current.uses >= Self.maxSubkeyUses { state.current = Subkey(of: state.keys[0]) }
             state.current.uses += 1
             return state.current
         }
@@ -76,69 +82,76 @@ package final class KeyRing: Sendable {
 
     package func encrypt(_ text: String) -> String { String(decoding: encrypt(Array(text.utf8)), as: UTF8.self) }
 
-    /// For text that may have passed through here before, such as the printed arguments of a retry.
+    /// Encrypts text unless it is already encrypted, as the printed arguments of a retry are.
     package func encryptOnce(_ text: String) -> String { Ciphertext.matches(text.utf8) ? text : encrypt(text) }
 
     /// A keyed hash, for names and indexes that must not reveal a value. It changes with the active key.
     package func hash(_ bytes: [UInt8]) -> [UInt8] { withKeys { $0.keys[0] }.hash(bytes) }
 
-    /// The hashes under every key of this process, to look up what `hash` has named.
+    /// The hashes under every key of this process, for looking up something that `hash` has named.
     package static func hashes(_ bytes: [UInt8]) -> [[UInt8]] {
-        loaded.withLock { $0 }.flatMap { $0.withKeys { $0.keys } }.map { $0.hash(bytes) }
+        let rings = loaded.withLock { $0 }
+        let keys = rings.flatMap { ring in ring.withKeys { $0.keys } }
+        return keys.map { $0.hash(bytes) }
     }
 
     // MARK: Finding keys
 
+    /// Finds the AES key for a ciphertext's key ID and salt, in any ring of this process.
     static func subkey(of id: String, salt: [UInt8]) -> [UInt8]? {
         let rings = loaded.withLock { $0 }
-        // The sender may have seen a new key in the last second.
-        for rereads in [false, true] {
+        // The second pass reads the files again, because the sender may have seen a new key within the last second.
+        for forceReread in [false, true] {
             for ring in rings {
-                if let subkey = ring.subkey(of: id, salt: salt, rereads: rereads) { return subkey }
+                if let subkey = ring.subkey(of: id, salt: salt, forceReread: forceReread) { return subkey }
             }
         }
         return nil
     }
 
-    private func subkey(of id: String, salt: [UInt8], rereads: Bool) -> [UInt8]? {
-        withKeys(rereads: rereads) { state in
-            if let known = state.derived[salt], known.id == id { return known.bytes }
+    private func subkey(of id: String, salt: [UInt8], forceReread: Bool) -> [UInt8]? {
+        withKeys(forceReread: forceReread) { state in
+            if let existing = state.derived[salt], existing.id == id { return existing.bytes }
             guard let bytes = state.keys.first(where: { $0.id == id })?.subkey(salt: salt) else { return nil }
-            if state.derived.count >= Self.mostDerived { state.derived.removeAll(keepingCapacity: true) }
+            if state.derived.count >= Self.maxCachedSubkeys { state.derived.removeAll(keepingCapacity: true) }
             state.derived[salt] = (id, bytes)
             return bytes
         }
     }
 
-    private func withKeys<Value: Sendable>(rereads: Bool = false, _ body: (inout State) -> Value) -> Value {
+    /// Runs `body` under the lock, after reading the file again if that is due.
+    private func withKeys<Value: Sendable>(forceReread: Bool = false, _ body: (inout State) -> Value) -> Value {
         let now = MonotonicTime.now
         let (value, problem) = state.withLock { state in
             var problem: String?
-            if rereads || state.nextRead < now {
+            if forceReread || state.nextRead < now {
                 state.nextRead = now.advanced(by: .seconds(1))
                 problem = reread(&state)
             }
             return (body(&state), problem)
         }
-        // Outside the lock, because a log handler may encrypt something.
+        // The problem is reported outside the lock, because a log handler may encrypt something.
         if let problem { state.withLock(\.report)?("\(problem); the previous encryption keys stay in use") }
         return value
     }
 
-    /// Returns a problem that has not been reported yet.
+    /// Reads the file again. Returns a problem if there is one that has not been reported yet.
     private func reread(_ state: inout State) -> String? {
         do {
             Self.adopt(try EncryptionKeyFile(path: path).keys, &state)
             state.problem = nil
             return nil
         } catch {
-            defer { state.problem = error.description }
-            return state.problem == error.description ? nil : error.description
+            let isNew = state.problem != error.description
+            state.problem = error.description
+            return isNew ? error.description : nil
         }
     }
 
     private static func adopt(_ keys: [EncryptionKey], _ state: inout State) {
         guard keys != state.keys else { return }
-        (state.keys, state.current, state.derived) = (keys, Subkey(of: keys[0]), [:])
+        state.keys = keys
+        state.current = Subkey(of: keys[0])
+        state.derived = [:]
     }
 }

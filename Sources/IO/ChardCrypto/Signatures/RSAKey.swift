@@ -19,16 +19,16 @@ package enum SignatureDigest: String, Sendable, CaseIterable {
 ///
 /// Sendable because the key never changes, and OpenSSL lets several threads use one key with a context each.
 final class RSAKey: @unchecked Sendable {
-    private static let fewestBits: Int32 = 2048
+    private static let minimumBits: Int32 = 2048
     private let key: OpaquePointer
 
     /// Takes over the caller's reference to the key.
     init(owning key: OpaquePointer) throws(SigningError) {
         let bits = EVP_PKEY_get_base_id(key) == EVP_PKEY_RSA ? EVP_PKEY_get_bits(key) : nil
-        guard let bits, bits >= Self.fewestBits else {
+        guard let bits, bits >= Self.minimumBits else {
             EVP_PKEY_free(key)
-            let found = bits.map { "has \($0) bits" } ?? "is not an RSA key"
-            throw SigningError("the key \(found); use an RSA key with at least \(Self.fewestBits) bits")
+            let defect = bits.map { "has \($0) bits" } ?? "is not an RSA key"
+            throw SigningError("the key \(defect); use an RSA key with at least \(Self.minimumBits) bits")
         }
         self.key = key
     }
@@ -45,6 +45,7 @@ final class RSAKey: @unchecked Sendable {
 
     deinit { EVP_PKEY_free(key) }
 
+    /// Whether both have the same public key.
     func isPair(of other: RSAKey) -> Bool { EVP_PKEY_eq(key, other.key) == 1 }
 
     func sign(_ bytes: [UInt8], _ digest: SignatureDigest) throws(SigningError) -> [UInt8] {
@@ -81,6 +82,7 @@ final class RSAKey: @unchecked Sendable {
     }
 }
 
+/// Passes PEM text to OpenSSL's readers.
 enum PEMText {
     /// Calls `body` with a BIO that reads the text, and clears this thread's OpenSSL errors afterwards.
     static func read<Value>(_ text: [UInt8], _ body: (OpaquePointer?) -> Value) -> Value {

@@ -6,12 +6,18 @@ package struct MessageSignature: Sendable, Hashable {
     package var signer: String
     package var bytes: [UInt8]
 
-    package init(signer: String, bytes: [UInt8]) { (self.signer, self.bytes) = (signer, bytes) }
+    package init(signer: String, bytes: [UInt8]) {
+        self.signer = signer
+        self.bytes = bytes
+    }
 }
 
-/// This program's key and certificate. Renewed files are used within a second, once both are complete and match.
+/// Signs messages with this program's key and certificate.
+///
+/// Renewed files are used within a second, once both are complete and match.
 package final class Signer: Sendable {
-    private struct Pair {
+    private struct Credentials {
+        /// The versions of the key file and the certificate file that were read.
         var files: [SigningFile?]
         var key: RSAKey
         var certificate: SignerCertificate
@@ -20,49 +26,56 @@ package final class Signer: Sendable {
     private let keyPath: String
     private let certificatePath: String
     private let password: String?
-    private let state: Mutex<(pair: Pair, nextCheck: MonotonicTime)>
+    private let state: Mutex<(credentials: Credentials, nextCheck: MonotonicTime)>
 
     package init(keyPath: String, password: String?, certificatePath: String) throws(SigningError) {
         self.keyPath = keyPath
         self.password = password
         self.certificatePath = certificatePath
-        let pair = try Self.load(keyPath, password, certificatePath)
-        state = Mutex((pair, .now))
+        let credentials = try Self.load(keyPath: keyPath, password: password, certificatePath: certificatePath)
+        state = Mutex((credentials, .now))
     }
 
+    /// The ID of the current certificate, which receivers use to find it.
     package var id: String { current.certificate.id }
 
     /// - Throws: If the certificate has expired, because every receiver would reject the message.
     package func sign(_ bytes: [UInt8], _ digest: SignatureDigest) throws(SigningError) -> MessageSignature {
-        let pair = current
-        guard WallClock.seconds < pair.certificate.expiry else {
+        let credentials = current
+        guard WallClock.seconds < credentials.certificate.expiry else {
             throw SigningError("cannot sign messages: \(certificatePath) has expired; renew it and its key")
         }
-        return MessageSignature(signer: pair.certificate.id, bytes: try pair.key.sign(bytes, digest))
+        return MessageSignature(signer: credentials.certificate.id, bytes: try credentials.key.sign(bytes, digest))
     }
 
-    private var current: Pair {
+    private var current: Credentials {
         state.withLock { state in
             let now = MonotonicTime.now
-            guard now >= state.nextCheck else { return state.pair }
+            guard now >= state.nextCheck else { return state.credentials }
             state.nextCheck = now.advanced(by: .seconds(1))
-            if state.pair.files != [SigningFile(keyPath), SigningFile(certificatePath)],
-                let renewed = try? Self.load(keyPath, password, certificatePath)
+            if state.credentials.files != [SigningFile(keyPath), SigningFile(certificatePath)],
+                let renewed = try? Self.load(keyPath: keyPath, password: password, certificatePath: certificatePath)
             {
-                state.pair = renewed
+                state.credentials = renewed
             }
-            return state.pair
+            return state.credentials
         }
     }
 
-    private static func load(_ keyPath: String, _ password: String?, _ path: String) throws(SigningError) -> Pair {
+    private static func load(
+        keyPath: String,
+        password: String?,
+        certificatePath: String
+    ) throws(SigningError) -> Credentials {
         guard let keyFile = SigningFile(keyPath) else { throw SigningError("there is no file \(keyPath)") }
-        guard let file = SigningFile(path) else { throw SigningError("there is no file \(path)") }
-        let key = try keyFile.parsed { try RSAKey(privatePEM: $0, password: password) }
-        let certificate = try file.parsed { try SignerCertificate(pem: $0) }
-        guard key.isPair(of: certificate.key) else {
-            throw SigningError("the key in \(keyPath) does not match the certificate in \(path)")
+        guard let certificateFile = SigningFile(certificatePath) else {
+            throw SigningError("there is no file \(certificatePath)")
         }
-        return Pair(files: [keyFile, file], key: key, certificate: certificate)
+        let key = try keyFile.parsed { try RSAKey(privatePEM: $0, password: password) }
+        let certificate = try certificateFile.parsed { try SignerCertificate(pem: $0) }
+        guard key.isPair(of: certificate.key) else {
+            throw SigningError("the key in \(keyPath) does not match the certificate in \(certificatePath)")
+        }
+        return Credentials(files: [keyFile, certificateFile], key: key, certificate: certificate)
     }
 }

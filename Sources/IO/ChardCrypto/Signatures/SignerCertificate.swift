@@ -3,13 +3,15 @@ import Glibc
 
 /// The certificate of a program that signs messages. As in Celery, it is trusted directly, not through its CA.
 struct SignerCertificate: Sendable {
-    /// Celery's name for it: the values of the issuer's attributes and the serial number, separated by spaces.
+    /// Celery's name for the certificate: the values of the issuer's attributes and the serial number, separated by
+    /// spaces.
     let id: String
-    /// Seconds since 1970.
+    /// When the certificate expires, in seconds since 1970.
     let expiry: Double
     let key: RSAKey
 
-    /// The first certificate of a PEM file. Any others are its CAs, whose keys must not be trusted to sign messages.
+    /// Reads the first certificate of a PEM file. Any others are its CAs, whose keys must not be trusted to sign
+    /// messages.
     init(pem: [UInt8]) throws(SigningError) {
         guard let certificate = PEMText.read(pem, { PEM_read_bio_X509($0, nil, nil, nil) }) else {
             throw SigningError("it contains no PEM certificate")

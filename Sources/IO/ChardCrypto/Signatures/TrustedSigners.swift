@@ -1,8 +1,11 @@
 import ChardIO
 import Synchronization
 
-/// The certificates whose signatures are accepted. An added file counts at once, and a removed one for at most a second.
+/// The certificates whose signatures are accepted.
+///
+/// An added file is trusted at once, and a removed one stays trusted for at most a second.
 package final class TrustedSigners: Sendable {
+    /// The result of verifying a signature.
     package enum Verdict: Sendable, Hashable {
         case valid
         case unknownSigner
@@ -10,11 +13,19 @@ package final class TrustedSigners: Sendable {
         case invalid
     }
 
+    private struct Entry {
+        /// The state of the file when the certificate was read from it.
+        let version: SigningFile
+        let certificate: SignerCertificate
+    }
+
     private struct State {
-        var files: [String: (version: SigningFile, certificate: SignerCertificate)] = [:]
-        /// Self-signed certificates may share an ID.
+        /// The certificates, by the path of their file.
+        var files: [String: Entry] = [:]
+        /// The certificates, by ID. Self-signed certificates may share an ID.
         var byID: [String: [SignerCertificate]] = [:]
         var nextCheck = MonotonicTime(nanoseconds: 0)
+        /// Since when the path has matched no file at all.
         var missingSince: MonotonicTime?
     }
 
@@ -30,7 +41,9 @@ package final class TrustedSigners: Sendable {
         self.gracePeriod = gracePeriod
         let files = SigningFile.all(at: path)
         guard !files.isEmpty else { throw SigningError("there is no certificate in \(path)") }
+        // An unusable file is an error now, while `refresh` skips it.
         for file in files { _ = try file.parsed { try SignerCertificate(pem: $0) } }
+        // Looking up an unknown ID loads the certificates.
         _ = certificates(of: "")
     }
 
@@ -44,6 +57,7 @@ package final class TrustedSigners: Sendable {
         return matching.contains { WallClock.seconds < $0.expiry } ? .valid : .expiredCertificate
     }
 
+    /// Looks up certificates. The files are checked for changes once a second, and whenever the ID is unknown.
     private func certificates(of id: String) -> [SignerCertificate] {
         state.withLock { state in
             let now = MonotonicTime.now
@@ -55,17 +69,23 @@ package final class TrustedSigners: Sendable {
         }
     }
 
-    /// A half-written file keeps its previous certificate.
+    /// Reads the files that have changed. A file that is half written keeps its previous certificate.
     private func refresh(_ state: inout State) {
         let files = SigningFile.all(at: path)
-        state.missingSince = files.isEmpty ? state.missingSince ?? .now : nil
+        if files.isEmpty {
+            state.missingSince = state.missingSince ?? .now
+        } else {
+            state.missingSince = nil
+        }
         if let since = state.missingSince, .now < since.advanced(by: gracePeriod) { return }
-        let known = state.files
-        state.files = [:]
+
+        let previous = exchange(&state.files, with: [:])
         for file in files {
-            let old = known[file.path]
-            let new = old?.version == file ? nil : try? file.parsed { try SignerCertificate(pem: $0) }
-            state.files[file.path] = new.map { (version: file, certificate: $0) } ?? old
+            var entry = previous[file.path]
+            if entry?.version != file, let certificate = try? file.parsed(by: { try SignerCertificate(pem: $0) }) {
+                entry = Entry(version: file, certificate: certificate)
+            }
+            state.files[file.path] = entry
         }
         state.byID = Dictionary(grouping: state.files.values.map(\.certificate), by: \.id)
     }

@@ -4,7 +4,14 @@ import ChardIO
 extension CurlTransfer {
     /// libcurl has each TLS option twice: for the server and for the proxy.
     private struct Options {
-        let version, peer, host, bundle, folder, certificate, key, password: CURLoption
+        let version: CURLoption
+        let peer: CURLoption
+        let host: CURLoption
+        let bundle: CURLoption
+        let folder: CURLoption
+        let certificate: CURLoption
+        let key: CURLoption
+        let password: CURLoption
 
         static var server: Options {
             Options(
@@ -33,12 +40,15 @@ extension CurlTransfer {
         }
     }
 
+    /// Applies TLS settings to the connection to the server.
     package func trust(_ tls: TLSSettings) {
-        // In seconds. Only the system's large bundle is worth caching.
+        // Only the system's large bundle is worth caching. The timeout is in seconds.
         set(CURLOPT_CA_CACHE_TIMEOUT, 60)
         apply(tls, .server)
     }
 
+    /// Sends the request through a proxy.
+    ///
     /// - Parameter tunnels: Whether even plain HTTP uses CONNECT, so that the proxy does not resolve the host again.
     func use(_ proxy: HTTPProxy, tunnels: Bool) {
         set(CURLOPT_PROXY, proxy.description)
@@ -58,16 +68,19 @@ extension CurlTransfer {
         set(options.version, tls.minimumVersion == .v1_3 ? chard_curl_tls13 : chard_curl_tls12)
         set(options.peer, tls.verifiesPeer ? 1 : 0)
         set(options.host, tls.verifiesPeer && tls.verifiesHostname ? 2 : 0)
+
         let bundle = tls.authorityPath ?? TLSSettings.environmentBundle
         if let file = bundle ?? SystemAuthorities.file { set(options.bundle, file) }
         // The system's CAs are both in a file and in a folder. `SSL_CERT_FILE` replaces only the file, as in OpenSSL.
-        if tls.authorityPath != nil || bundle == nil && chard_curl_has_authorities() { set(options.folder, nil) }
+        if tls.authorityPath != nil || (bundle == nil && chard_curl_has_authorities()) { set(options.folder, nil) }
+
         if let path = tls.certificatePath {
             set(options.certificate, path)
             set(options.key, tls.keyPath ?? path)
             // Otherwise OpenSSL asks for the password of a key at the terminal.
             set(options.password, "")
         }
+
         guard bundle != nil || tls.certificatePath != nil else { return }
         // Each new connection uses the current files. A resumed session would carry over the old certificates.
         if bundle != nil { set(CURLOPT_CA_CACHE_TIMEOUT, 0) }

@@ -9,16 +9,17 @@ package final class CurlTransfer {
     /// Why libcurl rejected the first invalid option; nil if it accepted all.
     package private(set) var refusal: String?
     private let errorBuffer: UnsafeMutablePointer<CChar>
+    /// The lists that were passed as options. libcurl does not copy them.
     private var lists: [UnsafeMutablePointer<curl_slist>?] = []
 
-    /// Each thread must call it once before it uses libcurl.
+    /// Initializes libcurl and OpenSSL. Each thread must call it once before it uses libcurl.
     package static func prepare() {
         chard_block_sigpipe()
         chard_openssl_prepare()
         curl_global_init(Int(CURL_GLOBAL_DEFAULT))
     }
 
-    /// Nil if memory is exhausted.
+    /// Returns nil if memory is exhausted.
     package init?() {
         guard let pointer = curl_easy_init() else { return nil }
         self.pointer = pointer

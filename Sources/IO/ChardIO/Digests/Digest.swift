@@ -4,10 +4,10 @@ import CChardOpenSSL
 package enum Digest {
     package static func sha256(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_sha256(), size: 32) }
 
-    /// Only for names (Lua scripts, version 5 UUIDs), not for security.
+    /// SHA-1 is only for deriving names (Lua scripts, version 5 UUIDs), not for security.
     package static func sha1(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_sha1(), size: 20) }
 
-    /// Only for distributing names, not for security.
+    /// MD5 is only for distributing names evenly, not for security.
     package static func md5(_ bytes: [UInt8]) -> [UInt8] { hash(bytes, EVP_md5(), size: 16) }
 
     /// HMAC-SHA256 (RFC 2104).
@@ -19,7 +19,7 @@ package enum Digest {
         return code
     }
 
-    /// scrypt (RFC 7914) with 32 bytes of output. Nil if OpenSSL rejects the parameters.
+    /// scrypt (RFC 7914) with 32 bytes of output. Returns nil if OpenSSL rejects the parameters.
     package static func scrypt(
         _ password: [UInt8],
         salt: [UInt8],
@@ -30,30 +30,29 @@ package enum Digest {
         chard_openssl_prepare()
         var key = [UInt8](repeating: 0, count: 32)
         let text = password.map { CChar(bitPattern: $0) }
-        // The memory that the algorithm needs, instead of OpenSSL's limit of 32 MiB.
-        let memory = 128 * UInt64(blockSize) * UInt64(rounds + parallelism + 2) + 1 << 20
-        let (rounds, blockSize, parallelism) = (UInt64(rounds), UInt64(blockSize), UInt64(parallelism))
-        let done = EVP_PBE_scrypt(
+        // OpenSSL's default limit of 32 MiB is replaced with the memory that the algorithm needs, plus 1 MiB.
+        let memory = 128 * UInt64(blockSize) * UInt64(rounds + parallelism + 2) + (1 << 20)
+        let status = EVP_PBE_scrypt(
             text,
             text.count,
             salt,
             salt.count,
-            rounds,
-            blockSize,
-            parallelism,
+            UInt64(rounds),
+            UInt64(blockSize),
+            UInt64(parallelism),
             memory,
             &key,
             key.count
         )
-        return done == 1 ? key : nil
+        return status == 1 ? key : nil
     }
 
     /// Compares in constant time.
-    package static func areEqual(_ one: [UInt8], _ other: [UInt8]) -> Bool {
-        one.count == other.count && CRYPTO_memcmp(one, other, one.count) == 0
+    package static func areEqual(_ left: [UInt8], _ right: [UInt8]) -> Bool {
+        left.count == right.count && CRYPTO_memcmp(left, right, left.count) == 0
     }
 
-    /// In lower-case hex digits.
+    /// Formats bytes as lowercase hexadecimal digits.
     package static func hex(_ bytes: some Sequence<UInt8>) -> String {
         let bytes = Array(bytes)
         func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10) }
@@ -68,8 +67,8 @@ package enum Digest {
 
     private static func hash(_ bytes: [UInt8], _ kind: OpaquePointer?, size: Int) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: size)
-        let done = chard_digest(bytes, bytes.count, &digest, kind)
-        precondition(done == 1, "OpenSSL cannot compute this hash; check whether it is in FIPS mode")
+        let status = chard_digest(bytes, bytes.count, &digest, kind)
+        precondition(status == 1, "OpenSSL cannot compute this hash; check whether it is in FIPS mode")
         return digest
     }
 }

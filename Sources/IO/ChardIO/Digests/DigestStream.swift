@@ -21,15 +21,15 @@ package final class DigestStream: Sendable {
 
     package func add(_ bytes: some Sequence<UInt8>) {
         let bytes = Array(bytes)
-        let done = context.withLock { EVP_DigestUpdate($0.pointer, bytes, bytes.count) }
-        precondition(done == 1, "OpenSSL cannot update a SHA-256 digest")
+        let status = context.withLock { EVP_DigestUpdate($0.pointer, bytes, bytes.count) }
+        precondition(status == 1, "OpenSSL cannot update a SHA-256 digest")
     }
 
     /// The digest of all added bytes. Nothing can be added afterwards.
     package func end() -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 32)
-        let done = context.withLock { EVP_DigestFinal_ex($0.pointer, &digest, nil) }
-        precondition(done == 1, "OpenSSL cannot finalize a SHA-256 digest")
+        let status = context.withLock { EVP_DigestFinal_ex($0.pointer, &digest, nil) }
+        precondition(status == 1, "OpenSSL cannot finalize a SHA-256 digest")
         return digest
     }
 }

@@ -6,13 +6,16 @@ package struct CertificatePeriod: Sendable, Hashable {
     package var start: Double
     package var end: Double
 
-    package init(start: Double, end: Double) { (self.start, self.end) = (start, end) }
+    package init(start: Double, end: Double) {
+        self.start = start
+        self.end = end
+    }
 
     /// The periods of all certificates in a PEM text, in order. Other blocks, such as keys, are skipped.
     package static func all(inPEM bytes: [UInt8]) -> [CertificatePeriod] {
         guard !bytes.isEmpty, let count = Int32(exactly: bytes.count) else { return [] }
         chard_openssl_prepare()
-        // The end of the text leaves an error behind.
+        // Reaching the end of the text leaves an error in OpenSSL's queue.
         defer { ERR_clear_error() }
         return bytes.withUnsafeBytes { bytes in
             guard let text = BIO_new_mem_buf(bytes.baseAddress, count) else { return [] }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// The file with the system's CAs. The wheel's libraries come from Debian, and know only Debian's location.
+/// Finds the file with the system's CAs. The wheel's libraries come from Debian, and know only Debian's location.
 package enum SystemAuthorities {
     static let locations = [
         // Debian and Ubuntu
@@ -12,7 +12,7 @@ package enum SystemAuthorities {
         "/etc/ssl/ca-bundle.pem",
     ]
 
-    /// Nil if the system has no such file.
+    /// The first readable location, or nil if the system has no such file.
     package static let file = find { access($0, R_OK) == 0 }
 
     static func find(isReadable: (String) -> Bool) -> String? { locations.first(where: isReadable) }

@@ -2,23 +2,23 @@ import CChardOpenSSL
 
 /// The TLS configuration that a server's or a client's connections share: the certificate and the trusted CAs.
 package final class TLSContext: @unchecked Sendable {
-    /// Only the initializers change it. After that, OpenSSL lets all threads use it.
+    /// OpenSSL's `SSL_CTX`. Only the initializers change it, and after that all threads may use it.
     let pointer: OpaquePointer
     let isServer: Bool
     /// Whether the peer's certificate must match the host name.
     let verifiesHostname: Bool
 
-    /// For a server.
+    /// Creates a server's context.
     ///
     /// - Parameters:
     ///   - certificatePath: A PEM file with the certificate, followed by its intermediate CAs.
     ///   - keyPath: A PEM file with the matching key, without a password.
     package convenience init(certificatePath: String, keyPath: String) throws(TLSError) {
         try self.init(isServer: true, verifiesHostname: false)
-        try use(certificatePath, keyPath)
+        try load(certificatePath: certificatePath, keyPath: keyPath)
     }
 
-    /// For connections to servers.
+    /// Creates a context for connections to servers.
     package convenience init(_ settings: TLSSettings = TLSSettings()) throws(TLSError) {
         try self.init(isServer: false, verifiesHostname: settings.verifiesPeer && settings.verifiesHostname)
         try settings.configure(client: pointer)
@@ -27,10 +27,10 @@ package final class TLSContext: @unchecked Sendable {
     init(isServer: Bool, verifiesHostname: Bool, minimumVersion: TLSSettings.Version = .v1_2) throws(TLSError) {
         chard_openssl_prepare()
         ERR_clear_error()
-        guard let made = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else {
+        guard let context = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else {
             throw Self.failure("preparing TLS")
         }
-        pointer = made
+        pointer = context
         self.isServer = isServer
         self.verifiesHostname = verifiesHostname
         guard chard_tls_require_version(pointer, minimumVersion.number) == 1 else {
@@ -46,7 +46,7 @@ package final class TLSContext: @unchecked Sendable {
 
     deinit { SSL_CTX_free(pointer) }
 
-    func use(_ certificatePath: String, _ keyPath: String) throws(TLSError) {
+    func load(certificatePath: String, keyPath: String) throws(TLSError) {
         guard SSL_CTX_use_certificate_chain_file(pointer, certificatePath) == 1 else {
             throw Self.failure(certificatePath)
         }
@@ -55,5 +55,6 @@ package final class TLSContext: @unchecked Sendable {
         else { throw Self.failure(keyPath) }
     }
 
-    static func failure(_ place: String) -> TLSError { TLSError("\(place): \(TLSError.lastReason())") }
+    /// OpenSSL's last error, prefixed with the file or the operation that has failed.
+    static func failure(_ subject: String) -> TLSError { TLSError("\(subject): \(TLSError.lastReason())") }
 }

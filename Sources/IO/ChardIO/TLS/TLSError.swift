@@ -41,7 +41,8 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// OpenSSL's error for the last call in this thread. The first in its queue is the cause of the others.
+    /// Describes and clears this thread's OpenSSL errors. Only the first is described, because it is the cause of the
+    /// others.
     static func lastReason() -> String {
         defer { ERR_clear_error() }
         return reason(ERR_get_error())
@@ -58,7 +59,7 @@ package struct TLSError: Error, Sendable, Hashable, CustomStringConvertible {
             return "the key does not match the certificate"
         case (ERR_LIB_PEM, PEM_R_NO_START_LINE), (ERR_LIB_OSSL_DECODER, Int32(ERR_R_UNSUPPORTED)):
             return "it contains no usable PEM certificate or key"
-        // The result of declining the password prompt.
+        // This is the result of declining the password prompt.
         case (ERR_LIB_CRYPTO, Int32(ERR_R_INTERRUPTED_OR_CANCELLED)): return "the key is encrypted with a password"
         case (ERR_LIB_SSL, SSL_R_HTTP_REQUEST): return "received plain HTTP instead of TLS"
         case (ERR_LIB_SSL, SSL_R_WRONG_VERSION_NUMBER), (ERR_LIB_SSL, SSL_R_PACKET_LENGTH_TOO_LONG):

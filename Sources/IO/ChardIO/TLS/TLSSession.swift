@@ -5,7 +5,9 @@ import CChardOpenSSL
 /// Any call may produce bytes for the peer. One that throws produces an alert, and ends the connection. Only one thread
 /// may use it at a time.
 package final class TLSSession {
+    /// The outcome of one read.
     package enum Reading: Hashable {
+        /// This many bytes of plaintext were read.
         case bytes(Int)
         /// More bytes from the peer are needed.
         case nothing
@@ -14,8 +16,10 @@ package final class TLSSession {
     }
 
     private let connection: OpaquePointer
-    /// The buffers between the peer and OpenSSL, owned by `connection`.
-    private let (received, unsent): (OpaquePointer, OpaquePointer)
+    /// The buffer of bytes from the peer to OpenSSL, owned by `connection`.
+    private let received: OpaquePointer
+    /// The buffer of bytes from OpenSSL to the peer, owned by `connection`.
+    private let unsent: OpaquePointer
     private let host: String
     private var isBroken = false
 
@@ -40,7 +44,7 @@ package final class TLSSession {
 
     deinit { SSL_free(connection) }
 
-    /// A host name may end with the dot of the DNS root, which certificates leave out.
+    /// The host name as a certificate spells it, which is without a trailing dot for the DNS root.
     package static func certificateName(of host: String) -> String {
         host.hasSuffix(".") ? String(host.dropLast()) : host
     }
@@ -50,13 +54,13 @@ package final class TLSSession {
         // Without a name, OpenSSL accepts any certificate.
         guard !host.isEmpty || !isVerified else { throw TLSError("no host name to verify the certificate against") }
         if isVerified {
-            let rules = SSL_get0_param(connection)
-            X509_VERIFY_PARAM_set_hostflags(rules, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
-            let isSet =
+            let parameters = SSL_get0_param(connection)
+            X509_VERIFY_PARAM_set_hostflags(parameters, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
+            let status =
                 isAddress
-                ? X509_VERIFY_PARAM_set1_ip_asc(rules, host)
-                : X509_VERIFY_PARAM_set1_host(rules, host, host.utf8.count)
-            guard isSet == 1 else { throw TLSError("\(host) is not a valid host name") }
+                ? X509_VERIFY_PARAM_set1_ip_asc(parameters, host)
+                : X509_VERIFY_PARAM_set1_host(parameters, host, host.utf8.count)
+            guard status == 1 else { throw TLSError("\(host) is not a valid host name") }
         }
         // Servers with several certificates choose by SNI, which must not be an address (RFC 6066).
         guard host.isEmpty || isAddress || chard_tls_set_server_name(connection, host) == 1 else {
@@ -74,9 +78,9 @@ package final class TLSSession {
     /// The number of bytes that must be sent to the peer.
     package var unsentCount: Int { BIO_ctrl_pending(unsent) }
 
-    /// Removes bytes that must be sent to the peer.
+    /// Moves bytes that must be sent to the peer into the buffer.
     ///
-    /// - Returns: Their number.
+    /// - Returns: The number of bytes.
     package func takeUnsent(into buffer: UnsafeMutableRawBufferPointer) -> Int {
         var count = 0
         return BIO_read_ex(unsent, buffer.baseAddress, buffer.count, &count) == 1 ? count : 0
@@ -84,41 +88,44 @@ package final class TLSSession {
 
     /// Continues the handshake as far as the peer's bytes allow.
     ///
-    /// - Returns: Whether it is done, so that bytes can be read and written.
+    /// - Returns: Whether the handshake is complete, so that bytes can be read and written.
     package func handshake() throws(TLSError) -> Bool {
-        switch try progress({ SSL_do_handshake(connection) }) {
+        switch try perform({ SSL_do_handshake(connection) }) {
         case SSL_ERROR_NONE: return true
         case SSL_ERROR_ZERO_RETURN: throw TLSError("the peer closed the connection during the TLS handshake")
         default: return false
         }
     }
 
+    /// Decrypts received bytes into the buffer.
     package func read(into buffer: UnsafeMutableRawBufferPointer) throws(TLSError) -> Reading {
         var count = 0
-        switch try progress({ SSL_read_ex(connection, buffer.baseAddress, buffer.count, &count) }) {
+        switch try perform({ SSL_read_ex(connection, buffer.baseAddress, buffer.count, &count) }) {
         case SSL_ERROR_NONE: return .bytes(count)
         case SSL_ERROR_ZERO_RETURN: return .end
         default: return .nothing
         }
     }
 
-    /// Call it after the handshake. The output is buffered, so write large amounts in parts.
+    /// Encrypts bytes, after the handshake. The output is buffered, so write large amounts in parts.
     package func write(_ bytes: UnsafeRawBufferPointer) throws(TLSError) {
         guard !bytes.isEmpty else { return }
         var count = 0
-        let state = try progress { SSL_write_ex(connection, bytes.baseAddress, bytes.count, &count) }
+        let state = try perform { SSL_write_ex(connection, bytes.baseAddress, bytes.count, &count) }
         guard state == SSL_ERROR_NONE else { throw TLSError("the connection is closed for writing") }
     }
 
     /// Sends close_notify. Further bytes from the peer can still be read.
     package func close() {
-        // OpenSSL forbids it at other times.
+        // OpenSSL forbids a shutdown during the handshake or after an error.
         guard !isBroken, SSL_is_init_finished(connection) == 1 else { return }
         SSL_shutdown(connection)
     }
 
+    /// Runs an OpenSSL call, and throws if it has broken the connection.
+    ///
     /// - Returns: The result of `SSL_get_error` for a call that did not fail.
-    private func progress(_ call: () -> Int32) throws(TLSError) -> Int32 {
+    private func perform(_ call: () -> Int32) throws(TLSError) -> Int32 {
         guard !isBroken else { throw TLSError("the connection is closed") }
         // `SSL_get_error` also sees errors that the thread's earlier calls have left.
         ERR_clear_error()
@@ -133,8 +140,9 @@ package final class TLSSession {
 
     private var failure: TLSError {
         let code = ERR_peek_error()
-        let isVerdict = ERR_GET_LIB(code) == ERR_LIB_SSL && ERR_GET_REASON(code) == SSL_R_CERTIFICATE_VERIFY_FAILED
-        guard isVerdict else { return .last() }
+        let isVerifyFailure =
+            ERR_GET_LIB(code) == ERR_LIB_SSL && ERR_GET_REASON(code) == SSL_R_CERTIFICATE_VERIFY_FAILED
+        guard isVerifyFailure else { return .last() }
         return TLSError(verdict: Int32(truncatingIfNeeded: SSL_get_verify_result(connection)), host: host)
     }
 }

@@ -7,7 +7,9 @@ extension TLSSettings {
 
     /// `SSL_CERT_FILE`, for libraries that do not read it themselves.
     package static var environmentBundle: String? {
-        getenv("SSL_CERT_FILE").map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+        guard let value = getenv("SSL_CERT_FILE") else { return nil }
+        let path = String(cString: value)
+        return path.isEmpty ? nil : path
     }
 
     /// Reads the files into a client's `SSL_CTX`. The host name is set for each connection.
@@ -18,6 +20,11 @@ extension TLSSettings {
         }
         // OpenSSL would ask for the password of a key at the terminal.
         SSL_CTX_set_default_passwd_cb(context) { _, _, _, _ in -1 }
+        try loadAuthorities(into: context)
+        try loadClientCertificate(into: context)
+    }
+
+    private func loadAuthorities(into context: OpaquePointer) throws(TLSError) {
         if let path = authorityPath {
             guard SSL_CTX_load_verify_file(context, path) == 1 else { throw TLSContext.failure(path) }
         } else if verifiesPeer {
@@ -27,6 +34,9 @@ extension TLSSettings {
         if verifiesPeer { SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nil) }
         // The file may hold only the server's own certificate, or an intermediate CA.
         X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), UInt(X509_V_FLAG_PARTIAL_CHAIN))
+    }
+
+    private func loadClientCertificate(into context: OpaquePointer) throws(TLSError) {
         guard let certificatePath else { return }
         guard SSL_CTX_use_certificate_chain_file(context, certificatePath) == 1 else {
             throw TLSContext.failure(certificatePath)
@@ -47,7 +57,7 @@ extension TLSSettings {
             }
             return count
         }
-        // The end of the text leaves an error behind.
+        // Reaching the end of the text leaves an error in OpenSSL's queue.
         ERR_clear_error()
         if count == 0 { throw TLSError("ssl_ca_data contains no PEM certificate") }
     }
