@@ -10,9 +10,12 @@ package struct AMQPConfirmChannel {
     package private(set) var needsReplacement = false
 
     /// - Parameter numbers: Two channel numbers that nothing else on the connection uses.
-    package init(numbers: (UInt16, UInt16)) { (number, spare) = numbers }
+    package init(numbers: (first: UInt16, second: UInt16)) {
+        number = numbers.first
+        spare = numbers.second
+    }
 
-    /// For a new connection, or after the broker has closed the channel. Delivery tags start at 1.
+    /// Opens the channel on a new connection, or after the broker has closed it. Delivery tags start at 1.
     package mutating func open(on connection: AMQPConnection) throws(AMQPError) {
         needsReplacement = false
         try connection.openChannel(number)
@@ -21,7 +24,7 @@ package struct AMQPConfirmChannel {
 
     package mutating func noteNack() { needsReplacement = true }
 
-    /// Call it when no confirm is awaited. Delivery tags start at 1 again.
+    /// Closes the channel and opens the spare one, whose delivery tags start at 1. No confirm may be outstanding.
     package mutating func replace(on connection: AMQPConnection) throws(AMQPError) {
         connection.closeChannel(number)
         swap(&number, &spare)

@@ -4,12 +4,14 @@ import CChardRabbitMQ
 extension AMQPConnection {
     /// Within `body`, calls that change consumers do not wait for their replies.
     package func withoutWaiting(_ body: () throws(AMQPError) -> Void) throws(AMQPError) {
-        let former = exchange(&awaitsConsumers, with: false)
-        defer { awaitsConsumers = former }
+        let previous = exchange(&awaitsConsumers, with: false)
+        defer { awaitsConsumers = previous }
         try body()
     }
 
-    /// Asks for the event `queueStatus`. No declaration may wait on the same channel meanwhile, or it takes this reply.
+    /// Requests the event `queueStatus`.
+    ///
+    /// No blocking declaration may run on the same channel meanwhile, because it would consume this reply.
     package func requestStatus(of queue: String, channel: UInt16) throws(AMQPError) {
         let status = queue.withAMQPBytes { name in
             var declare = amqp_queue_declare_t()

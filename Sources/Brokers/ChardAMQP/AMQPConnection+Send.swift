@@ -4,13 +4,16 @@ import ChardIO
 import Glibc
 
 extension AMQPConnection {
-    /// Sends frames of our own.
+    /// Writes frames that Chard has encoded itself to the socket, bypassing librabbitmq.
     ///
-    /// librabbitmq keeps no output of its own between calls, so they may go between its frames. A frame must not be cut in two, so
-    /// a full socket is waited for.
+    /// librabbitmq buffers no output between calls, so these frames can go between the library's frames. A frame must
+    /// not be split, so this method waits while the socket is full.
     ///
-    /// - Parameter deadline: Until when it is waited for; asked for each time.
-    /// - Returns: False when the broker has not taken all of them in time; the connection is to be given up then.
+    /// - Parameters:
+    ///   - bytes: Complete frames.
+    ///   - deadline: How long to wait for a full socket. It is evaluated again for each wait.
+    ///   - attempt: Describes the operation in an error.
+    /// - Returns: False if the broker did not read all bytes in time. The caller must then drop the connection.
     func sendDirectly(
         _ bytes: [UInt8],
         until deadline: @autoclosure () -> MonotonicTime,
@@ -21,6 +24,7 @@ extension AMQPConnection {
         if !isOpen || amqp_get_sockfd(state) < 0 {
             throw AMQPError(.connectionLost(0), attempt: "\(attempt()) at \(url)", reason: "the connection is closed")
         }
+
         var sent = 0
         while sent < bytes.count {
             let count = bytes.withUnsafeBytes { buffer in
@@ -32,8 +36,8 @@ extension AMQPConnection {
                 sent += count
             } else if errno == EAGAIN {
                 var descriptors = [pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)]
-                let left = deadline().nanoseconds(since: .now)
-                guard left > 0, chard_poll(&descriptors, 1, left) != 0 else { return false }
+                let remaining = deadline().nanoseconds(since: .now)
+                guard remaining > 0, chard_poll(&descriptors, 1, remaining) != 0 else { return false }
             } else if errno != EINTR {
                 throw AMQPError(
                     .connectionLost(0),
@@ -47,7 +51,7 @@ extension AMQPConnection {
 }
 
 extension [UInt8] {
-    /// As AMQP writes numbers.
+    /// Appends an integer in network byte order.
     @inline(__always)
     mutating func append<Number: FixedWidthInteger>(bigEndian number: Number) {
         for shift in stride(from: Number.bitWidth - 8, through: 0, by: -8) {

@@ -4,14 +4,15 @@ import ChardIO
 
 /// What librabbitmq does not expose about its last handshake.
 private struct Handshake {
-    var verdict = X509_V_OK
+    var verifyResult = X509_V_OK
     var connection: OpaquePointer?
 }
 
 extension AMQPConnection {
     /// Runs `open` with the socket configured for TLS. The files are read each time, so renewed ones take effect.
     ///
-    /// - Returns: librabbitmq's status, unless TLS is the reason for the failure, and a writer if it has connected.
+    /// - Returns: librabbitmq's status, and a writer if the connection was established.
+    /// - Throws: If the failure is caused by TLS.
     static func withTLS(
         _ tls: TLSSettings,
         on socket: OpaquePointer,
@@ -21,6 +22,7 @@ extension AMQPConnection {
     ) throws(AMQPError) -> (status: Int32, writer: AMQPTLSWriter?) {
         // A renewal may be half written, so an unusable file is retried like an unreachable broker.
         func failure(_ reason: String) -> AMQPError { AMQPError(.unreachable, attempt: attempt, reason: reason) }
+
         guard let context = OpaquePointer(amqp_ssl_socket_get_context(socket)) else {
             throw failure("cannot prepare TLS")
         }
@@ -32,6 +34,7 @@ extension AMQPConnection {
         if tls.verifiesPeer, tls.verifiesHostname, !require(host, in: context) {
             throw failure("\(host) is not a valid host name")
         }
+
         var handshake = Handshake()
         let status = withUnsafeMutablePointer(to: &handshake) { handshake in
             SSL_CTX_set_cert_verify_callback(
@@ -39,7 +42,7 @@ extension AMQPConnection {
                 { store, handshake in
                     let result = X509_verify_cert(store)
                     handshake?.assumingMemoryBound(to: Handshake.self).pointee = Handshake(
-                        verdict: X509_STORE_CTX_get_error(store),
+                        verifyResult: X509_STORE_CTX_get_error(store),
                         connection: OpaquePointer(
                             X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())
                         )
@@ -51,17 +54,22 @@ extension AMQPConnection {
             defer { SSL_CTX_set_cert_verify_callback(context, nil, nil) }
             return withServerName(of: host, in: context, open)
         }
+
         guard status < 0 else {
             guard let connection = handshake.connection else { throw failure("the broker sent no certificate") }
             return (status, AMQPTLSWriter(connection))
         }
+
         let pending = TLSError.pending()
-        let verdict = handshake.verdict
-        if tls.verifiesPeer, verdict != X509_V_OK { throw failure(explain(TLSError(verdict: verdict, host: host))) }
+        let verifyResult = handshake.verifyResult
+        if tls.verifiesPeer, verifyResult != X509_V_OK {
+            throw failure(explain(TLSError(verdict: verifyResult, host: host)))
+        }
         if let pending { throw failure(explain(pending)) }
         return (status, nil)
     }
 
+    /// Describes a TLS error together with the setting that is likely to fix it.
     static func explain(_ error: TLSError) -> String {
         switch error.cause {
         case .authority: "\(error); set broker.tls.ca to the broker's CA"
@@ -73,8 +81,8 @@ extension AMQPConnection {
         }
     }
 
-    /// librabbitmq sends whatever it connects to as the server name (SNI), even an address, which RFC 6066 forbids. This
-    /// replaces it when the handshake starts.
+    /// librabbitmq sends whatever it connects to as the server name (SNI), even an address, which RFC 6066 forbids.
+    /// This replaces it when the handshake starts.
     private static func withServerName(of host: String, in context: OpaquePointer, _ open: () -> Int32) -> Int32 {
         TLSSession.certificateName(of: host).withCString { name in
             SSL_CTX_set_ex_data(context, 0, HostResolver.isNumeric(host) ? nil : UnsafeMutablePointer(mutating: name))
@@ -91,12 +99,13 @@ extension AMQPConnection {
         }
     }
 
+    /// Makes OpenSSL check that the certificate is for `host`. Returns false if `host` is not a valid name or address.
     private static func require(_ host: String, in context: OpaquePointer) -> Bool {
-        let rules = SSL_CTX_get0_param(context)
-        if HostResolver.isNumeric(host) { return X509_VERIFY_PARAM_set1_ip_asc(rules, host) == 1 }
+        let parameters = SSL_CTX_get0_param(context)
+        if HostResolver.isNumeric(host) { return X509_VERIFY_PARAM_set1_ip_asc(parameters, host) == 1 }
         let name = TLSSession.certificateName(of: host)
-        X509_VERIFY_PARAM_set_hostflags(rules, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
+        X509_VERIFY_PARAM_set_hostflags(parameters, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS))
         // OpenSSL accepts any certificate for an empty name.
-        return !name.isEmpty && X509_VERIFY_PARAM_set1_host(rules, name, name.utf8.count) == 1
+        return !name.isEmpty && X509_VERIFY_PARAM_set1_host(parameters, name, name.utf8.count) == 1
     }
 }

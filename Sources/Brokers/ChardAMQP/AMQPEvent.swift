@@ -1,4 +1,4 @@
-/// What the broker says other than deliveries.
+/// A frame from the broker that is not a delivery.
 package enum AMQPEvent: Sendable {
     /// The broker ended a consumer, e.g. because its queue was deleted.
     case consumerCancelled(channel: UInt16, consumerTag: String)
@@ -11,14 +11,15 @@ package enum AMQPEvent: Sendable {
     case consumerEnded(consumerTag: String)
     /// The reply to ``AMQPConnection/requestStatus(of:channel:)``.
     case queueStatus(channel: UInt16, AMQPQueueStatus)
-    /// A `basic.get` has found its queue empty.
+    /// A `basic.get` found its queue empty.
     case gotNothing(channel: UInt16)
-    /// A publish was taken over by the broker (or, with `multiple`, all up to it).
+    /// The broker has accepted the message with this tag or, with `multiple`, all messages up to it.
     case confirmed(channel: UInt16, tag: UInt64, multiple: Bool)
     case nacked(channel: UInt16, tag: UInt64, multiple: Bool)
     /// A mandatory message that reached no queue; its confirm still follows.
     case returned(AMQPReturn)
 
+    /// Whether this event can be the reply to a publish or a `basic.get` on the channel.
     func isReply(on channel: UInt16) -> Bool {
         switch self {
         case .channelClosed(channel, _), .confirmed(channel, _, _), .nacked(channel, _, _), .gotNothing(channel): true
@@ -28,7 +29,7 @@ package enum AMQPEvent: Sendable {
     }
 }
 
-/// A message that came back, with enough to recognize it.
+/// A mandatory message that the broker could not route, with the fields that identify it.
 package struct AMQPReturn: Sendable {
     package var channel: UInt16
     package var replyCode: Int

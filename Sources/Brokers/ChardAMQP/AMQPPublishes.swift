@@ -1,57 +1,60 @@
 import CChardRabbitMQ
 import ChardIO
 
-/// Messages that wait to be sent together, as the frames of AMQP 0-9-1 §4.2: `basic.publish`, a content header, the body.
+/// A buffer of encoded messages that are written to the socket together.
 ///
-/// librabbitmq sends each of a message's frames with a system call of its own, and for a small message those calls cost more
-/// than everything else.
+/// Each message consists of a `basic.publish` frame, a content header frame and body frames (AMQP 0-9-1, 4.2).
+/// librabbitmq makes one system call for each frame, and those calls are the largest cost of a small message.
 struct AMQPPublishes {
-    /// Larger bodies are not worth a copy.
-    private static let largestBody = 65_536
-    /// Type, channel and size in front of a frame's payload, the end behind it.
-    private static let around = 8
+    /// The largest body that is buffered. Copying a larger one costs more than the system calls that it saves.
+    private static let maxBodySize = 65_536
+    /// The bytes around a frame's payload: the type, the channel and the size before it, and the end marker after it.
+    private static let frameOverhead = 8
 
     private(set) var bytes: [UInt8] = []
-    /// When the first of them must have been written.
+    /// The earliest deadline of the buffered messages.
     private(set) var deadline = MonotonicTime.distantFuture
 
-    /// Takes a message in, unless it is too large for that; its properties must be well formed.
+    /// Encodes a message into the buffer. Its properties must be well formed.
+    ///
+    /// - Returns: False if the message is too large to be buffered.
     mutating func append(
         _ message: BrokerMessage,
         channel: UInt16,
         frameMax: Int,
         until deadline: MonotonicTime
     ) -> Bool {
+        // The class, the weight and the body size take 12 bytes, and the property flags at least 2.
         let headerSize = 12 + max(2, message.properties.count)
         guard message.exchange.utf8.count < 256, message.routingKey.utf8.count < 256,
-            message.body.count <= Self.largestBody, headerSize + Self.around <= frameMax
+            message.body.count <= Self.maxBodySize, headerSize + Self.frameOverhead <= frameMax
         else { return false }
         self.deadline = min(self.deadline, deadline)
 
-        let method = begin(AMQP_FRAME_METHOD, channel)
+        let method = beginFrame(AMQP_FRAME_METHOD, channel: channel)
         bytes.append(bigEndian: UInt32(AMQP_BASIC_PUBLISH_METHOD))
         bytes.append(bigEndian: UInt16(0))  // reserved
-        append(short: message.exchange)
-        append(short: message.routingKey)
+        append(shortString: message.exchange)
+        append(shortString: message.routingKey)
         bytes.append(message.mandatory ? 1 : 0)
-        end(method)
+        endFrame(payloadStart: method)
 
-        let header = begin(AMQP_FRAME_HEADER, channel)
+        let header = beginFrame(AMQP_FRAME_HEADER, channel: channel)
         bytes.append(bigEndian: UInt16(AMQP_BASIC_CLASS))
         bytes.append(bigEndian: UInt16(0))  // weight, unused
         bytes.append(bigEndian: UInt64(message.body.count))
         if message.properties.isEmpty {
-            bytes.append(bigEndian: UInt16(0))  // none is set
+            bytes.append(bigEndian: UInt16(0))  // no property flags
         } else {
             bytes.append(contentsOf: message.properties)
         }
-        end(header)
+        endFrame(payloadStart: header)
 
-        let room = frameMax - Self.around
-        for start in stride(from: 0, to: message.body.count, by: room) {
-            let body = begin(AMQP_FRAME_BODY, channel)
-            bytes.append(contentsOf: message.body[start..<min(start + room, message.body.count)])
-            end(body)
+        let maxPayloadSize = frameMax - Self.frameOverhead
+        for start in stride(from: 0, to: message.body.count, by: maxPayloadSize) {
+            let body = beginFrame(AMQP_FRAME_BODY, channel: channel)
+            bytes.append(contentsOf: message.body[start..<min(start + maxPayloadSize, message.body.count)])
+            endFrame(payloadStart: body)
         }
         return true
     }
@@ -61,38 +64,41 @@ struct AMQPPublishes {
         deadline = .distantFuture
     }
 
-    /// Returns where the payload begins.
-    private mutating func begin(_ type: Int32, _ channel: UInt16) -> Int {
+    /// Writes a frame's header with a placeholder for the size, and returns the offset of the payload.
+    private mutating func beginFrame(_ type: Int32, channel: UInt16) -> Int {
         bytes.append(UInt8(type))
         bytes.append(bigEndian: channel)
         bytes.append(bigEndian: UInt32(0))
         return bytes.count
     }
 
-    private mutating func end(_ start: Int) {
-        let size = UInt32(bytes.count - start)
-        for place in 0..<4 { bytes[start - 4 + place] = UInt8(truncatingIfNeeded: size >> UInt32(24 - 8 * place)) }
+    /// Fills in the frame's size, and writes the end marker.
+    private mutating func endFrame(payloadStart: Int) {
+        let size = UInt32(bytes.count - payloadStart)
+        for index in 0..<4 {
+            bytes[payloadStart - 4 + index] = UInt8(truncatingIfNeeded: size >> UInt32(24 - 8 * index))
+        }
         bytes.append(UInt8(AMQP_FRAME_END))
     }
 
-    private mutating func append(short text: String) {
+    private mutating func append(shortString text: String) {
         bytes.append(UInt8(text.utf8.count))
         bytes.append(contentsOf: text.utf8)
     }
 }
 
 extension AMQPConnection {
-    /// Notes a message; it goes out with the next `flushPublishes`.
+    /// Buffers a message until the next `flushPublishes`.
     ///
-    /// - Parameter deadline: When it must have been written.
-    /// - Returns: False when it must go by `publish`.
+    /// - Parameter deadline: The time by which the message must have been written.
+    /// - Returns: False if the message cannot be buffered, and must be sent with `publish`.
     func note(_ message: BrokerMessage, channel: UInt16, until deadline: MonotonicTime) -> Bool {
-        // The broker would end the connection for malformed properties, and all others on it would be sent again.
+        // Malformed properties make the broker close the connection, and all unconfirmed messages would be resent.
         guard isWellFormed(message.properties) else { return false }
         return publishes.append(message, channel: channel, frameMax: frameMax, until: deadline)
     }
 
-    /// Sends the messages noted so far.
+    /// Writes the buffered messages to the socket.
     func flushPublishes() throws(AMQPError) {
         guard !publishes.bytes.isEmpty else { return }
         defer { publishes.removeAll() }

@@ -2,7 +2,7 @@ import CChardOpenSSL
 import ChardIO
 import Glibc
 
-/// librabbitmq's TLS connection, so that a batch of frames becomes one record instead of one record per frame.
+/// Writes to librabbitmq's TLS connection, so that a batch of frames becomes one record instead of one per frame.
 ///
 /// It must not be used after librabbitmq has closed the socket.
 final class AMQPTLSWriter {
@@ -22,10 +22,18 @@ final class AMQPTLSWriter {
         errno = 0
         let result = SSL_write_ex(connection, bytes, count, &written)
         if result == 1 { return written }
-        let cause = errno
-        let state = SSL_get_error(connection, result)
+
+        let systemError = errno
+        let tlsError = SSL_get_error(connection, result)
         ERR_clear_error()
-        errno = state == SSL_ERROR_WANT_WRITE ? EAGAIN : [0, EAGAIN, EINTR].contains(cause) ? EPROTO : cause
+        if tlsError == SSL_ERROR_WANT_WRITE {
+            errno = EAGAIN
+        } else if [0, EAGAIN, EINTR].contains(systemError) {
+            // The failure is in the TLS layer, so the caller must not retry.
+            errno = EPROTO
+        } else {
+            errno = systemError
+        }
         return -1
     }
 }

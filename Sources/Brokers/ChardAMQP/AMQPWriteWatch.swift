@@ -2,20 +2,21 @@ import ChardIO
 import Glibc
 import Synchronization
 
-/// Ends connections on which a publish can't be written in time.
+/// A watchdog that shuts down a connection when a write to it exceeds its deadline.
 ///
-/// A broker that is short of memory or disk space reads nothing more from its publishers. librabbitmq then waits without a limit
-/// in the middle of a message, and with it the thread that looks after all others. Only somebody else can end that.
+/// A broker that is low on memory or disk space stops reading from its publishers. librabbitmq then blocks the
+/// connection's thread in the middle of a message, without a timeout. Only another thread can end that call.
 final class AMQPWriteWatch: Sendable {
     private struct State {
-        /// The socket that is written to, open for as long as this is set.
+        /// The write in progress. Its socket stays open for as long as this is set.
         var writing: (descriptor: Int32, deadline: MonotonicTime)?
-        var writes = 0
+        /// Counts the writes, so that the watchdog can stop when the connection is idle.
+        var writeCount = 0
         var isWatched = false
         var hasEnded = false
     }
 
-    private static let look = Duration.milliseconds(200)
+    private static let checkInterval = Duration.milliseconds(200)
     private let state = Mutex(State())
 
     /// Runs `body`, which writes to the socket.
@@ -24,42 +25,46 @@ final class AMQPWriteWatch: Sendable {
         until deadline: MonotonicTime,
         _ body: () throws(Failure) -> Void
     ) throws(Failure) {
-        let isFirst = state.withLock { state in
+        let needsWatcher = state.withLock { state in
             state.writing = (descriptor, deadline)
-            state.writes += 1
+            state.writeCount += 1
             state.hasEnded = false
-            defer { state.isWatched = true }
-            return !state.isWatched
+            let wasWatched = state.isWatched
+            state.isWatched = true
+            return !wasWatched
         }
         defer { state.withLock { $0.writing = nil } }
-        if isFirst { Task.detached { await self.watch() } }
+        if needsWatcher { Task.detached { await self.watch() } }
         try body()
     }
 
-    /// Whether the last write was ended because its time was over.
+    /// Whether the watchdog has ended the last write.
     var hasEnded: Bool { state.withLock(\.hasEnded) }
 
-    /// Looks now and then for as long as something is written.
+    /// Checks the current write periodically, until an interval passes without any write.
     private func watch() async {
-        var writes = -1
-        while let now = goesOn(after: writes) {
-            writes = now
-            try? await Task.sleep(for: Self.look)
+        var previousCount = -1
+        while let count = check(previousCount: previousCount) {
+            previousCount = count
+            try? await Task.sleep(for: Self.checkInterval)
         }
     }
 
-    private func goesOn(after writes: Int) -> Int? {
+    /// Shuts the socket down if its write is overdue.
+    ///
+    /// - Returns: The number of writes so far, or nil if there was no activity and the watchdog should stop.
+    private func check(previousCount: Int) -> Int? {
         state.withLock { state in
             if let writing = state.writing, writing.deadline <= .now {
                 shutdown(writing.descriptor, Int32(SHUT_RDWR))
                 state.writing = nil
                 state.hasEnded = true
             }
-            guard state.writing != nil || state.writes != writes else {
+            guard state.writing != nil || state.writeCount != previousCount else {
                 state.isWatched = false
                 return nil
             }
-            return state.writes
+            return state.writeCount
         }
     }
 }

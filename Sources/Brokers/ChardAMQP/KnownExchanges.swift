@@ -1,13 +1,16 @@
-/// The exchanges that a publisher has seen at its broker.
+/// The exchanges that a publisher knows to exist on its broker.
 ///
-/// A publish to one that is missing closes the channel, and the confirms of all others that are under way are lost with it:
-/// they would have to be sent again, and arrive twice. So the publisher looks first.
+/// Publishing to a missing exchange closes the channel, which loses the confirms of all messages in flight. Those would
+/// be resent and arrive twice, so the publisher checks each new exchange first.
 struct KnownExchanges {
     private static let limit = 10_000
 
     private var names: Set<String> = []
 
-    /// Looks for the exchange unless it is known. Returns the broker's refusal; throws only when the connection is over.
+    /// Checks that an exchange exists, unless it is already known.
+    ///
+    /// - Returns: The broker's error if the exchange cannot be used.
+    /// - Throws: Only if the connection is lost.
     mutating func refusal(
         of name: String,
         on connection: AMQPConnection,
@@ -22,7 +25,7 @@ struct KnownExchanges {
             guard !error.endsConnection else { throw error }
             return AMQPError(error.code, attempt: "publishing to exchange \(name)", reason: error.reason)
         }
-        // Whoever names exchanges after customers has no end of them.
+        // An application may have an exchange for each customer, so the set must be bounded.
         if names.count >= Self.limit { names.removeAll() }
         names.insert(name)
         return nil

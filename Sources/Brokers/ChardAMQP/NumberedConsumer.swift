@@ -2,9 +2,10 @@
 package enum NumberedConsumer {
     package static func tag(_ name: String, number: UInt16) -> String { "#\(number) \(name)" }
 
-    /// 0 for any other tag.
+    /// The number in a consumer tag, or 0 if the tag has another form.
     package static func number(in tag: some Collection<UInt8>) -> UInt16 {
         guard tag.first == UInt8(ascii: "#") else { return 0 }
-        return UInt16(String(decoding: tag.dropFirst().prefix { $0 != UInt8(ascii: " ") }, as: UTF8.self)) ?? 0
+        let digits = tag.dropFirst().prefix { $0 != UInt8(ascii: " ") }
+        return UInt16(String(decoding: digits, as: UTF8.self)) ?? 0
     }
 }

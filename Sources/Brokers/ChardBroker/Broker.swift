@@ -8,17 +8,18 @@ import Logging
 package protocol Broker: Sendable {
     var capabilities: BrokerCapabilities { get }
 
-    /// A connection for Swift tasks. It connects with its first call.
+    /// Makes a connection that any Swift task can use. It connects on its first call.
     ///
     /// - Parameter name: What the broker's tools show for the connection.
     func client(name: String, logger: Logger) -> any BrokerClient
 
-    /// A connection for one thread, which receives messages. Call it on that thread.
+    /// Makes a connection that receives messages on one thread. Call this method on that thread.
     ///
     /// - Parameter waker: Wakes the thread.
     func session(name: String, logger: Logger, waker: Waker) -> any BrokerSession
 
-    /// How much of a delay a message spends in the broker before a worker sees it again. Zero if the delay is too short.
+    /// How much of a delay a message spends in the broker before a worker sees it again. Zero if the delay is too
+    /// short.
     func wait(for delay: Duration) -> Duration
 }
 

@@ -3,7 +3,7 @@
 /// A message is either confirmed or reported as failed (G1). After a lost connection it is sent again, and its
 /// ``MessageToken`` keeps its task from running twice.
 package protocol BrokerClient: QueueCalls {
-    /// Starts publishing. Messages go out in the order of the calls, whoever waits for their confirms.
+    /// Starts publishing. Messages are sent in the order of the calls, regardless of who awaits their confirms.
     ///
     /// - Parameter timeout: How long to wait for a confirm, also while the broker is unavailable or blocked.
     func begin(_ messages: [BrokerMessage], timeout: Duration) async -> PublishConfirms
@@ -13,26 +13,29 @@ package protocol BrokerClient: QueueCalls {
     /// - Parameter isFine: Whether fractions of a second count. The message may then be up to a quarter second late.
     func publish(_ message: BrokerMessage, delay: Duration, isFine: Bool) async throws(BrokerError)
 
-    /// Calls that keep the messages that they have taken until the reader is closed. One reader at a time.
+    /// Makes a reader, which holds the messages that it takes until it is closed. A client has one reader at a time.
     func reader() -> any QueueReader
 
-    /// Closes the connection. Calls that are under way throw.
+    /// Closes the connection. Calls in progress throw.
     func stop()
 }
 
+/// Runs queue operations on a broker connection, from any Swift task.
 package protocol QueueCalls: Sendable {
     /// Runs `body` on the connection's thread, where it may wait only for the broker.
     ///
-    /// Messages that it takes and does not acknowledge return to their places afterwards.
+    /// Messages that `body` takes and does not acknowledge return to their positions in the queue afterwards.
     func perform<Value: Sendable>(
         timeout: Duration,
         _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
     ) async throws(BrokerError) -> Value
 }
 
-/// After a lost connection, its messages are back in their queues and all its calls throw.
+/// Runs queue operations, and holds unacknowledged messages between calls.
+///
+/// After a lost connection, those messages are back in their queues and all calls throw.
 package protocol QueueReader: QueueCalls {
-    /// Returns the unacknowledged messages to their places, after the broker has handled the acknowledgements.
+    /// Requeues the unacknowledged messages, after the broker has handled the acknowledgements.
     func close() async throws(BrokerError)
 }
 
@@ -43,7 +46,7 @@ extension QueueCalls {
         try await perform(timeout: .seconds(20), body)
     }
 
-    /// Nil if the queue does not exist.
+    /// Returns the queue's message and consumer counts, or nil if the queue does not exist.
     package func status(of queue: String, timeout: Duration = .seconds(20)) async throws(BrokerError) -> QueueStatus? {
         do {
             return try await perform(timeout: timeout) { (queues) throws(BrokerError) in try queues.status(of: queue) }

@@ -6,7 +6,7 @@ package protocol BrokerConnection: ConsumerConnection, BroadcastConnection {
     var url: BrokerURL { get }
     /// The product and its version, such as `RabbitMQ 4.0.5`.
     var server: String { get }
-    /// Seconds between heartbeats, which are kept up only while the session takes turns. 0 for none.
+    /// The seconds between heartbeats, or 0 for none. Heartbeats are sent only while the reactor runs the session.
     var heartbeat: Int { get }
     /// Whether something has been received and not yet passed to the delegate.
     var hasInput: Bool { get }
@@ -14,7 +14,7 @@ package protocol BrokerConnection: ConsumerConnection, BroadcastConnection {
     var isInterrupted: Bool { get }
 
     func openChannel(_ channel: UInt16) throws(BrokerError)
-    /// Its unacknowledged deliveries return to their places in one step.
+    /// Closes a channel. Its unacknowledged deliveries return to their positions in the queue atomically.
     func closeChannel(_ channel: UInt16)
 
     /// Operates on queues without affecting the caller's channels. `body` must not take or publish messages.
@@ -25,8 +25,9 @@ extension BrokerConnection {
     package var isInterrupted: Bool { false }
 }
 
+/// The numbering of a ``BrokerConnection``'s channels.
 package enum BrokerChannel {
-    /// Lower numbers belong to the implementation.
+    /// The lowest channel that callers may use. Lower numbers belong to the broker's implementation.
     package static let first: UInt16 = 10
 }
 
@@ -39,40 +40,45 @@ package protocol ConsumerConnection: AnyObject {
 
     /// Limits the unacknowledged deliveries of each consumer that starts on the channel afterwards. 0 for no limit.
     func limitPrefetch(_ count: UInt16, channel: UInt16) throws(BrokerError)
-    /// Sets a second limit, for the consumers of all queues that this was called for. Call it before the channel's first
-    /// delivery. A broker may ignore it where Celery's worker has no such limit either.
+    /// Sets a second limit, for the consumers of all queues that this was called for. Call it before the channel's
+    /// first delivery. A broker may ignore it where Celery's worker has no such limit either.
     func sharePrefetch(_ count: UInt16, of queue: String, channel: UInt16) throws(BrokerError)
-    /// While it is closed, the consumers that share a prefetch get no messages. Only kombu's order on Redis needs that.
+    /// Stops or resumes deliveries to the consumers that share a prefetch. Only Redis needs this, for kombu's queue
+    /// order.
     func setSharedPrefetch(isClosed: Bool)
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError)
-    /// Receives the queue's delayed messages ahead of its backlog. Returns whether that has started a consumer. It has not
-    /// if the broker does this anyway, or has never delayed a message of the queue.
+    /// Receives the queue's delayed messages ahead of its backlog.
+    ///
+    /// - Returns: Whether a consumer was started. None is needed if the broker delivers delayed messages first anyway,
+    ///   or has never delayed a message of the queue.
     func consumeDelayed(of queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool
     /// Requests the first message of a queue, which must exist. It does not count against the prefetch.
     ///
     /// The reply is a delivery or the event `fetchedNothing`, unless the channel closes or the session is interrupted.
     /// It may change the limit for later consumers of the channel.
     func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError)
-    /// Deliveries that were on their way may still arrive.
+    /// Cancels a consumer. Deliveries that are already in flight may still arrive.
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError)
 
-    /// Within `body`, changes of consumers that have run before may not wait for the broker. A slow broker then does not
-    /// cost the connection, and a refusal closes the channel later.
+    /// Runs `body`, in which restarting or cancelling a consumer need not wait for the broker's reply.
+    ///
+    /// A slow broker then cannot make the connection time out. If the broker rejects a change, the channel closes
+    /// later.
     func withoutWaiting(_ body: () throws(BrokerError) -> Void) throws(BrokerError)
-    /// Calls `done` when other connections no longer count the consumers that were cancelled outside `withoutWaiting`, or
-    /// when the connection is lost. An interruption postpones it.
+    /// Calls `done` when other connections no longer count the consumers that were cancelled outside `withoutWaiting`,
+    /// or when the connection is lost. An interruption postpones it.
     func afterCancellations(_ done: @escaping @Sendable () -> Void)
 
-    /// Takes effect with the next flush.
+    /// Acknowledges a delivery with the next flush.
     ///
-    /// - Parameter multiple: Whether it also covers all earlier deliveries of the channel that have no answer yet.
+    /// - Parameter multiple: Whether to acknowledge all earlier unsettled deliveries of the channel too.
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16)
     func flushAcknowledgements() throws(BrokerError)
     /// Requeues a delivery that has not been started.
     func requeue(_ tag: UInt64, channel: UInt16) throws(BrokerError)
-    /// Answers a delivery that has failed.
+    /// Rejects a delivery that has failed.
     func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) throws(BrokerError)
-    /// Requests the event `pong`, which shows that the broker has handled all earlier answers on the channel.
+    /// Requests the event `pong`, which shows that the broker has handled all earlier acks and nacks on the channel.
     func ping(channel: UInt16) throws(BrokerError)
 }
 
@@ -90,10 +96,11 @@ package protocol ConfirmingConnection: ConsumerConnection {
     func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16)
 }
 
+/// What a connection needs from its worker for ``ConsumerConnection/prepare(for:)``.
 package struct ConsumerSetup: Sendable {
     /// The queues of all partitions, including those of other workers.
     package var partitions: [QueueSettings] = []
-    /// Ends background work.
+    /// Whether the worker is shutting down, in which case background work must stop.
     package var isStopping: @Sendable () -> Bool = { false }
     /// Reports an error that the worker can continue with.
     package var report: @Sendable (_ attempt: String, BrokerError) -> Void = { _, _ in }
@@ -105,7 +112,7 @@ package struct ConsumerSetup: Sendable {
 package protocol BroadcastConnection: AnyObject {
     func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError)
 
-    /// Lasts as long as the channel. Throws `inUse` if another connection has a subscription of that name.
+    /// Subscribes until the channel closes. Throws `inUse` if another connection has a subscription of that name.
     func subscribe(_ subscription: Subscription, channel: UInt16) throws(BrokerError)
     /// Adds or removes one routing key of a subscription.
     func listen(_ isListening: Bool, to key: String, in subscription: Subscription, channel: UInt16) throws(BrokerError)

@@ -1,6 +1,14 @@
 /// The error of every broker. Its public name stays `AMQPError`, because released programs catch it by that name.
 package typealias BrokerError = AMQPError
 
+/// The AMQP reply codes with which a broker closes a channel.
+private enum ReplyCode {
+    static let accessRefused = 403
+    static let notFound = 404
+    static let resourceLocked = 405
+    static let preconditionFailed = 406
+}
+
 extension BrokerError {
     /// What went wrong, without AMQP's reply codes.
     package enum Kind: Sendable, Hashable {
@@ -32,10 +40,10 @@ extension BrokerError {
         case .timedOut: .timedOut
         case .blocked: .blocked
         case .accessRefused: .loginRefused
-        case .channelClosed(403): .denied
-        case .channelClosed(404): .notFound
-        case .channelClosed(405): .inUse
-        case .channelClosed(406) where reason.contains("message size"): .tooLarge
+        case .channelClosed(ReplyCode.accessRefused): .denied
+        case .channelClosed(ReplyCode.notFound): .notFound
+        case .channelClosed(ReplyCode.resourceLocked): .inUse
+        case .channelClosed(ReplyCode.preconditionFailed) where reason.contains("message size"): .tooLarge
         case .channelClosed: .refused
         case .unroutable: .unroutable
         case .nacked: .rejected
@@ -50,10 +58,10 @@ extension BrokerError {
             case .timedOut: .timedOut
             case .blocked: .blocked
             case .loginRefused: .accessRefused
-            case .denied: .channelClosed(403)
-            case .notFound: .channelClosed(404)
-            case .inUse: .channelClosed(405)
-            case .tooLarge, .refused: .channelClosed(406)
+            case .denied: .channelClosed(ReplyCode.accessRefused)
+            case .notFound: .channelClosed(ReplyCode.notFound)
+            case .inUse: .channelClosed(ReplyCode.resourceLocked)
+            case .tooLarge, .refused: .channelClosed(ReplyCode.preconditionFailed)
             case .unroutable: .unroutable
             case .rejected: .nacked
             case .invalid: .invalid

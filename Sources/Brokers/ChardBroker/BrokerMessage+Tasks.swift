@@ -1,7 +1,9 @@
 import OrderedCollections
 
 extension TaskMessage {
-    /// The properties of a message that was sent before and may have arrived. Earlier releases read only `againHeader`.
+    /// Marks encoded properties as those of a message that was sent before and may have arrived.
+    ///
+    /// Both the token and `againHeader` are marked, because earlier releases read only the header.
     package static func markedAsRepeat(_ bytes: [UInt8]) -> [UInt8] {
         guard var properties = try? BasicProperties(decoding: bytes) else { return bytes }
         var headers = properties.headers ?? [:]
@@ -15,19 +17,22 @@ extension TaskMessage {
 }
 
 extension BrokerMessage {
-    /// For a broker without `deduplication`: the message with a token, if it is a task that is sent for the first time.
+    /// The message with a token, if it is a task that is sent for the first time. Brokers without `deduplication` use
+    /// it.
     package var withToken: BrokerMessage {
         var message = self
         guard mandatory, MessageToken.takeRequested(from: &message) == nil else { return message }
+
         let headers = RawHeaders(ofProperties: properties)
         guard headers.contains("task"), !headers.contains(TaskMessage.tokenHeader),
             !headers.contains(TaskMessage.againHeader)
         else { return message }
+
         message.properties = headers.setting(TaskMessage.tokenHeader, to: MessageToken().text) ?? properties
         return message
     }
 
-    /// For another attempt to send it, if the last one may have succeeded.
+    /// The message for another attempt to send it, when the previous attempt may have succeeded.
     package var repeated: BrokerMessage {
         let headers = RawHeaders(ofProperties: properties)
         guard let (token, header) = MessageToken.find(in: headers.text) else { return self }
@@ -36,7 +41,7 @@ extension BrokerMessage {
         return message
     }
 
-    /// See ``MessageToken/sendID``. Nil if it has no token.
+    /// The ``MessageToken/sendID`` of the message's token, or nil if it has no token.
     package var sendID: String? {
         MessageToken.find(in: RawHeaders(ofProperties: properties).text)?.token.sendID
     }
@@ -44,8 +49,8 @@ extension BrokerMessage {
     /// Asks for a token that later attempts, or other processes, can give to the same message.
     package mutating func request(_ token: MessageToken) {
         let headers = RawHeaders(ofProperties: properties)
-        properties =
-            token.request.stringValue.flatMap { headers.setting(TaskMessage.tokenHeader, to: $0) } ?? properties
+        guard let value = token.request.stringValue else { return }
+        properties = headers.setting(TaskMessage.tokenHeader, to: value) ?? properties
     }
 
     package init(_ publication: TaskPublication, cause: Cause = .sender) {
@@ -60,7 +65,7 @@ extension BrokerMessage {
 }
 
 extension QueueCatalogue {
-    /// Where a message for the default exchange goes instead when its queue is a fanout exchange.
+    /// Readdresses a message for a broadcast queue from the default exchange to that queue's fanout exchange.
     package func addressed(_ message: BrokerMessage) -> BrokerMessage {
         guard message.exchange.isEmpty, broadcasts.contains(message.routingKey) else { return message }
         var message = message

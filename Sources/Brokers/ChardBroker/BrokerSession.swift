@@ -2,28 +2,32 @@ import ChardIO
 
 /// Keeps one connection alive on a reactor's thread, and passes what it receives to its delegate.
 package protocol BrokerSession: ReactorSource {
-    /// Held weakly.
+    /// The receiver of deliveries and events. The session holds it weakly.
     var delegate: (any BrokerSessionDelegate)? { get set }
     /// Nil until the delegate has set the connection up, and while the session reconnects.
     var connection: (any BrokerConnection)? { get }
 
     /// Drops the connection after an error, and reconnects.
     func lose(_ error: BrokerError)
-    /// Closes the connection in order, for good.
+    /// Closes the connection gracefully, and does not reconnect.
     func close()
 }
 
+/// Receives the deliveries, events and state changes of a ``BrokerSession``, on the session's thread.
+///
 /// An error that one of these methods throws drops the connection.
 package protocol BrokerSessionDelegate: AnyObject {
     func sessionDidConnect(_ connection: any BrokerConnection) throws(BrokerError)
     func session(_ connection: any BrokerConnection, received batch: DeliveryBatch) throws(BrokerError)
     func session(_ connection: any BrokerConnection, received event: BrokerEvent) throws(BrokerError)
-    /// All channels are closed, and the broker requeues their unacknowledged deliveries.
+    /// The connection was lost. All channels are closed, and the broker requeues their unacknowledged deliveries.
     func sessionDidLose(_ error: BrokerError)
-    /// The session will try again.
+    /// An attempt to connect has failed. The session will try again.
     func sessionCannotConnect(_ error: BrokerError)
-    /// The broker is unavailable, but keeps the session's deliveries. Answers and changes of consumers take effect after
-    /// `sessionDidResume`, and `withQueues` can only declare. `sessionDidLose` follows if the deliveries were not kept.
+    /// The broker is unavailable, but keeps the session's deliveries.
+    ///
+    /// Acks, nacks and changes of consumers take effect after `sessionDidResume`. Until then, `withQueues` can only
+    /// declare. `sessionDidLose` follows if the deliveries were not kept.
     func sessionWasInterrupted(_ error: BrokerError)
     func sessionDidResume(_ connection: any BrokerConnection)
 }
@@ -34,6 +38,7 @@ extension BrokerSessionDelegate {
     package func sessionDidResume(_ connection: any BrokerConnection) {}
 }
 
+/// A notification or a reply from the broker, other than a delivery.
 package enum BrokerEvent: Sendable {
     /// The broker has ended a consumer or a subscription, for example because its queue was deleted.
     case consumerCancelled(channel: UInt16)

@@ -1,37 +1,40 @@
 import Synchronization
 
-/// Messages that are on their way to the broker.
+/// Collects the broker's confirms for a batch of messages, so that one caller can await them.
 package final class PublishConfirms: Sendable {
     package typealias Failures = [(index: Int, error: BrokerError)]
 
     private struct State {
-        var missing: Int
+        var outstanding: Int
         var failures: Failures = []
-        var waiting: CheckedContinuation<Failures, Never>?
+        var waiter: CheckedContinuation<Failures, Never>?
     }
 
     private let state: Mutex<State>
 
-    package init(count: Int) { state = Mutex(State(missing: count)) }
+    package init(count: Int) { state = Mutex(State(outstanding: count)) }
 
+    /// Records the outcome of the message at `index`. `error` is nil if the broker has accepted the message.
     package func note(_ error: BrokerError?, of index: Int) {
-        let ended = state.withLock { state -> (CheckedContinuation<Failures, Never>, Failures)? in
-            state.missing -= 1
+        let completion = state.withLock { state -> (CheckedContinuation<Failures, Never>, Failures)? in
+            state.outstanding -= 1
             if let error { state.failures.append((index, error)) }
-            guard state.missing == 0, let waiting = state.waiting else { return nil }
-            state.waiting = nil
-            return (waiting, state.failures)
+            guard state.outstanding == 0, let waiter = state.waiter else { return nil }
+            state.waiter = nil
+            return (waiter, state.failures)
         }
-        if let (waiting, failures) = ended { waiting.resume(returning: failures) }
+        if let (waiter, failures) = completion { waiter.resume(returning: failures) }
     }
 
-    /// Those that were not taken and why, the first to fail first, once each has ended; for one who waits.
+    /// Waits until every message has an outcome, and returns the failures in the order in which they occurred.
+    ///
+    /// Only one task may wait at a time.
     package var failures: Failures {
         get async {
             await withCheckedContinuation { continuation in
                 let failures = state.withLock { state -> Failures? in
-                    guard state.missing > 0 else { return state.failures }
-                    state.waiting = continuation
+                    guard state.outstanding > 0 else { return state.failures }
+                    state.waiter = continuation
                     return nil
                 }
                 if let failures { continuation.resume(returning: failures) }

@@ -1,14 +1,14 @@
 /// Operations on queues, each of which waits for the broker. An operation on a missing queue throws `notFound`.
 package protocol QueueAccess: AnyObject {
-    /// Empty if the broker does not report it.
+    /// The broker's version, or an empty string if the broker does not report it.
     var brokerVersion: String { get }
 
-    /// Declares a queue with its bindings and its dead-letter queue. Whatever exists is used as it is.
+    /// Declares a queue with its bindings and its dead-letter queue. Those that already exist are left unchanged.
     func declare(_ queue: QueueSettings) throws(BrokerError)
 
     /// Declares a queue without bindings, unless it exists.
     ///
-    /// - Parameter queue: The queue whose messages it holds. It gets the same replication and priorities.
+    /// - Parameter queue: The queue whose messages the new queue holds. Both get the same replication and priorities.
     func declare(_ name: String, like queue: QueueSettings?) throws(BrokerError)
 
     /// Declares a queue that is deleted when nobody has declared it for this long.
@@ -18,10 +18,10 @@ package protocol QueueAccess: AnyObject {
 
     func status(of queue: String) throws(BrokerError) -> QueueStatus
 
-    /// Returns the number of deleted messages.
+    /// Deletes the queue's ready messages, and returns their number.
     func purge(_ queue: String) throws(BrokerError) -> Int
 
-    /// Does nothing if the queue does not exist.
+    /// Deletes a queue. Does nothing if the queue does not exist.
     func delete(_ queue: String) throws(BrokerError)
 
     /// The number of messages that are waiting for their delay, for all queues.
@@ -41,19 +41,21 @@ package protocol QueueAccess: AnyObject {
     /// If it throws, all messages that were taken return to their queues.
     func take(from queue: String) throws(BrokerError) -> DeliveryBatch?
 
-    /// The same for several messages. A broker may need only one round trip for them.
+    /// Takes up to `count` messages, each as a batch of one. A broker may need only one round trip for them.
     func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch]
 
-    /// Publishes and waits for the confirms. Returns, by index, those that were `unroutable` or `rejected`.
+    /// Publishes messages, and waits for their confirms.
     ///
-    /// The others are in their queues. A caller that moves messages must acknowledge those, or they are doubled.
+    /// - Returns: The `unroutable` and `rejected` errors, by the message's index. All other messages are in their
+    ///   queues, so a caller that moves messages must acknowledge their originals to avoid duplicates.
     func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError]
 
     /// Deletes messages that were taken.
     func acknowledge(_ tags: [UInt64]) throws(BrokerError)
 
-    /// Ends a look into delay queues. The messages that were taken return, at the latest when this access ends, and
-    /// do not count as redelivered once they are due.
+    /// Requeues the messages that were taken from delay queues, at the latest when this access ends.
+    ///
+    /// The messages do not count as redelivered once they are due.
     func returnDelayed()
 }
 
@@ -67,11 +69,13 @@ extension QueueAccess {
     }
 }
 
-/// The `QueueAccess` of a broker that can put messages at the front of a queue. Each call moves some, and returns how many.
+/// The `QueueAccess` of a broker that can put messages at the front of a queue.
+///
+/// Each call moves one batch, and returns the number of messages in it.
 package protocol QueueRestoring {
     /// Moves the newest messages of `source`, so that repeated calls keep their order.
     func restore(from source: String, to queue: String) throws(BrokerError) -> Int
-    /// Ends the delay of messages. Whoever receives them honours their ETA.
+    /// Moves delayed messages to their queue before they are due. The worker that receives them honours their ETA.
     func restoreDelayed(of queue: String) throws(BrokerError) -> Int
 }
 
@@ -80,11 +84,13 @@ package protocol DelayListing {
     /// Whether the queue has delayed messages, and the caller is the first to ask with this ticket.
     func claimDelayed(of queue: String, ticket: String) throws(BrokerError) -> Bool
 
-    /// Some of the messages, by their due time, and the cursor for the next ones. Start with an empty cursor. It is nil at
-    /// the end.
+    /// Returns a page of the delayed messages, ordered by due time, and the cursor for the next page.
+    ///
+    /// Start with an empty cursor. The returned cursor is nil after the last page.
     func delayed(of queue: String, after cursor: String) throws(BrokerError) -> (batch: DeliveryBatch, cursor: String?)
 }
 
+/// The length and the consumer count of one queue.
 package struct QueueStatus: Sendable, Hashable {
     /// Messages that are ready, without those that consumers hold.
     package var messages: Int

@@ -3,14 +3,15 @@ package protocol QueueInspector: Sendable {
     func metrics() async throws -> [QueueMetrics]
 }
 
-/// A figure that the broker has not reported is nil, not zero.
+/// The metrics of one queue. A value that the broker has not reported is nil, not zero.
 package struct QueueMetrics: Sendable, Hashable {
     package var name: String
     package var ready: Int?
     package var unacknowledged: Int?
     package var consumers: Int?
-    /// Messages per second.
+    /// Messages per second that are published to the queue.
     package var arrivalRate: Double?
+    /// Messages per second that consumers acknowledge.
     package var finishRate: Double?
     /// When the first message was sent, in seconds since 1970. Most senders do not record it.
     package var oldestMessage: Double?
@@ -20,18 +21,19 @@ package struct QueueMetrics: Sendable, Hashable {
     package var deliveryRate: Double?
     /// Messages that are not due yet, if the broker keeps them by queue.
     package var delayed: Int?
-    /// Nil if the broker sees all consumers. Otherwise the consumers, the unacknowledged messages and the rates
-    /// omit Celery's workers.
+    /// Set if the broker cannot see Celery's workers. `consumers`, `unacknowledged` and the rates then omit them.
     package var uncounted: Uncounted?
 
-    /// The change of its length, per second.
+    /// The change of the queue's length, in messages per second.
     package var growthRate: Double? {
-        uncounted?.growthRate ?? arrivalRate.flatMap { arrived in finishRate.map { arrived - $0 } }
+        if let rate = uncounted?.growthRate { return rate }
+        guard let arrivalRate, let finishRate else { return nil }
+        return arrivalRate - finishRate
     }
 
-    /// What is known that includes the consumers that the broker does not see.
+    /// Metrics that include the consumers that the broker cannot see.
     package struct Uncounted: Sendable, Hashable {
-        /// They hold this many messages, of all queues together.
+        /// The messages that those consumers hold from all queues together, which is an upper bound for this queue.
         package var mostHeld = 0
         /// The change of the ready and the counted unacknowledged messages, per second.
         package var growthRate: Double?

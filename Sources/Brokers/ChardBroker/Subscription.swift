@@ -6,7 +6,7 @@ package struct Exchange: Sendable, Hashable {
     package var isDurable: Bool
     package var isAutoDeleted = false
     package var arguments: [String: QueueArgument] = [:]
-    /// Whether an existing one is used as it is. That needs no permission to create it.
+    /// Whether an existing exchange is used unchanged, which needs no permission to create it.
     package var acceptsExisting = false
     /// Whether only subscriptions receive its messages, although it routes by key.
     package var isForSubscriptions = false
@@ -18,23 +18,24 @@ package struct Exchange: Sendable, Hashable {
     }
 }
 
-/// One connection's share of an exchange's messages.
+/// A temporary queue through which one connection receives an exchange's messages.
 package struct Subscription: Sendable {
-    /// Unique on the broker.
+    /// The name, which is unique on the broker.
     package let name: String
     package let exchange: String
     package let keys: [String]
     /// What the broker's tools show for the consumer.
     package let tag: String
-    /// How long the broker may keep it without a consumer.
+    /// How long the broker may keep the subscription without a consumer.
     package let expiry: Duration
     /// How long a message may wait to be read.
     package let messageTTL: Duration?
-    /// Whether another connection may have the same name, and a broker must look for it.
+    /// Whether another connection may use the same name, so that the broker must check for a conflict.
     package var hasFixedName = false
 }
 
-/// The names and lifetimes are kombu's and Celery's (`control_queue_expires`, `control_queue_ttl`, `event_queue_expires`).
+/// The names and lifetimes are kombu's and Celery's (`control_queue_expires`, `control_queue_ttl`,
+/// `event_queue_expires`).
 extension ControlExchanges {
     package var requestExchange: Exchange { Exchange(requests, type: "fanout", isDurable: false) }
     package var replyExchange: Exchange { Exchange(replies, type: "direct", isDurable: false) }
@@ -45,6 +46,7 @@ extension ControlExchanges {
         return exchange
     }
 
+    /// The subscription on which a worker receives remote control commands.
     package func requests(for nodename: String) -> Subscription {
         Subscription(
             name: mailbox(of: nodename),
@@ -57,6 +59,7 @@ extension ControlExchanges {
         )
     }
 
+    /// The subscription on which the client with the ID `oid` receives the workers' replies.
     package func replies(for oid: String, tag: String, messageTTL: Duration?) -> Subscription {
         let name = replyQueue(of: oid)
         return Subscription(
@@ -69,6 +72,7 @@ extension ControlExchanges {
         )
     }
 
+    /// A new subscription to the events whose routing keys match one of `keys`.
     package func events(matching keys: [String], tag: String, messageTTL: Duration) -> Subscription {
         let name = "celeryev.\(TaskID.make())"
         return Subscription(

@@ -10,13 +10,16 @@ package final class RabbitMQBroker: Broker {
         .deadLetterExchanges, .celeryConsumers, .declaredQueues, .quorumQueues, .heartbeats,
     ]
 
-    /// Set when a consumer could not start on the ``SharedChannel``, or on a delay gate.
+    /// Set once a consumer could not start on the ``SharedChannel``. Later connections then do not use that channel.
     let hasRefusedSharing = Atomic(false)
-    let gatesAgainAt = Atomic<Int64>(.min)
+    /// The monotonic time in nanoseconds before which no consumer is started on a delay gate, after one has failed.
+    let gateConsumersResumeAt = Atomic<Int64>(.min)
 
     package init(_ configuration: WorkerConfiguration) { self.configuration = configuration }
 
-    /// Quorum queues have no shared limit. Under one, RabbitMQ would ignore the queues' priorities.
+    /// Whether the worker's queues can share one prefetch limit.
+    ///
+    /// Quorum queues have no shared limit. Under a shared limit, RabbitMQ would also ignore the queues' priorities.
     var mayShareChannel: Bool {
         let queues = configuration.consumedQueues.filter { $0.broadcast == nil && !$0.isForStartup }
         return queues.count > 1 && !hasRefusedSharing.load(ordering: .relaxed)

@@ -2,14 +2,18 @@ import ChardAMQP
 import ChardIO
 import Synchronization
 
+/// The `BrokerClient` of RabbitMQ, which runs everything on the connection of an `AMQPPublisher`.
 final class RabbitMQClient: BrokerClient {
     let publisher: AMQPPublisher
-    /// For the confirms of delayed messages.
+    /// How long to wait for the confirm of a delayed message.
     let timeout: Duration
     /// The queues whose ``DelayGate`` exists, and until when that is assumed.
     let gates = Mutex<[String: (until: MonotonicTime, version: RabbitMQVersion?)]>([:])
 
-    init(_ publisher: AMQPPublisher, timeout: Duration) { (self.publisher, self.timeout) = (publisher, timeout) }
+    init(_ publisher: AMQPPublisher, timeout: Duration) {
+        self.publisher = publisher
+        self.timeout = timeout
+    }
 
     func begin(_ messages: [BrokerMessage], timeout: Duration) -> PublishConfirms {
         publisher.begin(messages.map(\.withToken), timeout: timeout)
@@ -29,11 +33,11 @@ final class RabbitMQClient: BrokerClient {
     func stop() { publisher.stop() }
 }
 
-/// Keeps a channel open between calls.
+/// A `QueueReader` that keeps its own channel open between calls.
 ///
 /// `@unchecked Sendable`: its variables are used only inside `AMQPPublisher.perform`, on the connection's thread.
 private final class Reader: QueueReader, @unchecked Sendable {
-    /// The publisher uses 1 to 4.
+    /// The reader's channel. The publisher uses channels 1 to 4.
     private static let channel: UInt16 = 7
 
     private let publisher: AMQPPublisher
@@ -46,11 +50,14 @@ private final class Reader: QueueReader, @unchecked Sendable {
         timeout: Duration,
         _ body: @escaping @Sendable (any QueueAccess) throws(BrokerError) -> Value
     ) async throws(BrokerError) -> Value {
-        // The error is returned, because throwing it here would drop the new connection too.
+        // A replaced connection is signalled with nil, because throwing here would drop the new connection too.
         let value = try await publisher.perform(timeout: timeout) { [self] (current, _) throws(BrokerError) -> Value? in
             guard state == nil || connection === current else { return nil }
             let queues = RabbitMQQueues(current, channel: Self.channel, state: state ?? .closed)
-            defer { (connection, state) = (current, queues.state) }
+            defer {
+                connection = current
+                state = queues.state
+            }
             return try body(queues)
         }
         guard let value else {

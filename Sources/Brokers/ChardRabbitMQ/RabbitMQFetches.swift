@@ -14,12 +14,13 @@ final class RabbitMQFetches {
         let queue: String
     }
 
+    /// One consumer of a source, from its start until the broker confirms its cancellation.
     private struct Round {
         let tag: String
         let number: UInt16
         var consumer: FetchConsumer
         /// The fetches for the next consumer.
-        var later: [UInt32] = []
+        var nextFetches: [UInt32] = []
     }
 
     /// The numbers of the consumers. Lower ones belong to ordinary consumers and to those of delay gates.
@@ -29,7 +30,9 @@ final class RabbitMQFetches {
 
     private let amqp: AMQPConnection
     private var rounds: [Source: Round] = [:]
+    /// The source of each running consumer, by its number.
     private var sources: [UInt16: Source] = [:]
+    /// When each source is due to be counted again.
     private var nextCounts: [Source: MonotonicTime] = [:]
     /// Makes each tag unique, as quorum queues before RabbitMQ 3.13 need.
     private var serial = 0
@@ -38,10 +41,14 @@ final class RabbitMQFetches {
 
     var isEmpty: Bool { rounds.isEmpty }
 
-    /// It changes the prefetch limit for later consumers of the channel.
+    /// Requests one message. This changes the prefetch limit for later consumers of the channel.
     func fetch(from queue: String, id: UInt32, channel: UInt16) throws(BrokerError) {
         let source = Source(channel: channel, queue: queue)
-        if rounds[source]?.later.append(id) == nil { try start([id], source) }
+        if rounds[source] == nil {
+            try start([id], for: source)
+        } else {
+            rounds[source]?.nextFetches.append(id)
+        }
     }
 
     /// Forgets the fetches of a channel that was closed.
@@ -49,7 +56,7 @@ final class RabbitMQFetches {
         for source in rounds.keys where source.channel == channel { _ = end(source) }
     }
 
-    /// Counts the queues whose messages are overdue. Returns when it wants to be called again.
+    /// Counts the queues whose messages are overdue, and returns the time at which the next count is due.
     func turn(now: MonotonicTime) throws(BrokerError) -> MonotonicTime {
         guard !nextCounts.isEmpty else { return .distantFuture }
         for (source, time) in nextCounts where time <= now {
@@ -61,45 +68,50 @@ final class RabbitMQFetches {
 
     // MARK: Replies
 
-    /// Sets the origin of a delivery that answers a fetch.
+    /// Sets the origin of a delivery that serves a fetch.
     func received(_ delivery: inout BrokerDelivery) throws(BrokerError) {
         guard let source = sources[delivery.consumer], source.channel == delivery.channel,
             let (fetch, step) = rounds[source]?.consumer.delivered()
         else { return }
         if let fetch { delivery.origin = .fetch(id: fetch) }
-        try perform(step, source)
+        try perform(step, for: source)
     }
 
     func received(_ status: AMQPQueueStatus, channel: UInt16) throws(BrokerError) {
         let source = Source(channel: channel, queue: status.name)
-        if let step = rounds[source]?.consumer.counted(QueueStatus(status)) { try perform(step, source) }
+        guard let step = rounds[source]?.consumer.counted(QueueStatus(status)) else { return }
+        try perform(step, for: source)
     }
 
-    /// The broker has cancelled a consumer, whose queue was deleted. False if it is not one of these.
+    /// Handles a consumer that the broker has cancelled because its queue was deleted.
+    ///
+    /// - Returns: False if the consumer was not started for a fetch.
     func wasCancelled(_ tag: String) throws(BrokerError) -> Bool {
-        if let source = source(of: tag), let step = rounds[source]?.consumer.cancel() { try perform(step, source) }
+        if let source = source(of: tag), let step = rounds[source]?.consumer.cancel() { try perform(step, for: source) }
         return Self.numbers.contains(NumberedConsumer.number(in: tag.utf8))
     }
 
-    /// A consumer has had its last delivery. Returns the fetches that have found their queue empty.
+    /// Handles the end of a consumer, and starts the next one. Returns the fetches that found their queue empty.
     func hasEnded(_ tag: String) throws(BrokerError) -> [UInt32] {
         guard let source = source(of: tag), let round = end(source) else { return [] }
-        let unanswered = Array(round.consumer.waiting)
+        let unserved = Array(round.consumer.waiting)
         let isQueueEmpty = round.consumer.isQueueEmpty
-        try start(isQueueEmpty ? round.later : unanswered + round.later, source)
-        return isQueueEmpty ? unanswered : []
+        try start(isQueueEmpty ? round.nextFetches : unserved + round.nextFetches, for: source)
+        return isQueueEmpty ? unserved : []
     }
 
     // MARK: Consumers
 
-    private func start(_ fetches: [UInt32], _ source: Source) throws(BrokerError) {
+    /// Starts a consumer for the fetches, and counts the queue before and after. See ``FetchConsumer``.
+    private func start(_ fetches: [UInt32], for source: Source) throws(BrokerError) {
         guard !fetches.isEmpty else { return }
         let number = takeNumber()
         let count = UInt16(clamping: fetches.count)
         let tag = NumberedConsumer.tag("fetch.\(serial)", number: number)
         let consumer = FetchConsumer(for: fetches.prefix(Int(count)))
-        rounds[source] = Round(tag: tag, number: number, consumer: consumer, later: Array(fetches[Int(count)...]))
+        rounds[source] = Round(tag: tag, number: number, consumer: consumer, nextFetches: Array(fetches[Int(count)...]))
         sources[number] = source
+
         try amqp.requestStatus(of: source.queue, channel: source.channel)
         try amqp.withoutWaiting { () throws(BrokerError) in
             try amqp.limitPrefetch(count, channel: source.channel)
@@ -116,7 +128,7 @@ final class RabbitMQFetches {
         }
     }
 
-    private func perform(_ step: FetchConsumer.Step, _ source: Source) throws(BrokerError) {
+    private func perform(_ step: FetchConsumer.Step, for source: Source) throws(BrokerError) {
         switch step {
         case .wait: break
         case .countLater: nextCounts[source] = MonotonicTime.now.advanced(by: Self.deliveryTime)
@@ -134,6 +146,9 @@ final class RabbitMQFetches {
     }
 
     private func source(of tag: String) -> Source? {
-        sources[NumberedConsumer.number(in: tag.utf8)].flatMap { rounds[$0]?.tag == tag ? $0 : nil }
+        guard let source = sources[NumberedConsumer.number(in: tag.utf8)], rounds[source]?.tag == tag else {
+            return nil
+        }
+        return source
     }
 }

@@ -1,13 +1,20 @@
 import ChardAMQP
 
-/// Queue operations on one channel, and on the next number while the first holds messages.
+/// The `QueueAccess` of RabbitMQ.
+///
+/// Operations run on one channel. While that channel holds messages, those that could close it use the next channel
+/// number.
 final class RabbitMQQueues: QueueAccess {
     enum State {
         case closed
         case idle
-        /// It has taken or published messages. `published` is nil until confirms are selected.
+        /// The channel has taken or published messages. `published` is nil until confirms are selected.
         case busy(published: UInt64?)
     }
+
+    private static let purgeBatchCount = 100
+    /// Roughly how many bytes one call of `take` may return.
+    private static let maxTakenBytes = 16 << 20
 
     private let connection: AMQPConnection
     private let channel: UInt16
@@ -59,32 +66,36 @@ final class RabbitMQQueues: QueueAccess {
     func delayedCount() throws(BrokerError) -> Int {
         var count = 0
         for queue in DelayQueue.all {
-            do { count += try status(of: queue.name).messages } catch { if error.kind != .notFound { throw error } }
+            do {
+                count += try status(of: queue.name).messages
+            } catch {
+                if error.kind != .notFound { throw error }
+            }
         }
         return count
     }
 
-    /// All queues share the delay queues, so it takes every message of one. The others return to their places, with the
-    /// time that they have left.
+    /// All queues share the delay queues, so this takes every delayed message. Those of other queues return to their
+    /// positions, and keep their remaining delay.
     func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
         let gate = DelayGate(target: queue.name).name
         let celeryKeys = Set([queue.routingKey, queue.name])
         var count = 0
         for level in DelayQueue.all.map(\.name) + NativeDelayedDelivery.queueNames {
             do throws(BrokerError) {
-                // The count may still lack the messages that the last purge has returned.
+                // Only the queue's existence is checked: its count may lack the messages that the last purge requeued.
                 _ = try status(of: level)
             } catch  where error.kind == .notFound {
                 continue
             }
             defer { returnDelayed() }
-            while case let taken = try take(100, from: level), !taken.isEmpty {
-                let own = taken.filter { batch in
+            while case let taken = try take(Self.purgeBatchCount, from: level), !taken.isEmpty {
+                let matching = taken.filter { batch in
                     let key = String(decoding: batch.bytes[batch.deliveries[0].routingKey], as: UTF8.self)
                     return key == gate || NativeDelayedDelivery.target(ofKey: key).map(celeryKeys.contains) == true
                 }
-                try acknowledge(own.map { $0.deliveries[0].deliveryTag })
-                count += own.count
+                try acknowledge(matching.map { $0.deliveries[0].deliveryTag })
+                count += matching.count
             }
         }
         return count
@@ -134,11 +145,13 @@ final class RabbitMQQueues: QueueAccess {
     }
 
     func take(_ count: Int, from queue: String) throws(BrokerError) -> [DeliveryBatch] {
-        // The first shows how many there are, and how many fit into memory.
+        // The first message shows how many remain, and how many of that size fit into memory.
         guard let (batch, remaining) = try takeFirst(from: queue) else { return [] }
-        let more = min(count - 1, remaining, (16 << 20) / max(1, batch.bytes.count))
-        return try [batch]
-            + onOwnChannel { () throws(BrokerError) in try connection.get(more, from: queue, channel: channel) }
+        let furtherCount = min(count - 1, remaining, Self.maxTakenBytes / max(1, batch.bytes.count))
+        let further = try onOwnChannel { () throws(BrokerError) in
+            try connection.get(furtherCount, from: queue, channel: channel)
+        }
+        return [batch] + further
     }
 
     func publish(_ messages: [BrokerMessage], timeout: Duration) throws(BrokerError) -> [Int: BrokerError] {
@@ -153,10 +166,11 @@ final class RabbitMQQueues: QueueAccess {
             state = .busy(published: published + UInt64(messages.count))
             return try connection.publish(messages, after: published, timeout: timeout, channel: channel)
         }
-        let missing = Set(returned.map(\.routingKey))
+
+        let unroutableKeys = Set(returned.map(\.routingKey))
         var failures: [Int: BrokerError] = [:]
         for (index, key) in messages.map(\.routingKey).enumerated() {
-            if missing.contains(key) {
+            if unroutableKeys.contains(key) {
                 failures[index] = .unroutable(to: key)
             } else if rejected.contains(published + UInt64(index) + 1) {
                 failures[index] = .rejected(by: key)
@@ -170,7 +184,10 @@ final class RabbitMQQueues: QueueAccess {
         try connection.flushAcknowledgements()
     }
 
-    /// A refusal closes the call's channel, which must not return the messages that were taken.
+    /// Runs an operation that the broker may reject by closing its channel.
+    ///
+    /// While the main channel is busy, the operation gets another channel, because closing the main one would requeue
+    /// the messages that were taken.
     private func call<Value>(_ body: (_ channel: UInt16) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
         guard case .busy = state else { return try onOwnChannel { () throws(BrokerError) in try body(channel) } }
         try connection.openChannel(channel + 1)
@@ -178,6 +195,7 @@ final class RabbitMQQueues: QueueAccess {
         return try body(channel + 1)
     }
 
+    /// Runs `body` on the main channel, which is reopened first if it was closed.
     private func onOwnChannel<Value>(_ body: () throws(BrokerError) -> Value) throws(BrokerError) -> Value {
         if case .closed = state {
             try connection.openChannel(channel)
@@ -197,7 +215,7 @@ extension QueueStatus {
 }
 
 extension QueueSettings {
-    /// The arguments of a queue that holds this queue's messages for a while, and is as safe as this one.
+    /// The arguments for a holding queue, which keeps this queue's messages temporarily and is equally durable.
     fileprivate var holdingArguments: [String: QueueArgument] {
         // RabbitMQ applies the timeout of the queue that has delivered a message.
         var holding = arguments.filter { $0.key == "x-consumer-timeout" }

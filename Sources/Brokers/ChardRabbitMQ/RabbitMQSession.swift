@@ -8,7 +8,8 @@ final class RabbitMQSession: BrokerSession, AMQPSessionDelegate {
     private let session: AMQPSession
     private let broker: RabbitMQBroker
     private let logger: Logger
-    /// Nil whenever the session has no connection, because the socket stays open as long as this refers to it.
+    /// The current connection. It must be cleared when the session has none, because this reference keeps the socket
+    /// open.
     private var current: RabbitMQConnection?
 
     init(_ session: AMQPSession, broker: RabbitMQBroker, logger: Logger) {

@@ -1,19 +1,22 @@
 import ChardAMQP
 import DequeModule
 
-/// Gives the consumers of several queues one prefetch limit, as Celery does on RabbitMQ 3. Such a limit is for one channel.
+/// Gives the consumers of several queues one prefetch limit, as Celery does on RabbitMQ 3.
 ///
-/// So these consumers are all on this channel, while each *member*, a channel of the contract, keeps its own for
-/// everything else. A member's deliveries from both channels get one sequence of tags.
+/// Such a limit applies to one AMQP channel, so all these consumers run on this channel. A *member* is a channel of the
+/// `BrokerConnection` whose consumer runs here. It keeps its own AMQP channel for everything else, and its deliveries
+/// from both channels are renumbered into one sequence of tags.
 final class SharedChannel {
+    /// A delivery as the broker knows it.
     typealias Tag = (channel: UInt16, number: UInt64)
 
     private struct Member {
         let queue: String
         var prefetch: UInt16 = 0
         var consumerTags: Set<String> = []
-        /// The broker's tags, by those that the delegate knows.
-        var unanswered: [UInt64: Tag] = [:]
+        /// The broker's tags of the unsettled deliveries, by the tags that the delegate knows.
+        var unsettled: [UInt64: Tag] = [:]
+        /// The lowest tag that no acknowledgement with `multiple` has covered.
         var firstOpenTag: UInt64 = 1
         var lastTag: UInt64 = 0
     }
@@ -22,10 +25,11 @@ final class SharedChannel {
 
     private let amqp: AMQPConnection
     private var members: [UInt16: Member] = [:]
-    /// Nil while the channel is closed.
+    /// The shared limit that was sent to the broker. Nil while the channel is closed.
     private var appliedLimit: UInt16?
+    /// The shared limit that is sent when the next consumer starts.
     private var limit: UInt16 = 0
-    /// What the channel gives to its next consumer.
+    /// The per-consumer limit that the channel gives to its next consumer.
     private var consumerLimit: UInt16 = 0
     /// The members whose pings wait for a reply on this channel.
     private var pings: Deque<UInt16> = []
@@ -41,24 +45,26 @@ final class SharedChannel {
         self.limit = limit
     }
 
-    /// Requeues its deliveries, as closing a channel does.
+    /// Removes a member. Its consumers are cancelled and its deliveries requeued, as if its channel were closed.
     func remove(_ channel: UInt16) {
         guard let member = members.removeValue(forKey: channel) else { return }
+        // The member's pings keep their positions, so that later replies still match. Channel 0 is never a member.
         pings = Deque(pings.map { $0 == channel ? 0 : $0 })
         for tag in member.consumerTags { try? amqp.cancelConsumer(tag, channel: Self.number) }
-        for tag in member.unanswered.values.filter({ $0.channel == Self.number }).map(\.number).sorted() {
+        let sharedTags = member.unsettled.values.filter { $0.channel == Self.number }.map(\.number)
+        for tag in sharedTags.sorted() {
             try? amqp.nack(tag, multiple: false, requeue: true, channel: Self.number)
         }
     }
 
-    /// The broker has closed the channel. Returns the members, which the delegate must open again.
+    /// Records that the broker has closed the channel. Returns the members, which the delegate must open again.
     func noteClosed() -> [UInt16] {
         appliedLimit = nil
         consumerLimit = 0
         pings = []
         for (channel, member) in members {
             members[channel]?.consumerTags = []
-            members[channel]?.unanswered = member.unanswered.filter { $0.value.channel != Self.number }
+            members[channel]?.unsettled = member.unsettled.filter { $0.value.channel != Self.number }
         }
         return members.keys.sorted()
     }
@@ -67,25 +73,27 @@ final class SharedChannel {
 
     func notePrefetch(_ count: UInt16, channel: UInt16) { members[channel]?.prefetch = count }
 
-    /// False if the consumer does not belong on this channel.
+    /// Starts a member's consumer. Returns false if the consumer does not belong on this channel.
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool {
         guard let member = members[channel], member.queue == queue else { return false }
         if appliedLimit == nil { try amqp.openChannel(Self.number) }
+
         // A limit for each consumer cancels the shared one, which must therefore follow it.
-        let own = member.prefetch == limit ? 0 : member.prefetch
-        if own != consumerLimit { try amqp.limitPrefetch(own, channel: Self.number) }
-        if own != consumerLimit || appliedLimit != limit {
+        let memberLimit = member.prefetch == limit ? 0 : member.prefetch
+        if memberLimit != consumerLimit { try amqp.limitPrefetch(memberLimit, channel: Self.number) }
+        if memberLimit != consumerLimit || appliedLimit != limit {
             try amqp.limitPrefetch(limit, isGlobal: true, channel: Self.number)
         }
         appliedLimit = limit
-        consumerLimit = own
+        consumerLimit = memberLimit
+
         let tag = NumberedConsumer.tag(consumerTag, number: channel)
         try amqp.consume(queue, consumerTag: tag, channel: Self.number)
         members[channel]?.consumerTags.insert(tag)
         return true
     }
 
-    /// False if the consumer is not on this channel.
+    /// Cancels a member's consumer. Returns false if the consumer is not on this channel.
     func cancelConsumer(_ consumerTag: String, channel: UInt16) throws(BrokerError) -> Bool {
         let tag = NumberedConsumer.tag(consumerTag, number: channel)
         guard members[channel]?.consumerTags.remove(tag) != nil else { return false }
@@ -95,7 +103,9 @@ final class SharedChannel {
 
     // MARK: Deliveries
 
-    /// Gives a member's delivery its channel and tag. False if the member is gone; the delivery is then requeued.
+    /// Gives a member's delivery the member's channel and next tag.
+    ///
+    /// - Returns: False if the member was removed, in which case the delivery is requeued.
     func renumber(_ delivery: inout BrokerDelivery) throws(BrokerError) -> Bool {
         let isShared = delivery.channel == Self.number
         let channel = isShared ? delivery.consumer : delivery.channel
@@ -106,22 +116,23 @@ final class SharedChannel {
             return !isShared
         }
         members[channel]?.lastTag = last + 1
-        members[channel]?.unanswered[last + 1] = (delivery.channel, delivery.deliveryTag)
+        members[channel]?.unsettled[last + 1] = (delivery.channel, delivery.deliveryTag)
         delivery.channel = channel
         delivery.deliveryTag = last + 1
         return true
     }
 
-    /// The broker's tags for an answer to a member's deliveries.
-    func answer(_ tag: UInt64, multiple: Bool, channel: UInt16) -> [Tag] {
+    /// Marks a member's deliveries as settled, and returns the broker's tags to acknowledge or reject.
+    func settle(_ tag: UInt64, multiple: Bool, channel: UInt16) -> [Tag] {
         guard let first = multiple ? members[channel]?.firstOpenTag : tag, first <= tag else { return [] }
         if multiple { members[channel]?.firstOpenTag = tag + 1 }
-        return (first...tag).compactMap { members[channel]?.unanswered.removeValue(forKey: $0) }
+        return (first...tag).compactMap { members[channel]?.unsettled.removeValue(forKey: $0) }
     }
 
     // MARK: Pings
 
-    /// A member's answers are on two channels. So its ping goes to this one, and after the reply to its own.
+    /// Pings for a member. Its acknowledgements are on two channels, so this channel is pinged first, and the member's
+    /// own channel after the reply.
     func ping(for channel: UInt16) throws(BrokerError) {
         guard appliedLimit != nil else { return try amqp.ping(channel: channel) }
         pings.append(channel)

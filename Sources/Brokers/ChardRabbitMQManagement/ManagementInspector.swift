@@ -5,7 +5,7 @@ package struct ManagementInspector: QueueInspector {
     private let management: RabbitMQManagement
     private let virtualHost: String
 
-    /// Nil unless `management.url` is set.
+    /// Returns nil unless `management.url` is set.
     package init?(_ configuration: WorkerConfiguration) {
         guard let client = RabbitMQManagement(configuration.management, timeoutAtMost: .seconds(5)) else { return nil }
         management = client

@@ -17,22 +17,24 @@ extension WorkerTopology {
     }
 
     private func moveFormerDelays(_ worker: ConsumerSetup) async {
-        let mover = broker.publisher(name: "chard delays", logger: logger)
-        defer { mover.stop() }
+        let publisher = broker.publisher(name: "chard delays", logger: logger)
+        defer { publisher.stop() }
         do throws(AMQPError) {
             var count = 0
             for queue in FormerDelays.queues {
-                let exists = try await mover.perform { (connection, channel) throws(AMQPError) in
+                let exists = try await publisher.perform { (connection, channel) throws(AMQPError) in
                     try FormerDelays.exists(queue, connection, channel: channel)
                 }
-                var moved = exists ? 1 : 0
-                while moved > 0, !worker.isStopping() {
-                    moved = try await move(queue, mover)
+                guard exists else { continue }
+                while !worker.isStopping() {
+                    let moved = try await moveBatch(of: queue, with: publisher)
+                    if moved == 0 { break }
                     count += moved
                 }
             }
             guard !worker.isStopping() else { return }
-            try await mover.perform { (connection, channel) throws(AMQPError) in
+
+            try await publisher.perform { (connection, channel) throws(AMQPError) in
                 try connection.makeExchange(FormerDelays.mark, channel: channel)
             }
             if count > 0 {
@@ -48,9 +50,10 @@ extension WorkerTopology {
         }
     }
 
-    private func move(_ queue: String, _ mover: AMQPPublisher) async throws(AMQPError) -> Int {
+    /// Returns the number of moved messages, which is 0 if the queue is empty or missing.
+    private func moveBatch(of queue: String, with publisher: AMQPPublisher) async throws(AMQPError) -> Int {
         do throws(AMQPError) {
-            return try await mover.perform(timeout: .seconds(60)) { (connection, channel) throws(AMQPError) in
+            return try await publisher.perform(timeout: .seconds(60)) { (connection, channel) throws(AMQPError) in
                 try FormerDelays.move(queue, connection, channel: channel)
             }
         } catch  where error.code == .channelClosed(404) {

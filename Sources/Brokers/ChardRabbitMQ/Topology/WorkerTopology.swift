@@ -8,6 +8,11 @@ final class WorkerTopology: Sendable {
     let logger: Logger
     private let nativeDelayedDelivery: NativeDelayedDelivery
 
+    // The channels on which declarations run.
+    private static let queueChannel: UInt16 = 2
+    private static let delayChannel: UInt16 = 3
+    private static let partitionChannel: UInt16 = 6
+
     private var configuration: WorkerConfiguration { broker.configuration }
 
     init(_ broker: RabbitMQBroker, logger: Logger) {
@@ -24,9 +29,10 @@ final class WorkerTopology: Sendable {
 
     /// Declares what one queue needs, on a channel of its own.
     func declare(_ queue: QueueSettings, on connection: AMQPConnection) throws(AMQPError) {
-        let channel: UInt16 = 2
+        let channel = Self.queueChannel
         try connection.openChannel(channel)
         defer { connection.closeChannel(channel) }
+
         try connection.declare(queue, channel: channel)
         if let shared = queue.broadcast, try connection.hasForgottenQueue(shared, channel: channel) {
             logger.warning(
@@ -40,11 +46,12 @@ final class WorkerTopology: Sendable {
         try nativeDelayedDelivery.bind(queue, on: connection, channel: channel)
     }
 
-    /// Declares the queues in which messages of quorum queues wait, Celery's and Chard's own, before they are needed.
+    /// Declares Celery's and Chard's delay queues for the worker's quorum queues, before a message needs them.
     private func prepareDelays(_ worker: ConsumerSetup, on connection: AMQPConnection) throws(AMQPError) {
-        let channel: UInt16 = 3
+        let channel = Self.delayChannel
         try connection.openChannel(channel)
         defer { connection.closeChannel(channel) }
+
         try nativeDelayedDelivery.prepare(
             hasQuorumQueue: configuration.consumedQueues.contains { $0.kind == .quorum },
             on: connection,
@@ -68,13 +75,14 @@ final class WorkerTopology: Sendable {
         for gate in ahead.gates { try connection.ensure(gate, channel: channel) }
     }
 
-    /// Declares the missing queues of all partitions, including those of other workers: RabbitMQ drops messages for a partition
-    /// that has no queue.
+    /// Declares the missing queues of all partitions, including those of other workers: RabbitMQ drops messages for a
+    /// partition that has no queue.
     private func declareMissing(_ partitions: [QueueSettings], on connection: AMQPConnection) throws(AMQPError) {
         guard !partitions.isEmpty else { return }
-        let channel: UInt16 = 6
+        let channel = Self.partitionChannel
         try connection.openChannel(channel)
         defer { connection.closeChannel(channel) }
+
         for queue in partitions {
             do throws(AMQPError) {
                 _ = try connection.declareQueue(queue.name, passive: true, channel: channel)
@@ -85,8 +93,8 @@ final class WorkerTopology: Sendable {
         }
     }
 
-    /// Warns if a partition's queue exists with other arguments, which only a full declaration reveals. The order of its messages
-    /// may then depend on the workers' coordination alone.
+    /// Warns if a partition's queue exists with other arguments, which only a full declaration reveals. The order of
+    /// its messages may then depend on the workers' coordination alone.
     private func checkPartition(
         _ queue: QueueSettings,
         on connection: AMQPConnection,
