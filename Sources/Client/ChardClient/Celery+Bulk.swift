@@ -9,9 +9,9 @@ public struct TaskCall: Sendable {
 
     /// - Parameters:
     ///   - name: The task's name.
-    ///   - args: Its positional arguments.
-    ///   - kwargs: Its keyword arguments.
-    ///   - options: How it is sent.
+    ///   - args: The task's positional arguments.
+    ///   - kwargs: The task's keyword arguments.
+    ///   - options: How the task is sent.
     public init(
         _ name: String,
         args: [CeleryValue] = [],
@@ -26,11 +26,11 @@ public struct TaskCall: Sendable {
 }
 
 extension Celery {
-    /// Sends tasks of any kinds with one wait for the broker, which costs a fraction of sending them one by one.
+    /// Sends tasks of any kind with one wait for the broker, which is much faster than sending them one by one.
     ///
     /// - Parameter calls: The tasks, in the order of sending.
-    /// - Returns: Their ids, in the same order.
-    /// - Throws: An encoding error, in which case none is sent, or the broker's error, in which case some may have been.
+    /// - Returns: The tasks' IDs, in the same order.
+    /// - Throws: An encoding error, in which case no task is sent, or the broker's error, in which case some may be.
     @discardableResult
     public func send(_ calls: [TaskCall]) async throws -> [String] {
         let (drafts, queues) = try drafts(of: calls)
@@ -46,7 +46,7 @@ extension Celery {
 
     /// Routes and encodes a task, for a caller that publishes it itself.
     ///
-    /// - Parameter textHeaders: Further headers. They cost much less to encode than those of the call's options.
+    /// - Parameter textHeaders: Additional headers, which are much cheaper to encode than those of the call's options.
     package func outgoing(_ call: TaskCall, textHeaders: [(name: String, value: String)] = []) throws -> EncodedTask {
         var draft = draft(call.name, args: call.args, kwargs: call.kwargs, call.options)
         draft.traceHeaders = textHeaders
@@ -63,11 +63,10 @@ extension Celery {
         await announce(tasks.map(\.draft), queues: tasks.map(\.queue))
     }
 
-    private func drafts(of calls: [TaskCall]) throws -> ([TaskMessage.Draft], queues: [String]) {
+    private func drafts(of calls: [TaskCall]) throws -> (drafts: [TaskMessage.Draft], queues: [String]) {
         let drafts = calls.map { draft($0.name, args: $0.args, kwargs: $0.kwargs, $0.options) }
-        return (
-            drafts, try zip(calls, drafts).map { call, draft in try queue(for: draft, task: call.name, call.options) }
-        )
+        let queues = try zip(calls, drafts).map { call, draft in try queue(for: draft, task: call.name, call.options) }
+        return (drafts, queues)
     }
 }
 

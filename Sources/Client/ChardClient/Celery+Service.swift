@@ -6,7 +6,7 @@ extension Celery: Service {
     /// List it before the services that send tasks, because a group stops its services in reverse order.
     public func run() async {
         try? await gracefulShutdown()
-        // Buffered counters are written now, which a cancelled task could not do.
+        // Closing writes the buffered counters. It runs in a new task, because this one may be cancelled.
         await Task { await closeState() }.value
         close()
     }

@@ -1,7 +1,7 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// A task that has positional arguments too.
+/// A task that is sent with positional arguments as well as keyword arguments.
 protocol PositionalTask {
     func allArguments() throws -> (args: [CeleryValue], kwargs: CeleryMap)
 }
@@ -9,13 +9,14 @@ protocol PositionalTask {
 extension CeleryTask {
     /// The arguments that a sender passes for this task.
     func messageArguments() throws -> (args: [CeleryValue], kwargs: CeleryMap) {
+        // Checking the type first is cheaper than casting the value.
         guard Self.self is any PositionalTask.Type, let task = self as? any PositionalTask else {
             return ([], try Self.keywords(of: self))
         }
         return try task.allArguments()
     }
 
-    /// The properties of a value as this task's keyword arguments.
+    /// Encodes the properties of a value as this task's keyword arguments.
     package static func keywords(of value: some Encodable) throws -> CeleryMap {
         guard case .map(let properties) = try CeleryEncoder().encode(value) else {
             throw CeleryError.unencodable("task \(name) does not encode as keyword arguments")
@@ -27,7 +28,7 @@ extension CeleryTask {
         }
     }
 
-    /// Binds the arguments of a message.
+    /// Creates the task from the arguments of a message.
     @inline(__always)
     package static func bind(_ arguments: TaskBody) throws -> Self {
         try ArgumentsDecoder.decode(Self.self, from: arguments, taskName: name, style: parameterStyle)

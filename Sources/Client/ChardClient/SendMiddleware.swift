@@ -15,7 +15,8 @@ extension SendMiddleware {
     public func send(_ tasks: [OutgoingTask], next: NextSend) async throws { try await next() }
 }
 
-// Closure types differ with the concurrency settings of a module. With one as `next`, a method could compile and never be called.
+// This is a struct because closure types differ with a module's concurrency settings. With a closure as `next`, a
+// middleware's method could compile without satisfying the protocol, and would never be called.
 
 /// Calls the next middleware, or publishes the tasks.
 public struct NextSend: Sendable {

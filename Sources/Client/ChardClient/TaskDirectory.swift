@@ -2,10 +2,9 @@ import CeleryProtocol
 import OrderedCollections
 import Synchronization
 
-/// What a producer knows of the tasks that its process has registered.
+/// The options and parameters of the tasks that this process has registered, which a sender needs to build their
+/// messages.
 package final class TaskDirectory: Sendable {
-    package init() {}
-
     struct Entry: Sendable {
         var options: TaskOptions
         var parameterNames: [String] = []
@@ -15,17 +14,20 @@ package final class TaskDirectory: Sendable {
     private let entries = Mutex<[String: Entry]>([:])
     private let hasUnique = Atomic(false)
 
+    package init() {}
+
     package func add(_ name: String, options: TaskOptions, parameterNames: [String], defaults: CeleryMap = [:]) {
         if options.unique != nil { hasUnique.store(true, ordering: .relaxed) }
         entries.withLock { $0[name] = Entry(options: options, parameterNames: parameterNames, defaults: defaults) }
     }
 
+    /// Whether any registered task is unique. Reading this takes no lock.
     var hasUniqueTasks: Bool { hasUnique.load(ordering: .relaxed) }
 
-    /// Every Celery app has Celery's own tasks, even if it only sends.
+    /// Looks up a task. Celery's built-in tasks always have an entry, because every Celery app has them.
     subscript(name: String) -> Entry? {
         if let entry = entries.withLock({ $0[name] }) { return entry }
-        return name.hasPrefix("celery.")
-            ? Entry(options: TaskOptions(ignoreResult: name == "celery.chord_unlock")) : nil
+        guard name.hasPrefix("celery.") else { return nil }
+        return Entry(options: TaskOptions(ignoreResult: name == "celery.chord_unlock"))
     }
 }

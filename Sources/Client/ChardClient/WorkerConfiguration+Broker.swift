@@ -6,7 +6,9 @@ extension WorkerConfiguration {
     /// The only place that chooses the implementation of the broker contract.
     package func makeBroker() -> any Broker { broker.isRedis ? RedisBroker(self) : RabbitMQBroker(self) }
 
-    /// For commands: a silent client that has connected, so that an unavailable broker fails them early. The caller stops it.
+    /// Returns a connected client that logs nothing, so that a command fails early if the broker is unavailable.
+    ///
+    /// The caller must stop the client.
     package func connectToBroker(name: String) async throws(BrokerError) -> any BrokerClient {
         let client = makeBroker().silentClient(name: name)
         do {

@@ -3,7 +3,7 @@ import ChardSettings
 
 /// A certificate or CA file that the settings name.
 package struct CertificateFile: Sendable, Hashable {
-    /// The connection or server that uses it, such as `broker`.
+    /// The connection or server that uses the file, such as `broker`.
     package var setting: String
     package var path: String
     package var isAuthority: Bool
@@ -18,17 +18,26 @@ package struct CertificateFile: Sendable, Hashable {
     }
 
     static func all(in tls: TLSSettings?, setting: String) -> [CertificateFile] {
-        [
-            tls?.certificatePath.map { CertificateFile(setting: setting, path: $0, keyPath: tls?.keyPath) },
-            tls?.authorityPath.map { CertificateFile(setting: setting, path: $0, isAuthority: true) },
-        ].compactMap { $0 }
+        guard let tls else { return [] }
+        var files: [CertificateFile] = []
+        if let path = tls.certificatePath {
+            files.append(CertificateFile(setting: setting, path: path, keyPath: tls.keyPath))
+        }
+        if let path = tls.authorityPath {
+            files.append(CertificateFile(setting: setting, path: path, isAuthority: true))
+        }
+        return files
     }
 }
 
 extension WorkerConfiguration {
-    /// The sections that only one kind of program uses. Their files need not exist on other machines.
+    /// For each section that only one kind of program uses, that kind. Such a section's files need not exist on other
+    /// machines.
     private static let owners = [
-        "monitor": "monitor", "gateway": "gateway", "relay": "relay", "autoscale": "autoscaler",
+        "monitor": "monitor",
+        "gateway": "gateway",
+        "relay": "relay",
+        "autoscale": "autoscaler",
     ]
 
     /// The certificate files in these settings. A file that several settings share is listed once.
@@ -38,9 +47,8 @@ extension WorkerConfiguration {
     ///   - servers: The TLS settings of the program's own servers, by section.
     package func certificateFiles(of kind: String?, servers: [String: TLSSettings?]) -> [CertificateFile] {
         let used = connections.filter { connection in
-            guard let kind, let owner = Self.owners[String(connection.setting.prefix { $0 != "." })] else {
-                return true
-            }
+            let section = String(connection.setting.prefix { $0 != "." })
+            guard let kind, let owner = Self.owners[section] else { return true }
             return owner == kind
         }
         var files = used.flatMap { CertificateFile.all(in: $0.tls, setting: $0.setting) }
@@ -48,6 +56,7 @@ extension WorkerConfiguration {
             files += CertificateFile.all(in: tls, setting: name)
         }
         if let path = signing?.certificate { files.append(CertificateFile(setting: "signing", path: path)) }
+
         var seen: Set<String> = []
         return files.filter { seen.insert($0.path).inserted }
     }

@@ -3,7 +3,7 @@ import ChardHTTP
 import ChardSettings
 
 extension ConsulSettings {
-    /// A client for the agent; nil if none is configured.
+    /// Makes a client for Consul's agent. Returns nil if none is configured.
     ///
     /// - Throws: `ServiceError` if the token file or a certificate cannot be read.
     package func client() throws(ServiceError) -> ConsulClient? {

@@ -4,12 +4,14 @@ import Logging
 /// Watches queues.yaml for changes, for example in a mounted ConfigMap.
 package struct SettingsChanges: Sendable {
     private let path: String
+    /// The text with which the program has started.
     private let original: String
     private let check: WorkerConfiguration.Check
+    /// Whether a valid change restarts the program.
     private let reloads: Bool
     private let logger: Logger
 
-    /// Nil if the settings did not come from a regular file.
+    /// Returns nil if the settings did not come from a regular file.
     package init?(_ configuration: WorkerConfiguration, logger: Logger) {
         guard let source = configuration.source, let text = source.text, let check = configuration.check,
             SettingsFile.isRegular(source.path)
@@ -21,13 +23,16 @@ package struct SettingsChanges: Sendable {
         self.logger = logger
     }
 
-    /// Logs every change. Returns true when the program should restart to apply one, and false if the task is cancelled.
+    /// Waits for a change that the program should restart to apply, and logs every change meanwhile.
+    ///
+    /// - Returns: True if the program should restart, and false if the task is cancelled.
     package func next() async -> Bool {
         var reported = original
         while (try? await Task.sleep(for: .seconds(reloads ? 2 : 5))) != nil {
             guard let text = current, text != reported else { continue }
-            // The writer may not have finished.
+            // The writer may not have finished, so the text must stay the same for a moment.
             guard (try? await Task.sleep(for: .milliseconds(500))) != nil, current == text else { continue }
+
             reported = text
             if text == original {
                 logger.notice("\(path) matches the running settings again")
@@ -46,10 +51,14 @@ package struct SettingsChanges: Sendable {
     }
 
     /// Whether the program could start with the file as it is now.
-    package var isValid: Bool { current.map { $0 == original || problem(of: $0) == nil } ?? false }
+    package var isValid: Bool {
+        guard let current else { return false }
+        return current == original || problem(of: current) == nil
+    }
 
     private var current: String? { try? SettingsFile.contents(of: path) }
 
+    /// Returns why the program could not start with this text, or nil if it could.
     private func problem(of text: String) -> String? {
         guard !text.isEmpty else { return "the file is empty" }
         return SecretFiles.withoutRecording {

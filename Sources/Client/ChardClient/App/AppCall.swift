@@ -7,20 +7,23 @@ package struct AppCall: Sendable {
     private let args: [CeleryValue]
     private let kwargs: CeleryMap
     private let headers: CeleryMap
-    /// Those of `apply_async`, without the queue and the headers.
+    /// The options for `apply_async`, without the queue and the headers.
     private var options: CeleryMap
-    /// The queue by Chard's settings. Nil if the options name an exchange.
+    /// The queue according to Chard's settings. Nil if the options name an exchange.
     private let queue: String?
+    /// Whether the sender or a partition has chosen the queue, as opposed to a route.
     private let isQueueChosen: Bool
+    /// Whether the app may decline to send the task.
     private let mayBeRefused: Bool
-    /// Without a TTL, the broker keeps an expired message, and a worker stores REVOKED for it.
+    /// Whether the message keeps its TTL. Without one, the broker keeps an expired message, and a worker stores
+    /// REVOKED.
     package var keepsTTL = true
     /// Whether a chosen queue of the app is passed to `apply_async`, where the exchange of the task's route still wins.
     package var passesQueueToApp = false
 
     /// - Parameters:
-    ///   - headers: They replace those of the call's options.
-    ///   - queue: The queue by Chard's settings.
+    ///   - headers: The headers to use instead of those in the call's options.
+    ///   - queue: The queue according to Chard's settings.
     package init(_ call: TaskCall, id: String, headers: CeleryMap, queue: String) {
         let given = call.options
         task = call.name
@@ -30,6 +33,7 @@ package struct AppCall: Sendable {
         self.queue = queue
         isQueueChosen = given.queue != nil || given.appRole == .buildsForKnownQueue
         mayBeRefused = given.appRole == .decides
+
         options = ["task_id": .string(id)]
         options["countdown"] = given.eta == nil ? given.countdown.map { .double($0.secondsValue) } : nil
         options["eta"] = given.eta.map { .string($0.iso) }
@@ -54,6 +58,7 @@ package struct AppCall: Sendable {
         self.queue = queue
         isQueueChosen = options["queue"] != nil
         mayBeRefused = false
+
         for name in ["queue", "headers", "countdown"] { options[name] = nil }
         options["task_id"] = .string(draft.id)
         options["reply_to"] = .string(draft.replyTo)
@@ -62,7 +67,7 @@ package struct AppCall: Sendable {
         options["priority"] = options["priority"] ?? parentPriority.map { .int(Int($0)) }
     }
 
-    /// The queue that outranks the app's routes: the sender, a partition or a route in queues.yaml has chosen it.
+    /// The queue that overrides the app's routes, because the sender, a partition or a route in queues.yaml chose it.
     ///
     /// - Parameter routes: The app's own queues and routes.
     func ownQueue(over routes: QueueCatalogue) -> String? {
@@ -73,19 +78,23 @@ package struct AppCall: Sendable {
 
     /// The arguments of `Builder.build` in `chard_worker/_gateway/sending.py`.
     func request(_ routes: QueueCatalogue) -> CeleryValue {
-        let own = ownQueue(over: routes)
+        let overridingQueue = ownQueue(over: routes)
         var options = options
-        if isQueueChosen, own == nil { options["queue"] = queue.map(CeleryValue.string) }
-        // As text, so that kombu's decoder restores the typed values.
+        if isQueueChosen, overridingQueue == nil { options["queue"] = queue.map(CeleryValue.string) }
+        // The arguments are passed as JSON text, so that kombu's decoder restores the typed values.
         let call = JSONWriter.bytes([.array(args), .map(kwargs), .map(headers)])
         return [
-            "task": .string(task), "call": .string(String(decoding: call, as: UTF8.self)), "options": .map(options),
-            "own_queue": own.map(CeleryValue.string) ?? .null, "insists": .bool(!mayBeRefused),
+            "task": .string(task),
+            "call": .string(String(decoding: call, as: UTF8.self)),
+            "options": .map(options),
+            "own_queue": overridingQueue.map(CeleryValue.string) ?? .null,
+            "insists": .bool(!mayBeRefused),
         ]
     }
 }
 
 extension TaskMessage.Draft {
+    /// The sender's headers together with the trace headers.
     var customHeaders: CeleryMap {
         var all = headers
         for (name, value) in traceHeaders { all[name] = .string(value) }

@@ -11,8 +11,9 @@ package final class AppSender: Sendable {
     /// Makes the connection of a client that has no other. It is set when the app has been loaded.
     package static let connect = Mutex<(@Sendable (Celery) -> Connection)?>(nil)
 
-    /// The app may answer only the first of them, if they take long.
+    /// The most calls in one request. If they are slow, the app may reply to only the first few.
     private static let callsPerRequest = 100
+    private static let maxDeclaredTopologies = 10_000
 
     /// The app's queues and routes, without those of queues.yaml.
     package let routes: QueueCatalogue
@@ -42,9 +43,12 @@ package final class AppSender: Sendable {
     /// Begins to import the app, if that is necessary, so that the first message does not wait for it.
     package func prepare() { Task { _ = try? await connection([]) } }
 
-    /// The app's code may have effects, such as taking a lock, so call it only for tasks that are then published.
+    /// Asks the app for the messages of the calls.
     ///
-    /// - Returns: For each call its messages. Nil if the call is nil, or the app has neither its task nor a route.
+    /// The app's code may have side effects, such as taking a lock, so pass only calls that will then be published.
+    ///
+    /// - Returns: The messages of each call. They are nil if the call is nil, or the app has neither its task nor a
+    ///   route.
     /// - Throws: If the app is unavailable.
     package func build(_ calls: [AppCall?], for celery: Celery) async throws -> [Result<AppMessages?, AppRefusal>] {
         var results: [Result<AppMessages?, AppRefusal>] = []
@@ -52,16 +56,16 @@ package final class AppSender: Sendable {
         return results
     }
 
-    /// As `build`, but returns after one request to the app, with the results of the first calls.
+    /// Like `build`, but returns after one request to the app, with the results of the first calls.
     package func buildFirst(
         of calls: ArraySlice<AppCall?>,
         for celery: Celery
-    ) async throws
-        -> [Result<AppMessages?, AppRefusal>]
-    {
-        let requests = Array(calls.lazy.compactMap { $0 }.prefix(Self.callsPerRequest)).map { $0.request(routes) }
+    ) async throws -> [Result<AppMessages?, AppRefusal>] {
+        let batch = Array(calls.lazy.compactMap { $0 }.prefix(Self.callsPerRequest))
+        let requests = batch.map { $0.request(routes) }
         var replies = requests.isEmpty ? [] : try await connection(requests).arrayValue?[...] ?? []
         guard requests.isEmpty || (1...requests.count).contains(replies.count) else { throw AppUnavailable.mismatch }
+
         var results: [Result<AppMessages?, AppRefusal>] = []
         for call in calls {
             guard let call else {
@@ -81,17 +85,24 @@ package final class AppSender: Sendable {
         return results
     }
 
-    /// Declares what is new. A user who may not declare a queue may still be able to publish to it.
+    /// Declares the topologies that have not been declared yet.
+    ///
+    /// Only a lost connection is an error, because a user who may not declare a queue may still publish to it.
     package func declare(_ topologies: [MessageTopology], with celery: Celery) async throws(BrokerError) {
         for topology in topologies where !declared.withLock({ $0.contains(topology) }) {
-            do { try await topology.declare(with: celery) } catch { if error.endsConnection { throw error } }
+            do {
+                try await topology.declare(with: celery)
+            } catch {
+                if error.endsConnection { throw error }
+            }
             declared.withLock { declared in
-                if declared.count >= 10_000 { declared = [] }
+                if declared.count >= Self.maxDeclaredTopologies { declared = [] }
                 declared.insert(topology)
             }
         }
     }
 
-    /// Call it after a failed publish, whose cause may be that someone has deleted a queue or an exchange.
+    /// Makes `declare` repeat all declarations. Call it after a failed publish, since a queue or an exchange may have
+    /// been deleted.
     package func forgetDeclarations() { declared.withLock { $0 = [] } }
 }

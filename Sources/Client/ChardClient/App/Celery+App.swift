@@ -1,13 +1,13 @@
 import CeleryProtocol
 import Synchronization
 
-/// Sending with the help of the app of `-A`.
+/// Sending tasks whose messages are built by the Python app that `-A` names.
 extension Celery {
     private final class AppSenderSlot: Sendable {
         let sender = Mutex<AppSender?>(nil)
     }
 
-    /// Nil without `-A`.
+    /// The sender that asks the app for messages, or nil without `-A`. It is created on first use.
     package var appSender: AppSender? {
         guard let app = configuration.python else { return nil }
         return attachments.one(AppSenderSlot.init).sender.withLock { sender in
@@ -18,20 +18,21 @@ extension Celery {
         }
     }
 
-    /// Whether the app has its own span for each message that it builds.
+    /// Whether the app records its own trace span for each message that it builds.
     var appRecordsSpans: Bool { configuration.python?.manifest.isInstrumented == true }
 
-    /// For a program that has a process with the app already.
+    /// Installs a sender. A program uses this if it already runs a process that has imported the app.
     package func setAppSender(_ sender: AppSender) {
         attachments.one(AppSenderSlot.init).sender.withLock { $0 = sender }
     }
 
-    /// As `AppSender.build`, but throws the first refusal.
+    /// Like `AppSender.build`, but throws the first `AppRefusal`.
     func messagesOfApp(for calls: [AppCall?]) async throws -> [AppMessages?] {
-        try await appSender?.build(calls, for: self).map { try $0.get() } ?? calls.map { _ in nil }
+        guard let appSender else { return calls.map { _ in nil } }
+        return try await appSender.build(calls, for: self).map { try $0.get() }
     }
 
-    /// Runs `publish` after the app's declarations, and before its events.
+    /// Declares the app's queues and exchanges, runs `publish`, and then publishes the app's events.
     func publishing(_ built: [AppMessages?], _ publish: () async throws -> Void) async throws {
         let built = built.compactMap { $0 }
         try await appSender?.declare(built.flatMap(\.topologies), with: self)
@@ -44,26 +45,30 @@ extension Celery {
         await announce(built)
     }
 
-    /// Publishes the app's `task-sent` events. Their loss fails no task.
+    /// Publishes the app's `task-sent` events. A failure to publish them is ignored.
     package func announce(_ built: [AppMessages]) async {
         let events = built.flatMap(\.events)
         if !events.isEmpty { try? await publish(events) }
     }
 
-    /// - Parameter given: By task ID, the options of the tasks whose messages the app builds.
+    /// Sends tasks, and lets the app build the messages of some of them.
+    ///
+    /// - Parameter given: The options of the tasks whose messages the app builds, by task ID.
     func sendWithApp(
         _ drafts: [TaskMessage.Draft],
         to queues: [String],
         given: [String: SendOptions],
         timeout: Duration?
     ) async throws {
-        // The app sends `after_task_publish` when it has built a message, and must not if the broker is unavailable.
+        // Building a message fires the app's `after_task_publish` signal, so check first that the broker is available.
         try await publisher.perform(timeout: timeout ?? configuration.broker.publishTimeout) { _ in }
-        let own = try await SendSpans.during { spans in
+
+        let ownIndices = try await SendSpans.during { spans in
             var drafts = drafts
-            for place in drafts.indices where !appRecordsSpans || given[drafts[place].id] == nil {
-                spans?.begin(&drafts[place], routingKey: queues[place])
+            for index in drafts.indices where !appRecordsSpans || given[drafts[index].id] == nil {
+                spans?.begin(&drafts[index], routingKey: queues[index])
             }
+
             let calls = zip(drafts, queues).map { draft, queue -> AppCall? in
                 guard let options = given[draft.id], case .values(let args, let kwargs) = draft.arguments else {
                     return nil
@@ -72,14 +77,17 @@ extension Celery {
                 return AppCall(call, id: draft.id, headers: draft.customHeaders, queue: queue)
             }
             let built = try await messagesOfApp(for: calls)
+
             let now = Timestamp(microsecondsSince1970: now)
-            let messages = try drafts.indices.flatMap { place -> [BrokerMessage] in
-                if let messages = built[place]?.messages { return messages }
-                return [BrokerMessage(try publication(of: drafts[place], routingKey: queues[place], now: now))]
+            let messages = try drafts.indices.flatMap { index -> [BrokerMessage] in
+                if let messages = built[index]?.messages { return messages }
+                return [BrokerMessage(try publication(of: drafts[index], routingKey: queues[index], now: now))]
             }
             try await publishing(built) { try await publish(messages, timeout: timeout) }
             return drafts.indices.filter { built[$0] == nil }
         }
-        if !own.isEmpty { await announce(own.map { drafts[$0] }, queues: own.map { queues[$0] }) }
+
+        // The app has announced the tasks whose messages it built.
+        if !ownIndices.isEmpty { await announce(ownIndices.map { drafts[$0] }, queues: ownIndices.map { queues[$0] }) }
     }
 }

@@ -1,25 +1,28 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// The queues and exchanges that a message needs. Those that exist are used as they are.
+/// The queues and exchanges that a message needs. Those that already exist are left unchanged.
 package enum MessageTopology: Sendable, Hashable {
     /// A queue as the sender's settings describe it.
     case configured(queue: String)
     /// The declarations of a Python app, from a `RecordedMessage`.
     case app(exchanges: [CeleryValue], queues: [CeleryValue])
 
-    /// - Parameter declarations: What `chard_worker/_settings/declarations.py` has written.
+    /// - Parameter declarations: The declarations in the format of `chard_worker/_settings/declarations.py`.
     package init(declarations: CeleryValue) {
-        let (exchanges, queues) = (declarations["exchanges"]?.arrayValue, declarations["queues"]?.arrayValue)
-        self = .app(exchanges: exchanges ?? [], queues: queues ?? [])
+        self = .app(
+            exchanges: declarations["exchanges"]?.arrayValue ?? [],
+            queues: declarations["queues"]?.arrayValue ?? []
+        )
     }
 
     package func declare(with celery: Celery) async throws(BrokerError) {
         switch self {
         case .configured(let queue):
             try await celery.declare(queue)
-        case .app(let exchanges, let queues):
-            let (exchanges, queues) = (exchanges.map(Self.exchange), queues.map(Self.queue))
+        case .app(let exchangeFields, let queueFields):
+            let exchanges = exchangeFields.map(Self.exchange)
+            let queues = queueFields.map(Self.queue)
             try await celery.publisher.perform { (broker) throws(BrokerError) in
                 for binding in exchanges {
                     var exchange = Exchange(binding.exchange, type: binding.type, isDurable: binding.isDurable)

@@ -7,18 +7,22 @@ package struct RecordedMessage: Sendable {
     package let message: BrokerMessage
     package let topology: MessageTopology
 
-    /// Signs and encrypts it as the settings say. Nil if the fields are not such a message.
+    /// Reads a recorded message, and signs and encrypts it according to the settings.
     ///
-    /// - Parameter ttl: The time that is left until the broker drops it.
+    /// Returns nil if the fields do not describe a message.
+    ///
+    /// - Parameter ttl: The time that is left until the broker drops the message.
     package init?(_ fields: CeleryValue, ttl: Duration?, for celery: Celery) throws {
         guard let exchange = fields["exchange"]?.stringValue, let key = fields["routing_key"]?.stringValue,
             var properties = Self.bytes(fields["properties"]), let body = Self.bytes(fields["body"])
         else { return nil }
+
         if let ttl {
             var decoded = try BasicProperties(decoding: properties)
             decoded.expiration = "\(ttl.nanoseconds / 1_000_000)"
             properties = try decoded.encoded()
         }
+
         let plain = BrokerMessage(
             exchange: exchange,
             routingKey: key,
@@ -31,6 +35,7 @@ package struct RecordedMessage: Sendable {
     }
 
     private static func bytes(_ base64: CeleryValue?) -> [UInt8]? {
-        base64?.stringValue.flatMap { Data(base64Encoded: $0) }.map { [UInt8]($0) }
+        guard let text = base64?.stringValue, let data = Data(base64Encoded: text) else { return nil }
+        return [UInt8](data)
     }
 }

@@ -4,7 +4,7 @@ extension Celery {
         let catalogue = configuration.catalogue
         let queue = chosen ?? directory[task]?.options.queue
         if let partitions = catalogue.partitions,
-            queue == partitions.exchange || queue == nil && catalogue.isPartitioned(task)
+            queue == partitions.exchange || (queue == nil && catalogue.isPartitioned(task))
         {
             return Set((0..<partitions.count).map(partitions.name))
         }

@@ -2,7 +2,7 @@ public import CeleryProtocol
 import OrderedCollections
 
 extension Signature {
-    /// A task by its name, with Swift values as its arguments.
+    /// Creates a signature for the task of this name, with Swift values as its arguments.
     @_disfavoredOverload
     public init(
         _ task: String,
@@ -12,7 +12,7 @@ extension Signature {
         self.init(task, args: args.map(\.celeryValue), kwargs: CeleryMap(sorting: kwargs.mapValues(\.celeryValue)))
     }
 
-    /// With stamps that are Swift values.
+    /// Returns a copy of the signature with these stamps, which are given as Swift values.
     @_disfavoredOverload
     public func stamped(_ stamps: [some StringProtocol: any CeleryValueConvertible]) -> Signature {
         stamped(CeleryMap(sorting: stamps.mapValues(\.celeryValue)))

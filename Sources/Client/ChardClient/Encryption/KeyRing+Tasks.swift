@@ -3,16 +3,19 @@ import ChardCrypto
 import ChardIO
 import OrderedCollections
 
-/// The copies of arguments and results that travel outside a message's body: in headers, events, replies and key names.
+/// Encrypts the copies of arguments and results that travel outside a message's body: in headers, events, replies and
+/// key names.
 extension KeyRing {
-    /// For `argsrepr` and `kwargsrepr`. Empty arguments are common, and not worth the time.
+    /// Encrypts an `argsrepr` or a `kwargsrepr`. Empty arguments are common and reveal nothing, so they stay readable.
     package func hiding(arguments text: String) -> String {
-        text.utf8.count <= 2 && ["", "()", "[]", "{}"].contains(text) ? text : encryptOnce(text)
+        let isEmpty = text.utf8.count <= 2 && ["", "()", "[]", "{}"].contains(text)
+        return isEmpty ? text : encryptOnce(text)
     }
 
     package func hiding(_ task: TaskEvent.Description) -> TaskEvent.Description {
         var task = task
-        (task.args, task.kwargs) = (hiding(arguments: task.args), hiding(arguments: task.kwargs))
+        task.args = hiding(arguments: task.args)
+        task.kwargs = hiding(arguments: task.kwargs)
         return task
     }
 
@@ -30,14 +33,17 @@ extension KeyRing {
         }
     }
 
-    /// For the fields of any other event about a task.
+    /// Encrypts the sensitive fields of any other event about a task. Events that name no task are unchanged.
     package func hiding(_ fields: CeleryMap) -> CeleryMap {
         fields["uuid"] == nil ? fields : EncryptedFields.mapping(fields) { encrypt($0) }
     }
 
-    /// For the key of a unique or debounced task, which is its name, a tab and its arguments.
+    /// Hashes the arguments in the key of a unique or debounced task. The key is the task's name, a tab and its
+    /// arguments.
     package func hiding(claim key: String) -> String {
-        "\(key.prefix { $0 != "\t" })\t#\(Digest.hex(hash(Array(key.utf8)).prefix(16)))"
+        let taskName = key.prefix { $0 != "\t" }
+        let digest = Digest.hex(hash(Array(key.utf8)).prefix(16))
+        return "\(taskName)\t#\(digest)"
     }
 }
 
@@ -57,6 +63,7 @@ enum EncryptedFields {
         }
     }
 
+    /// Applies `change` to each of the fields that is present and is a string.
     fileprivate static func mapping(_ fields: CeleryMap, _ change: (String) -> String) -> CeleryMap {
         var fields = fields
         for name in names {

@@ -4,10 +4,10 @@ import OrderedCollections
 
 /// Encrypts task messages, like the serializer in `python/chard_worker/encryption/messages.py`.
 ///
-/// The plain text is a JSON body as it is, or `\0<content type>\0<content encoding>\0<body>`. The printed arguments in the
-/// headers are encrypted separately and stay so, because workers only pass them on to monitors.
+/// The plaintext is either a JSON body or `\0<content type>\0<content encoding>\0<body>`. The printed arguments in the
+/// headers are encrypted separately and are not decrypted here, because workers only pass them on to monitors.
 struct MessageCipher: Sendable {
-    /// Nil if messages are only decrypted.
+    /// The keys to encrypt with, or nil if messages are only decrypted.
     let keys: KeyRing?
 
     private static let json = ContentType.json.mime
@@ -17,7 +17,7 @@ struct MessageCipher: Sendable {
         keys = settings.keys
     }
 
-    /// Leaves an encrypted message as it is.
+    /// Encrypts the body and the printed arguments. A message that is already encrypted is left unchanged.
     func encrypt(_ message: inout MessageParts) {
         guard let keys, message.properties.contentType != Ciphertext.contentType else { return }
         for name in ["argsrepr", "kwargsrepr"] {
@@ -26,16 +26,15 @@ struct MessageCipher: Sendable {
         }
         let type = message.properties.contentType ?? ""
         let encoding = message.properties.contentEncoding ?? ""
-        message.body = keys.encrypt(
-            type == Self.json ? message.body : Array("\0\(type)\0\(encoding)\0".utf8) + message.body
-        )
+        let plaintext = type == Self.json ? message.body : Array("\0\(type)\0\(encoding)\0".utf8) + message.body
+        message.body = keys.encrypt(plaintext)
         message.properties.contentType = Ciphertext.contentType
         message.properties.contentEncoding = "utf-8"
     }
 
-    /// The same for a draft, without decoding its headers again, which would cost more than the encryption.
+    /// Encodes and encrypts a draft without decoding its headers again, which would cost more than the encryption.
     ///
-    /// - Returns: Nil if the draft needs the general way.
+    /// - Returns: Nil if this fast path does not apply, and the message must go through `encrypt`.
     func publication(
         of draft: TaskMessage.Draft,
         exchange: String,
@@ -44,11 +43,13 @@ struct MessageCipher: Sendable {
     ) throws -> TaskPublication? {
         guard let keys, draft.compression == nil, draft.headers["argsrepr"] == nil, draft.headers["kwargsrepr"] == nil
         else { return nil }
+
         var draft = draft
         let printed = keys.hiding(TaskEvent.Description(draft))
         draft.argsRepr = printed.args
         draft.kwargsRepr = printed.kwargs
         var publication = try draft.publication(exchange: exchange, routingKey: routingKey, now: now)
+
         let plain = RawMessage(properties: publication.properties, body: [])
         var parts = MessageParts(properties: plain.content, body: publication.body)
         encrypt(&parts)
@@ -66,11 +67,13 @@ struct MessageCipher: Sendable {
         } catch  where error.isMissingKey {
             throw MissingKey(description: error.description)
         }
+
         guard message.body.first == 0 else {
             message.properties.contentType = Self.json
             message.properties.contentEncoding = "utf-8"
             return
         }
+
         let fields = message.body.split(separator: 0, maxSplits: 3, omittingEmptySubsequences: false)
         guard fields.count == 4 else { throw DecryptionError.damaged }
         message.properties.contentType = String(decoding: fields[1], as: UTF8.self)
@@ -79,7 +82,7 @@ struct MessageCipher: Sendable {
     }
 }
 
-/// A message's key is not in the key file yet.
+/// The key with which a message was encrypted is not in the key file yet.
 package struct MissingKey: Error, ErrorWithRemedy, CustomStringConvertible {
     package let description: String
 

@@ -2,7 +2,7 @@ import CeleryProtocol
 
 /// Signs and verifies control commands, their replies and events. Without `signing`, messages pass unchanged.
 package struct ControlSigning: Sendable {
-    /// kombu's queues keep a command for as long.
+    /// How long a signed command is valid. kombu's control queues keep a command for the same time.
     private static let commandLifetime = Duration.seconds(300)
 
     private let settings: SigningSettings?
@@ -11,10 +11,12 @@ package struct ControlSigning: Sendable {
 
     private var isRequired: Bool { (settings?.mode ?? .optional) != .optional }
 
-    /// Whether an event may come from any user of the broker, although a command may not.
+    /// Whether commands must be signed while events need not be, so that any user of the broker can forge an event.
     package var trustsEventsLess: Bool { isRequired && settings?.signsEvents == false }
 
-    /// - Parameter expires: Unix seconds after which no reply is awaited; 0 for never.
+    /// Encodes and signs a command.
+    ///
+    /// - Parameter expires: The Unix time in seconds after which no reply is awaited, or 0 for never.
     package func message(
         for request: ControlRequest,
         expires: Double,
@@ -37,8 +39,13 @@ package struct ControlSigning: Sendable {
         settings?.signsEvents == true ? try signed(event, lifetime: nil) : event
     }
 
-    /// - Returns: In strict mode also the signed headers, whose age and nonce the caller must check.
-    package func open(command: RawMessage) throws(UntrustedMessage) -> (RawMessage, isSigned: Bool, SignedHeaders?) {
+    /// Verifies a command, and removes its envelope.
+    ///
+    /// - Returns: The plain message, whether it was signed, and in strict mode its signed headers. The caller must
+    ///   check the headers' age and nonce.
+    package func open(
+        command: RawMessage
+    ) throws(UntrustedMessage) -> (message: RawMessage, isSigned: Bool, headers: SignedHeaders?) {
         var headers: SignedHeaders?
         if let settings, settings.mode == .strict { headers = try settings.verifiedHeaders(of: command) }
         let opened = try open(command, isRequired: isRequired)
@@ -55,14 +62,14 @@ package struct ControlSigning: Sendable {
         return try open(event, isRequired: isRequired && settings.signsEvents) ?? event
     }
 
-    /// Nil if the message is not signed.
+    /// Verifies a message, and removes its envelope. Returns nil if the message is not signed.
     private func open(_ message: RawMessage, isRequired: Bool) throws(UntrustedMessage) -> RawMessage? {
         guard let settings else { return nil }
         var parts = MessageParts(properties: message.content, body: Array(message.bytes[message.body]))
         return try settings.unwrap(&parts, isRequired: isRequired) ? message.replacingContent(with: parts) : nil
     }
 
-    /// - Parameter lifetime: Nil if the headers are not to be signed.
+    /// - Parameter lifetime: How long the signature of the headers is valid, or nil to sign only the body.
     private func signed(_ message: BrokerMessage, lifetime: Duration?) throws(BrokerError) -> BrokerMessage {
         guard let settings else { return message }
         var message = message

@@ -2,13 +2,17 @@ import CeleryProtocol
 import ChardCompression
 import OrderedCollections
 
-/// The only place where task messages are wrapped and unwrapped. A body is serialized, encrypted, signed and compressed, in
-/// this order.
+/// Wraps task messages for sending, and unwraps received ones. No other code does either.
+///
+/// A body is serialized, encrypted, signed and compressed, in this order.
 package final class Envelopes: Sendable {
+    /// The size to which a body may always inflate, whatever its compression ratio.
+    private static let minInflationLimit = 1 << 20
+
     package let signing: SigningSettings?
     private let cipher: MessageCipher?
 
-    /// Nil if signing and encryption are off.
+    /// Returns nil if both signing and encryption are off.
     package init?(_ configuration: WorkerConfiguration) {
         let cipher = MessageCipher(configuration.encryption)
         guard cipher != nil || configuration.signing != nil else { return nil }
@@ -25,17 +29,18 @@ package final class Envelopes: Sendable {
         now: Timestamp
     ) throws -> TaskPublication {
         if signing == nil,
-            let sent = try cipher?.publication(of: draft, exchange: exchange, routingKey: routingKey, now: now)
+            let encrypted = try cipher?.publication(of: draft, exchange: exchange, routingKey: routingKey, now: now)
         {
-            return sent
+            return encrypted
         }
+
         var plain = draft
         plain.compression = nil
         let publication = try plain.publication(exchange: exchange, routingKey: routingKey, now: now)
         return TaskPublication(try seal(BrokerMessage(publication), compression: draft.compression?.format.headerValue))
     }
 
-    /// Wraps a message that was encoded elsewhere. A body that is signed already stays as it is.
+    /// Wraps a message that was encoded elsewhere. A body that is already signed is left unchanged.
     package func seal(_ message: BrokerMessage) throws -> BrokerMessage {
         var message = message
         let raw = RawMessage(properties: message.properties, body: message.body)
@@ -43,8 +48,10 @@ package final class Envelopes: Sendable {
             try signing?.signHeaders(of: &message)
             return message
         }
+
         let compression = raw.compression
-        message.body = try Self.uncompressedBody(of: raw, compression, DecodingLimits(maxInflationRatio: .max))
+        let limits = DecodingLimits(maxInflationRatio: .max)
+        message.body = try Self.uncompressedBody(of: raw, compression: compression, limits: limits)
         return try seal(message, compression: compression)
     }
 
@@ -56,6 +63,7 @@ package final class Envelopes: Sendable {
             parts.body = try Compression.compress(Compression.Format(named: compression), parts.body[...])
             parts.properties.headers?["compression"] = .string(compression)
         }
+
         var message = plain
         message.properties = try parts.properties.encoded()
         message.body = parts.body
@@ -67,7 +75,7 @@ package final class Envelopes: Sendable {
 
     /// Verifies, decrypts and decodes a message. Nothing in the body is parsed before its signature is verified.
     ///
-    /// - Parameter queues: The names of the queue that it was taken from; nil if that was checked before.
+    /// - Parameter queues: The names of the queue that the message was taken from, or nil if that was checked before.
     package func decode(
         _ message: RawMessage,
         deliveryInfo: DeliveryInfo,
@@ -79,14 +87,17 @@ package final class Envelopes: Sendable {
             do throws(UntrustedMessage) {
                 let headers = try signing.verifiedHeaders(of: message)
                 if let queues {
-                    let exchange = deliveryInfo.exchange
-                    let key = deliveryInfo.routingKey
-                    try headers.checkDestination(exchange: exchange, routingKey: key, queues: queues)
+                    try headers.checkDestination(
+                        exchange: deliveryInfo.exchange,
+                        routingKey: deliveryInfo.routingKey,
+                        queues: queues
+                    )
                 }
             } catch {
                 throw MessageError(.signature, error.description, message.decodedProperties)
             }
         }
+
         let opened = try open(message, limits: limits)
         do throws(MessageError) {
             return try TaskMessage.decode(
@@ -102,9 +113,9 @@ package final class Envelopes: Sendable {
         }
     }
 
-    /// The message as if it had been sent without compression, signature and encryption.
+    /// Returns the message as if it had been sent without compression, signature and encryption.
     ///
-    /// - Parameter acceptsUnsigned: For showing a message, not for running it.
+    /// - Parameter acceptsUnsigned: Whether to accept a message without a signature. Use it only to display a message.
     package func open(
         _ message: RawMessage,
         limits: DecodingLimits,
@@ -113,14 +124,18 @@ package final class Envelopes: Sendable {
         let isRequired = !acceptsUnsigned && (signing?.mode ?? .optional) != .optional
         var parts = MessageParts(properties: message.content, body: [])
         let compression = message.compression
+
         do {
             let isSigned = parts.properties.contentType == AuthEnvelope.contentType
-            if isSigned || !isRequired { parts.body = try Self.uncompressedBody(of: message, compression, limits) }
+            if isSigned || !isRequired {
+                parts.body = try Self.uncompressedBody(of: message, compression: compression, limits: limits)
+            }
             try signing?.unwrap(&parts, isRequired: isRequired)
         } catch {
             let isUntrusted = isRequired || error is UntrustedMessage
             throw MessageError(isUntrusted ? .signature : nil, "\(error)", message.decodedProperties)
         }
+
         do {
             try cipher?.decrypt(&parts)
         } catch {
@@ -130,26 +145,29 @@ package final class Envelopes: Sendable {
                 message.decodedProperties
             )
         }
+
         let opened = message.replacingContent(with: parts)
         guard compression != nil, var properties = opened.decodedProperties else { return opened }
         properties.headers?["compression"] = nil
-        return (try? properties.encoded()).map { RawMessage(properties: $0, body: parts.body) } ?? opened
+        guard let encoded = try? properties.encoded() else { return opened }
+        return RawMessage(properties: encoded, body: parts.body)
     }
 
     private static func uncompressedBody(
         of message: RawMessage,
-        _ compression: String?,
-        _ limits: DecodingLimits
+        compression: String?,
+        limits: DecodingLimits
     ) throws -> [UInt8] {
         let size = message.body.count
         guard size <= limits.maxBodyBytes else {
             throw CeleryError.unencodable("its body has \(size) bytes, the limit is \(limits.maxBodyBytes)")
         }
         guard let name = compression else { return Array(message.bytes[message.body]) }
+
         let (inflated, overflow) = size.multipliedReportingOverflow(by: limits.maxInflationRatio)
-        let most = min(limits.maxBodyBytes, overflow ? .max : max(inflated, 1 << 20))
+        let maxBytes = min(limits.maxBodyBytes, overflow ? .max : max(inflated, minInflationLimit))
         let format = try Compression.Format(named: CompressionFormat(name: name)?.headerValue ?? name)
-        return try Compression.decompress(format, message.bytes[message.body], maxBytes: most)
+        return try Compression.decompress(format, message.bytes[message.body], maxBytes: maxBytes)
     }
 }
 

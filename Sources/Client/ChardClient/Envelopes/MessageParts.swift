@@ -1,9 +1,12 @@
 import CeleryProtocol
 
-/// A message while its body is wrapped or unwrapped. The body is not compressed.
+/// The decoded properties and the uncompressed body of a message that is being wrapped or unwrapped.
 package struct MessageParts: Sendable {
     package var properties: BasicProperties
     package var body: [UInt8]
 
-    package init(properties: BasicProperties, body: [UInt8]) { (self.properties, self.body) = (properties, body) }
+    package init(properties: BasicProperties, body: [UInt8]) {
+        self.properties = properties
+        self.body = body
+    }
 }

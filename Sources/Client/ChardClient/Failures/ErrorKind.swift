@@ -1,10 +1,11 @@
 import ChardRedis
 
-/// Classifies the errors of servers, in one place.
+/// The class of a server's error, which decides whether the operation is retried and what the health check reports.
 package enum ErrorKind: Sendable, Hashable {
-    /// It is retried with backoff.
+    /// The operation is retried with backoff.
     case transient
-    /// It is retried, and health reports the fix.
+    /// The operation is retried, and the health check reports the remedy. It is empty if the error's description has
+    /// it.
     case operatorAction(remedy: String)
     /// A retry would fail too.
     case final
@@ -13,7 +14,12 @@ package enum ErrorKind: Sendable, Hashable {
         switch error {
         case let error as BrokerError: self.init(error)
         case let error as RedisError: self.init(error)
-        case let error as any ErrorWithRemedy: self = error.remedy.map { .operatorAction(remedy: $0) } ?? .transient
+        case let error as any ErrorWithRemedy:
+            if let remedy = error.remedy {
+                self = .operatorAction(remedy: remedy)
+            } else {
+                self = .transient
+            }
         default: self = .transient
         }
     }
@@ -22,7 +28,7 @@ package enum ErrorKind: Sendable, Hashable {
         self =
             switch error.kind {
             case .loginRefused: .operatorAction(remedy: "check the user and the password in the broker's URL")
-            // The error itself says what to do.
+            // The error's description contains the remedy.
             case .blocked: .operatorAction(remedy: "")
             case _ where !error.isRefusal: .transient
             case .denied:
@@ -51,7 +57,7 @@ package enum ErrorKind: Sendable, Hashable {
         }
     }
 
-    /// False for an error in the data, such as a result that cannot be decoded.
+    /// Whether the error comes from the broker or from Redis, as opposed to bad data such as an undecodable result.
     package static func isOfServer(_ error: any Error) -> Bool { error is BrokerError || error is RedisError }
 
     package var needsOperator: Bool { if case .operatorAction = self { true } else { false } }

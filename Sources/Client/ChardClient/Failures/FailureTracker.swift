@@ -2,28 +2,46 @@ import ChardIO
 import Logging
 import Synchronization
 
-/// The current failures of a process, for its health check and its log. Each is logged when it starts, periodically, and when it
-/// ends.
+/// Tracks the current failures of a process, for its health check and its log.
 ///
+/// Each failure is logged when it starts, periodically while it lasts, and when it ends.
 /// Callers report every failed attempt. A failure that is no longer reported counts as resolved.
 package final class FailureTracker: Sendable {
     private struct Failure {
+        /// The error's description, followed by the remedy if there is one.
         var text: String
         var needsOperator: Bool
+        /// Whether a fallback does the work meanwhile.
         var isBypassed: Bool
-        var began: MonotonicTime
-        var last: MonotonicTime
-        var nextLine: MonotonicTime
-        var pause = Duration.seconds(60)
+        var firstReport: MonotonicTime
+        var lastReport: MonotonicTime
+        /// When the failure is logged again.
+        var nextLogTime: MonotonicTime
+        /// The time from that log line to the following one. It doubles with each line.
+        var logInterval = FailureTracker.firstLogInterval
+
+        /// Whether the failure affects the health check.
+        func isLasting(at now: MonotonicTime) -> Bool {
+            if needsOperator { return true }
+            // A brief failure is remembered for longer than the grace period, although it has ended.
+            let isBrief = lastReport.nanoseconds(since: firstReport) < FailureTracker.gracePeriod / 2
+            return !isBrief && now.nanoseconds(since: firstReport) > FailureTracker.gracePeriod
+        }
     }
 
-    /// Longer than the longest pause between two attempts.
-    private static let expiry: Int64 = 15_000_000_000
-    /// Most transient errors end within this time.
-    private static let gracePeriod: Int64 = 10_000_000_000
+    private static let nanosecondsPerSecond: Int64 = 1_000_000_000
+    /// The nanoseconds without a report after which a failure has ended. This exceeds the longest pause between
+    /// attempts.
+    private static let expiry = 15 * nanosecondsPerSecond
+    /// The nanoseconds for which a failure does not affect the health check. Most transient errors end within this
+    /// time.
+    private static let gracePeriod = 10 * nanosecondsPerSecond
+    private static let firstLogInterval = Duration.seconds(60)
+    private static let maxLogInterval = Duration.seconds(600)
     private static let maxCount = 20
 
     private let logger: Logger
+    /// The failures, by the description of their error.
     private let state = Mutex<[String: Failure]>([:])
 
     package init(logger: Logger) { self.logger = logger }
@@ -31,11 +49,11 @@ package final class FailureTracker: Sendable {
     /// Records a failed attempt that will be retried.
     ///
     /// - Parameters:
-    ///   - what: The operation, for the log.
-    ///   - error: Its description identifies the failure.
+    ///   - operation: The operation that has failed, for the log.
+    ///   - error: The error, whose description identifies the failure.
     ///   - isBypassed: Whether a fallback does the work meanwhile.
     package func note(
-        _ what: @autoclosure () -> String,
+        _ operation: @autoclosure () -> String,
         _ error: any Error,
         isBypassed: Bool = false,
         at now: MonotonicTime = .now
@@ -43,31 +61,30 @@ package final class FailureTracker: Sendable {
         let text = "\(error)"
         let line = state.withLock { failures -> String? in
             if var failure = failures[text] {
-                failure.last = now
+                failure.lastReport = now
                 defer { failures[text] = failure }
-                guard now >= failure.nextLine else { return nil }
-                failure.nextLine = now.advanced(by: failure.pause)
-                failure.pause = min(failure.pause * 2, .seconds(600))
-                return
-                    """
-                    \(what()): \(failure.text); still failing after \
-                    \(now.nanoseconds(since: failure.began) / 1_000_000_000) s
-                    """
+                guard now >= failure.nextLogTime else { return nil }
+
+                failure.nextLogTime = now.advanced(by: failure.logInterval)
+                failure.logInterval = min(failure.logInterval * 2, Self.maxLogInterval)
+                let seconds = now.nanoseconds(since: failure.firstReport) / Self.nanosecondsPerSecond
+                return "\(operation()): \(failure.text); still failing after \(seconds) s"
             }
+
             // Errors that name a message would grow the table without bound.
             guard failures.count < Self.maxCount else { return nil }
             var remedy = ""
             let kind = ErrorKind(error)
-            if case .operatorAction(let how) = kind, !how.isEmpty { remedy = "; \(how)" }
+            if case .operatorAction(let advice) = kind, !advice.isEmpty { remedy = "; \(advice)" }
             failures[text] = Failure(
                 text: text + remedy,
                 needsOperator: kind.needsOperator,
                 isBypassed: isBypassed,
-                began: now,
-                last: now,
-                nextLine: now.advanced(by: .seconds(60))
+                firstReport: now,
+                lastReport: now,
+                nextLogTime: now.advanced(by: Self.firstLogInterval)
             )
-            return "\(what()): \(text)\(remedy)" + (isBypassed ? "" : "; trying again until it works")
+            return "\(operation()): \(text)\(remedy)" + (isBypassed ? "" : "; trying again until it works")
         }
         if let line { logger.error("\(line)") }
     }
@@ -75,33 +92,31 @@ package final class FailureTracker: Sendable {
     /// Logs the failures that have ended. Call it every few seconds.
     package func review() {
         let now = MonotonicTime.now
-        let over = state.withLock { failures in
-            let over = failures.filter { now.nanoseconds(since: $0.value.last) > Self.expiry }
-            for text in over.keys { failures[text] = nil }
-            return over
+        let ended = state.withLock { failures in
+            let ended = failures.filter { now.nanoseconds(since: $0.value.lastReport) > Self.expiry }
+            for text in ended.keys { failures[text] = nil }
+            return ended
         }
-        for failure in over.values {
-            let seconds = failure.last.nanoseconds(since: failure.began) / 1_000_000_000
+        for failure in ended.values {
+            let seconds = failure.lastReport.nanoseconds(since: failure.firstReport) / Self.nanosecondsPerSecond
             logger.notice("recovered after \(seconds) s: \(failure.text)")
         }
     }
 
-    /// An error that needs an operator counts at once, and others only if they persist.
+    /// The health of the process. An error that needs an operator counts at once, and others only if they persist.
     package var verdict: ProcessHealth.Verdict { verdict(at: .now) }
 
     package func verdict(at now: MonotonicTime) -> ProcessHealth.Verdict {
-        let present = state.withLock { failures in
-            failures.values.filter { now.nanoseconds(since: $0.last) <= Self.expiry }
+        let current = state.withLock { failures in
+            failures.values.filter { now.nanoseconds(since: $0.lastReport) <= Self.expiry }
         }
-        let lasting = present.filter { failure in
-            // A brief failure is remembered for longer than the grace period, although it has ended.
-            let isBrief = failure.last.nanoseconds(since: failure.began) < Self.gracePeriod / 2
-            return failure.needsOperator || !isBrief && now.nanoseconds(since: failure.began) > Self.gracePeriod
+        let lasting = current.filter { $0.isLasting(at: now) }
+
+        // A failure without a fallback is reported first. Among equals, the oldest one is.
+        let worst = lasting.min { left, right in
+            left.isBypassed == right.isBypassed ? left.firstReport < right.firstReport : right.isBypassed
         }
-        let first = lasting.min {
-            ($0.isBypassed ? 1 : 0, $0.began.nanoseconds) < ($1.isBypassed ? 1 : 0, $1.began.nanoseconds)
-        }
-        guard let first else { return .fine }
-        return first.isBypassed ? .impaired(first.text) : .failing(first.text)
+        guard let worst else { return .fine }
+        return worst.isBypassed ? .impaired(worst.text) : .failing(worst.text)
     }
 }

@@ -1,10 +1,10 @@
-/// A step of `TaskContext.once` that can't be run.
+/// The reason why a step of `TaskContext.once` cannot be run.
 public enum OnceError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// Its run died or was cancelled during the step, which may or may not have taken effect.
+    /// An earlier run died or was cancelled during the step, which may or may not have taken effect.
     case inDoubt(String)
-    /// There is no Redis to remember it.
+    /// There is no Redis in which to record the step.
     case notAvailable(String)
-    /// Its stored result does not decode as the expected type.
+    /// The step's stored result does not decode as the expected type.
     case unreadable(String)
 
     public var description: String {

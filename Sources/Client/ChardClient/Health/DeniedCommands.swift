@@ -11,11 +11,12 @@ package final class DeniedCommands: Sendable {
     private static let maxCount = 20
 
     private let logger: Logger
+    /// The time of the latest denial, by the description of its error.
     private let latest = Mutex<[String: MonotonicTime]>([:])
 
     init(logger: Logger) { self.logger = logger }
 
-    /// Logs each missing permission once.
+    /// Records a denied command. Each missing permission is logged only once.
     func record(_ error: RedisError) {
         let text = "\(error)"
         let isNew = latest.withLock { latest in
@@ -25,11 +26,15 @@ package final class DeniedCommands: Sendable {
         if isNew { logger.error("\(text); grant it with ACL SETUSER, see docs/security/permissions.md") }
     }
 
-    /// For ``ProcessHealth/warnings``. The age shows whether a change of the user's rules has helped.
+    /// The entry for ``ProcessHealth/warnings``. The age of each denial shows whether a change of the ACL has helped.
     package var warnings: [String: String] {
         let denials = latest.withLock { $0.sorted { $0.key < $1.key } }
         let now = MonotonicTime.now
-        let texts = denials.map { text, time in "\(text), last \(now.nanoseconds(since: time) / 1_000_000_000) s ago" }
-        return texts.isEmpty ? [:] : ["redis_permissions": texts.joined(separator: "; ")]
+        guard !denials.isEmpty else { return [:] }
+        let texts = denials.map { text, time in
+            let seconds = now.nanoseconds(since: time) / 1_000_000_000
+            return "\(text), last \(seconds) s ago"
+        }
+        return ["redis_permissions": texts.joined(separator: "; ")]
     }
 }

@@ -7,7 +7,7 @@ package enum LogKeys {
     /// The attempt, counted from 1.
     package static let attempt = "attempt"
     package static let queue = "queue"
-    /// `celery@host`.
+    /// The worker's node name, such as `celery@host`.
     package static let worker = "worker"
     package static let traceID = "trace_id"
 }

@@ -1,13 +1,13 @@
 import CeleryProtocol
 import Synchronization
 
-/// The middleware of a program.
+/// The send middleware that a program has registered, in the order of registration.
 package final class MiddlewareList: Sendable {
     private let all = Mutex<[any SendMiddleware]>([])
 
     func append(_ middleware: any SendMiddleware) { all.withLock { $0.append(middleware) } }
 
-    /// Nil without middleware.
+    /// A snapshot of the middleware, or nil if there is none.
     package var chain: MiddlewareChain? { all.withLock { $0.isEmpty ? nil : MiddlewareChain($0) } }
 }
 
@@ -17,6 +17,7 @@ package final class MiddlewareChain: Sendable {
 
     fileprivate init(_ all: [any SendMiddleware]) { self.all = all }
 
+    /// Lets each middleware change a task's headers, and copies them back into the draft.
     func prepare(_ draft: inout TaskMessage.Draft, queue: String) throws -> OutgoingTask {
         var task = OutgoingTask(id: draft.id, name: draft.task, queue: queue, headers: draft.headers)
         for middleware in all { try middleware.prepare(&task) }
@@ -24,6 +25,7 @@ package final class MiddlewareChain: Sendable {
         return task
     }
 
+    /// Prepares the drafts, and runs `publish` inside all middleware.
     func send(
         _ drafts: [TaskMessage.Draft],
         to queues: [String],
@@ -34,7 +36,8 @@ package final class MiddlewareChain: Sendable {
         return try await send(tasks) { [drafts] in try await publish(drafts) }
     }
 
-    /// Throws if the tasks were not published, even if middleware has hidden the error (G1).
+    /// Runs `publish` inside all middleware. Throws if the tasks were not published, even if middleware hid the error
+    /// (G1).
     func send<Value: Sendable>(
         _ tasks: [OutgoingTask],
         _ publish: @escaping @Sendable () async throws -> Value
@@ -48,6 +51,7 @@ package final class MiddlewareChain: Sendable {
             NextSend { try await middleware.send(tasks, next: next) }
         }
         try await outermost()
+
         guard let value = sent.withLock({ $0 }) else {
             throw CeleryError.notRunning("the tasks were not sent: middleware must call next, and rethrow its error")
         }

@@ -44,6 +44,7 @@ extension Celery {
         }
     }
 
+    /// The storage for shared state: the supplied one if there is one, otherwise Redis.
     package var stateStorage: any StateStorage {
         get throws(SharedStateError) {
             if let storage = stores?.state ?? stateStore { return storage }
@@ -54,7 +55,7 @@ extension Celery {
         }
     }
 
-    /// Nil if the cache is turned off, or if the state is not in Redis.
+    /// Returns the session cache, and creates it on first use. Nil if it is turned off, or the state is not in Redis.
     package func openSessionCache() -> SessionCache? {
         stateConnections.cache.withLock { cache in
             if let cache { return cache }
@@ -69,7 +70,7 @@ extension Celery {
         }
     }
 
-    /// Nil until a task has used it.
+    /// The session cache, or nil if no task has used it yet.
     package var sessionCache: SessionCache? { stateConnections.cache.withLock { $0 } }
 
     /// Writes buffered metrics, and closes the connections for shared state.
@@ -78,6 +79,7 @@ extension Celery {
         disconnectState()
     }
 
+    /// Closes the connections for shared state, without writing buffered metrics.
     func disconnectState() {
         stateConnections.store.withLock { $0 }?.disconnect()
         sessionCache?.close()

@@ -15,11 +15,14 @@ public struct DocumentStore: Sendable {
 
     /// Stores a new value.
     ///
-    /// - Returns: Its version.
+    /// - Returns: The value's version.
     /// - Throws: `exists` if the ID is in use.
     @discardableResult
     public func create(_ id: String, _ value: some Encodable, ttl: Expiry = .default) async throws -> Int {
-        try await using { try await $0.create(id, try $0.json(value, of: id), ttl: try ttl.lifetime).version }
+        try await withStorage { storage in
+            let data = try storage.json(value, of: id)
+            return try await storage.create(id, data, ttl: try ttl.lifetime).version
+        }
     }
 
     /// Stores many new values in few round trips. This is much faster than creating them one by one.
@@ -32,27 +35,31 @@ public struct DocumentStore: Sendable {
         _ many: [(id: String, value: Value)],
         ttl: Expiry = .default
     ) async throws -> [String] {
-        try await using { storage in
+        try await withStorage { storage in
             try await storage.createMany(many.map(\.id), ttl: try ttl.lifetime) { index, data throws(StateError) in
                 try storage.append(many[index].value, of: many[index].id, to: &data)
             }
         }
     }
 
+    /// Reads a value and its version.
+    ///
     /// - Returns: Nil if there is no such value.
-    public func read<Value: Decodable>(_ id: String, as type: Value.Type = Value.self) async throws -> Versioned<Value>?
-    {
-        try await using { storage in try await storage.read(id).map { try Versioned(decoding: $0, in: storage) } }
+    public func read<Value: Decodable>(
+        _ id: String,
+        as type: Value.Type = Value.self
+    ) async throws -> Versioned<Value>? {
+        try await withStorage { storage in try await storage.read(id).map { try Versioned(decoding: $0, in: storage) } }
     }
 
     /// Reads many values in few round trips.
     ///
-    /// - Returns: Those that exist, in the order of `ids`.
+    /// - Returns: The values that exist, in the order of `ids`.
     public func read<Value: Decodable>(
         _ ids: [String],
         as type: Value.Type = Value.self
     ) async throws -> [(id: String, stored: Versioned<Value>)] {
-        try await using { storage in
+        try await withStorage { storage in
             try await storage.readMany(ids).map { ($0.name, try Versioned(decoding: $0, in: storage)) }
         }
     }
@@ -73,7 +80,7 @@ public struct DocumentStore: Sendable {
         ifVersion version: Int? = nil,
         ttl: Expiry = .default
     ) async throws -> Int {
-        try await using { storage in
+        try await withStorage { storage in
             let data = try storage.json(value, of: id)
             guard let version else { return try await storage.put(id, data, ttl: try ttl.lifetime).version }
             let expected = StateDocument(name: id, version: version, data: [])
@@ -95,7 +102,7 @@ public struct DocumentStore: Sendable {
         ttl: Expiry = .default,
         _ change: (inout Value) throws -> Void
     ) async throws -> Versioned<Value> {
-        try await using { storage in
+        try await withStorage { storage in
             let initial = try initial.map { try storage.json($0, of: id) }
             let written = try await storage.update(id, initial: initial, ttl: try ttl.lifetime) { document in
                 var value = try Versioned<Value>(decoding: document, in: storage).value
@@ -105,11 +112,13 @@ public struct DocumentStore: Sendable {
         }
     }
 
+    /// Deletes a value.
+    ///
     /// - Returns: Whether the value existed.
     /// - Throws: `conflict` if `version` is given and another one is stored.
     @discardableResult
     public func delete(_ id: String, ifVersion version: Int? = nil) async throws -> Bool {
-        try await using { try await $0.delete(id, version: version) }
+        try await withStorage { try await $0.delete(id, version: version) }
     }
 
     /// Sets how long the value is kept from now. Its version stays the same.
@@ -117,18 +126,21 @@ public struct DocumentStore: Sendable {
     /// - Returns: Whether the value exists.
     @discardableResult
     public func expire(_ id: String, _ ttl: Expiry) async throws -> Bool {
-        try await using { try await $0.expire(id, try ttl.lifetime) }
+        try await withStorage { try await $0.expire(id, try ttl.lifetime) }
     }
 
+    /// Reads how much longer a value is kept.
+    ///
     /// - Returns: Nil if the value is missing or never expires.
     public func timeToLive(_ id: String) async throws -> Duration? {
-        try await using { try await $0.timeToLive(id) }
+        try await withStorage { try await $0.timeToLive(id) }
     }
 
     /// Follows the changes of one value, or of all values if `id` is nil.
     public func watch(_ id: String? = nil) async throws -> StateEvents { try await celery.watchState(kind, id) }
 
-    private func using<Result>(_ body: (any DocumentStorage) async throws -> Result) async throws -> Result {
+    /// Runs `body` with the storage of this kind of document, and converts its errors to ``SharedStateError``.
+    private func withStorage<Result>(_ body: (any DocumentStorage) async throws -> Result) async throws -> Result {
         try await SharedStateError.converting { try await body(try celery.stateStorage.documents(kind)) }
     }
 }

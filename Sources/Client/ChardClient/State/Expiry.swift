@@ -7,6 +7,8 @@ public enum Expiry: Sendable, Hashable {
     case after(Duration)
     case never
 
+    /// The storage's form of this expiry.
+    ///
     /// - Throws: `invalidValue` if the time is not positive.
     package var lifetime: Lifetime {
         get throws(SharedStateError) {

@@ -7,7 +7,7 @@ public struct MetricStore: Sendable {
     /// The value of a counter.
     public struct Reading: Sendable, Hashable {
         public var total: Int
-        /// Each process's part. Processes that have shut down are summed under `retired`.
+        /// Each process's share of the total. Processes that have shut down are summed under `retired`.
         public var nodes: [String: Int]
     }
 
@@ -24,11 +24,13 @@ public struct MetricStore: Sendable {
     }
 
     /// Writes this process's increments now. Call it before a program that is not a worker exits.
-    public func flush() async throws { try await using { try await $0.flush() } }
+    public func flush() async throws { try await withStorage { try await $0.flush() } }
 
     /// Reads the increments that have been written. A counter that does not exist is 0.
     public func read(service: String, name: String) async throws -> Reading {
-        let reading = try await using { try await $0.read(try MetricName(service: service, metric: name)) }
+        let reading = try await withStorage { storage in
+            try await storage.read(try MetricName(service: service, metric: name))
+        }
         return Reading(total: reading.total, nodes: reading.nodes)
     }
 
@@ -37,7 +39,7 @@ public struct MetricStore: Sendable {
     /// - Returns: Whether the counter existed.
     @discardableResult
     public func delete(service: String, name: String) async throws -> Bool {
-        try await using { try await $0.delete(try MetricName(service: service, metric: name)) }
+        try await withStorage { try await $0.delete(try MetricName(service: service, metric: name)) }
     }
 
     /// Follows the changes of one counter.
@@ -49,7 +51,7 @@ public struct MetricStore: Sendable {
     /// Follows the changes of all counters.
     public func watch() async throws -> StateEvents { try await celery.watchState(.metric, nil) }
 
-    private func using<Result>(_ body: (any MetricStorage) async throws -> Result) async throws -> Result {
+    private func withStorage<Result>(_ body: (any MetricStorage) async throws -> Result) async throws -> Result {
         try await SharedStateError.converting { try await body(try celery.stateStorage.counters) }
     }
 }

@@ -6,23 +6,29 @@ import ChardState
 ///
 /// The description never contains stored data or passwords.
 public struct SharedStateError: Error, Sendable, Hashable, CustomStringConvertible {
+    /// The cause of the error.
     public enum Kind: Sendable, Hashable {
         /// Neither `state.url` nor a Redis result backend is set.
         case notConfigured
-        /// The ID is empty, is longer than 512 bytes, or contains a brace or a control character. Or a write needs a `step`.
+        /// The ID is empty, is longer than 512 bytes, or contains a brace or a control character. Or a write needs a
+        /// `step`.
         case invalidName
         /// The value cannot be encoded, or the lifetime is not positive.
         case invalidValue
+        /// A value with this ID already exists.
         case exists
+        /// No value has this ID.
         case missing
         /// Another writer was faster. Read the value again.
         case conflict
+        /// The value exceeds the size limit.
         case tooLarge
         /// The stored data does not decode as the requested type, or was not written in Chard's format.
         case wrongData
         /// Redis did not carry out the request, or its reply was lost.
         case unavailable
-        /// Another worker has taken over the task or its session. Let the task throw this error: the message is requeued.
+        /// Another worker has taken over the task or its session. Let the task throw this error: the message is
+        /// requeued.
         case staleOwner
         /// The task's message has no session ID.
         case noSession
@@ -52,7 +58,7 @@ public struct SharedStateError: Error, Sendable, Hashable, CustomStringConvertib
             case .redis: .unavailable
             }
         self.init(kind, error.description)
-        if case .conflict(_, _, let found) = error { currentVersion = found }
+        if case .conflict(_, _, let storedVersion) = error { currentVersion = storedVersion }
     }
 
     /// Runs `body`, and converts the storage's errors. Other errors pass unchanged.

@@ -2,6 +2,7 @@ import ChardState
 
 /// A change of shared state.
 public struct StateEvent: Sendable, Hashable {
+    /// What has happened to the value.
     public enum Kind: String, Sendable, Hashable {
         case created, updated, deleted
         /// The time to live was changed. There is no event when a value expires.
@@ -19,7 +20,9 @@ public struct StateEvent: Sendable, Hashable {
     public var version: Int
 }
 
-/// The changes since `watch` returned, for one reader. It ends when you call ``cancel()`` or cancel the reading task.
+/// The changes since `watch` returned, for one reader.
+///
+/// The sequence ends when you call ``cancel()`` or cancel the reading task.
 public struct StateEvents: AsyncSequence, Sendable {
     let watch: StateWatch
 

@@ -13,8 +13,10 @@ extension DocumentStorage {
         stored: [UInt8]?,
         by change: (inout Value) throws -> Void
     ) throws -> [UInt8] {
-        // First, because `Value` may be a class.
-        let known = stored == nil || Value.self == StoredJSON.self ? nil : try? CeleryEncoder().json(value)
+        // The value is encoded before the change, because `Value` may be a class. `StoredJSON` drops no fields.
+        let mayDropFields = stored != nil && Value.self != StoredJSON.self
+        let known = mayDropFields ? try? CeleryEncoder().json(value) : nil
+
         try change(&value)
         let new = try json(value, of: name)
         guard let stored, let known, known != stored else { return new }
@@ -22,8 +24,18 @@ extension DocumentStorage {
     }
 }
 
-/// Finds the fields that a type drops by comparing its JSON with the stored JSON. `state/unknown_fields.py` does the same.
+/// Preserves the fields of a stored document that a Swift type does not declare, when that type updates the document.
+///
+/// The dropped fields are found by comparing the type's JSON with the stored JSON. `state/unknown_fields.py` does the
+/// same.
 enum UnknownFields {
+    /// Returns `new` with the unknown fields of `stored`.
+    ///
+    /// - Parameters:
+    ///   - stored: The JSON in the store.
+    ///   - known: The JSON of the value that was decoded from `stored`, which has only the declared fields.
+    ///   - new: The JSON of the value after the update.
+    ///   - type: The type of the value.
     static func keep<Value: Codable>(
         of stored: [UInt8],
         known: [UInt8],
@@ -31,20 +43,22 @@ enum UnknownFields {
         as type: Value.Type
     ) throws -> [UInt8] {
         let changed = try JSONParser.parse(new)
-        let merged = merge(try JSONParser.parse(stored), try JSONParser.parse(known), changed)
+        let merged = merge(stored: try JSONParser.parse(stored), known: try JSONParser.parse(known), new: changed)
         guard merged != changed else { return new }
-        // A field that the type reads under a former name would undo the update.
+
+        // A field that the type reads under a former name would undo the update, so check that the result decodes
+        // alike.
         let bytes = JSONWriter.bytes(merged)
-        let read = try CeleryEncoder().json(try CeleryDecoder().decode(type, json: bytes))
-        return unordered(try JSONParser.parse(read)) == unordered(changed) ? bytes : new
+        let roundTripped = try CeleryEncoder().json(try CeleryDecoder().decode(type, json: bytes))
+        return unordered(try JSONParser.parse(roundTripped)) == unordered(changed) ? bytes : new
     }
 
-    private static func merge(_ stored: CeleryValue, _ known: CeleryValue, _ new: CeleryValue) -> CeleryValue {
+    private static func merge(stored: CeleryValue, known: CeleryValue, new: CeleryValue) -> CeleryValue {
         switch (stored, known, new) {
         case (.map(let stored), .map(let known), .map(var merged)):
             for (key, value) in stored {
                 if let before = known[key] {
-                    if let after = merged[key] { merged[key] = merge(value, before, after) }
+                    if let after = merged[key] { merged[key] = merge(stored: value, known: before, new: after) }
                 } else if merged[key] == nil {
                     merged[key] = value
                 }
@@ -52,22 +66,31 @@ enum UnknownFields {
             return .map(merged)
         case (.array(let stored), .array(let known), .array(let new))
         where stored.count == known.count && stored != known && !isReordered(stored, known):
-            return .array(
-                zip(new, origins(of: new, in: known)).map { item, origin in
-                    origin.map { merge(stored[$0], known[$0], item) } ?? item
-                }
-            )
+            let merged = zip(new, origins(of: new, in: known)).map { item, origin -> CeleryValue in
+                guard let origin else { return item }
+                return merge(stored: stored[origin], known: known[origin], new: item)
+            }
+            return .array(merged)
         default: return new
         }
     }
 
-    /// The former position of each item. That of a changed item is known only if no item has moved or was removed.
+    /// Finds the former index of each item, or nil if it is unknown.
+    ///
+    /// A changed item can be matched by its index only if no item has moved or was removed.
     private static func origins(of new: [CeleryValue], in old: [CeleryValue]) -> [Int?] {
-        let keeps = { (index: Int) in index < new.count && index < old.count && new[index] == old[index] }
-        var unused = Dictionary(grouping: old.indices.reversed().filter { !keeps($0) }) { unordered(old[$0]) }
-        let found: [Int?] = new.indices.map { keeps($0) ? $0 : unused[unordered(new[$0])]?.popLast() }
-        guard new.count >= old.count, found.indices.allSatisfy({ found[$0] ?? $0 == $0 }) else { return found }
-        return new.indices.map { $0 < old.count ? $0 : nil }
+        func isUnchanged(at index: Int) -> Bool { index < new.count && index < old.count && new[index] == old[index] }
+
+        // The indices are reversed, so that `popLast` returns the first of several equal items.
+        let displaced = old.indices.reversed().filter { !isUnchanged(at: $0) }
+        var unmatched = Dictionary(grouping: displaced) { unordered(old[$0]) }
+        let matches: [Int?] = new.indices.map { index in
+            isUnchanged(at: index) ? index : unmatched[unordered(new[index])]?.popLast()
+        }
+
+        let hasMoved = matches.enumerated().contains { index, origin in origin != nil && origin != index }
+        guard new.count >= old.count, !hasMoved else { return matches }
+        return new.indices.map { index in index < old.count ? index : nil }
     }
 
     /// Whether the type has changed the order of the items, as a set does.
@@ -79,13 +102,16 @@ enum UnknownFields {
         }
     }
 
-    /// Equal for values that differ only in order, because that of a set or a dictionary is random.
+    /// A string that is equal for values that differ only in order, because sets and dictionaries have a random order.
     private static func unordered(_ value: CeleryValue) -> String {
         switch value {
-        case .array(let items): "[\(items.map(unordered).sorted().joined(separator: ","))]"
+        case .array(let items):
+            return "[\(items.map(unordered).sorted().joined(separator: ","))]"
         case .map(let map):
-            "{\(map.map { unordered(.string($0.key)) + unordered($0.value) }.sorted().joined(separator: ","))}"
-        default: String(decoding: JSONWriter.bytes(value), as: UTF8.self)
+            let entries = map.map { key, value in unordered(.string(key)) + unordered(value) }
+            return "{\(entries.sorted().joined(separator: ","))}"
+        default:
+            return String(decoding: JSONWriter.bytes(value), as: UTF8.self)
         }
     }
 }

@@ -17,7 +17,9 @@ extension Versioned: Sendable where Value: Sendable {}
 extension Versioned: Equatable where Value: Equatable {}
 
 extension Versioned where Value: Decodable {
-    /// - Throws: `wrongType`, or `wrongData` if it is not JSON.
+    /// Decodes a stored document.
+    ///
+    /// - Throws: `wrongType`, or `wrongData` if the document is not JSON.
     package init(decoding document: StateDocument, in storage: any DocumentStorage) throws(StateError) {
         if Value.self == StoredJSON.self, let text = StoredJSON(document.data) as? Value {
             self.init(value: text, version: document.version)
@@ -27,7 +29,7 @@ extension Versioned where Value: Decodable {
         do {
             self.init(value: try CeleryDecoder().decode(Value.self, json: document.data), version: document.version)
         } catch {
-            // The decoder's message may quote the data.
+            // The decoder's error is not passed on, because it may quote the data.
             if (try? JSONParser.parse(document.data)) == nil {
                 throw .wrongData(key: key, reason: "it is not valid JSON")
             }
@@ -37,7 +39,9 @@ extension Versioned where Value: Decodable {
 }
 
 extension DocumentStorage {
-    /// - Throws: `badValue`.
+    /// Encodes the value of the document `name`.
+    ///
+    /// - Throws: `badValue` if the value cannot be stored as JSON.
     package func json(_ value: some Encodable, of name: String) throws(StateError) -> [UInt8] {
         if type(of: value) == StoredJSON.self, let text = value as? StoredJSON { return text.bytes }
         var bytes: [UInt8] = []

@@ -1,6 +1,6 @@
 import ChardIO
 
-/// Time and background work. A simulation replaces both to make a history repeatable.
+/// The source of time and of background tasks. A simulation replaces both, so that its runs are repeatable.
 package protocol EngineClock: Sendable {
     /// Microseconds since 1970.
     var wallTime: Int64 { get }
@@ -8,6 +8,8 @@ package protocol EngineClock: Sendable {
     /// Where background work runs; nil for Swift's shared threads.
     var executor: (any TaskExecutor)? { get }
 
+    /// Suspends the current task.
+    ///
     /// - Throws: `CancellationError`.
     func sleep(for duration: Duration) async throws
 
@@ -23,6 +25,7 @@ extension EngineClock {
 
     package func waitForNextRound(atMost interval: Duration) async throws { try await sleep(for: interval) }
 
+    /// Starts background work on the clock's executor.
     @discardableResult
     package func spawn(_ body: @escaping @Sendable () async -> Void) -> Task<Void, Never> {
         Task(executorPreference: executor) { await body() }
@@ -30,13 +33,16 @@ extension EngineClock {
 }
 
 extension Backoff {
-    /// Without jitter, so that a simulation is repeatable. Returns at once if the task is cancelled.
+    /// Sleeps for the current pause, and lengthens the next one. Returns at once if the task is cancelled.
+    ///
+    /// The pause has no jitter, so that a simulation is repeatable.
     package mutating func sleep(_ clock: any EngineClock) async {
         try? await clock.sleep(for: pause)
         grow()
     }
 }
 
+/// The real clocks, with Swift's shared threads for background work.
 package struct SystemClock: EngineClock {
     package init() {}
 

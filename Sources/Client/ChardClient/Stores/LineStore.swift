@@ -2,15 +2,18 @@
 package protocol LineStore: Sendable {
     /// The number of the holding queue for a line, which is assigned if the line has none.
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int
-    /// The holding queue has a message of the line. Assigns it again if it was closed meanwhile.
+    /// Records that a message of the line was parked. Assigns the holding queue again if the line was closed meanwhile.
     ///
-    /// - Parameter isHeld: Whether a worker holds the message, which would return there. The line then stays open.
+    /// - Parameter isHeld: Whether a worker holds the message, which may return to that queue. The line then stays
+    ///   open.
     func parked(in holdingQueue: Int, _ line: FlowLine, of queue: String, isHeld: Bool) async throws
-    /// The line was empty. Returns whether it is now closed.
+    /// Records that the line was found empty. Returns whether the line is now closed.
     func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) async throws -> Bool
     /// The queues that have had parked messages.
     func queuesWithParkedTasks() async throws -> [String]
-    /// - Parameter cursor: 0 at the start, and again after the last page.
+    /// Returns a page of a queue's open lines.
+    ///
+    /// - Parameter cursor: Pass 0 for the first page. It is 0 again after the last page.
     func lines(
         of queue: String,
         from cursor: inout Int,

@@ -12,16 +12,18 @@ package protocol ResultStore: ResultBackend, ResultReader {
     /// - Parameters:
     ///   - start: Identifies the start, so that repeating a request changes nothing.
     ///   - unlessFinished: Whether to count nothing if some message with its ID has finished.
-    /// - Returns: The number of this start; 0 if a SUCCESS is stored under its ID, -1 if that attempt has sent a retry.
+    /// - Returns: The number of this start. It is 0 if a SUCCESS is stored under the message's ID, and -1 if that
+    ///   attempt has sent a retry.
     func countStart(_ start: String, of message: MessageIdentity, unlessFinished: Bool) async throws -> Int
-    /// Takes back a start that did not end in a crash. Nil stands for the first delivery, which counts implicitly.
+    /// Removes a start that did not end in a crash from the count. Nil stands for the first delivery, which counts
+    /// implicitly.
     func uncountStart(_ start: String?, of message: MessageIdentity) async throws
     func forgetStarts(of message: MessageIdentity) async throws
     func markRetried(_ message: MessageIdentity) async throws
     /// Whether an attempt with the message's ID and retry count has sent a retry.
     func wasRetried(_ message: MessageIdentity) async throws -> Bool
 
-    /// See ``Receipt``. Most are added and removed in batches, on the worker's own connection.
+    /// Adds a ``Receipt``. Most receipts bypass this method, and are added in batches on the worker's own connection.
     func addReceipt(of message: MessageIdentity) async throws
     func hasReceipt(of message: MessageIdentity) async throws -> Bool
     /// Removes the message's receipt, unless it is younger than `age`.
@@ -32,16 +34,19 @@ package protocol ResultStore: ResultBackend, ResultReader {
     /// The stored JSON of a saved group.
     func groupDocument(_ id: String) async throws -> [UInt8]?
     func deleteGroup(_ id: String) async throws
-    /// The chord waits for one more part.
+    /// Makes the chord wait for one more part.
     func growChord(_ group: String) async throws
     /// Counts a part once. The caller that completes the count gets a lease on publishing the body.
     func count(_ part: ChordPart, token: String) async throws -> ChordCount
     /// The counted parts in order, as stored.
     func chordParts(_ group: String) async throws -> [[UInt8]?]
+    /// Renews the lease on publishing a chord's body.
+    ///
     /// - Returns: Whether the lease is still the caller's.
     func extendChordLease(_ group: String, token: String) async throws -> Bool
+    /// Records that the chord's body was published.
     func finishChord(_ group: String, token: String) async throws
-    /// The body will never run.
+    /// Records that the chord's body will never run.
     func abandonChord(_ group: String) async throws
 }
 
@@ -57,7 +62,7 @@ package struct ChordPart: Sendable {
     package var index: Int?
     /// `[1, id, state, result]`, as Celery stores it.
     package var json: [UInt8]
-    /// Whether its message was never delivered before.
+    /// Whether the task's message was never delivered before.
     package var isFirst: Bool
     /// The size that senders before Celery 5.1 put into the body.
     package var size: Int?
@@ -72,6 +77,7 @@ package struct ChordPart: Sendable {
     }
 }
 
+/// The state of a chord after one of its parts was counted.
 package enum ChordCount: Sendable, Hashable {
     /// Parts are missing, or the chord has failed.
     case incomplete

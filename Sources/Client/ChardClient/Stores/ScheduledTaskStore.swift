@@ -8,7 +8,7 @@ import ChardRedis
 package struct ScheduledTaskStore: Sendable {
     package struct Entry: Sendable {
         package var eta: Timestamp
-        /// As `inspect` shows the task.
+        /// The task's description, as `inspect` shows it.
         package var info: CeleryValue
 
         package init(eta: Timestamp, info: CeleryValue) {
@@ -17,22 +17,24 @@ package struct ScheduledTaskStore: Sendable {
         }
     }
 
-    /// For each queue. Those that are due last are left out.
+    /// The most entries of one queue. Those that are due last are left out.
     package static let limit = 10_000
-    /// Celery's clients wait for a second, so a worker then replies without the store.
+    /// Celery's clients wait one second for a reply, so after this time a worker replies without the store.
     private static let timeout = Duration.milliseconds(500)
+    /// How long a ticket stays claimed, in seconds.
+    private static let ticketLifetime = 60
 
     private let results: RedisResults
     private let virtualHost: String
 
-    /// Nil without Redis, and on a broker that can list its delayed tasks itself.
+    /// Returns nil without Redis, and on a broker that can list its delayed tasks itself.
     package init?(_ celery: Celery) {
         guard let results = celery.results, !celery.broker.capabilities.contains(.exactDelays) else { return nil }
         self.results = results
         virtualHost = celery.configuration.broker.urls.first?.virtualHost ?? ""
     }
 
-    /// Adding an entry again changes nothing.
+    /// Records delayed tasks. Adding an entry again changes nothing.
     package func add(_ entries: [Entry], to queue: String) async throws {
         let members = entries.map { entry -> (end: Double, value: any RedisArgument) in
             let eta = entry.eta.microsecondsSince1970
@@ -41,10 +43,14 @@ package struct ScheduledTaskStore: Sendable {
         try await results.add(members, toExpiringSet: key(of: queue), now: WallClock.seconds, limit: Self.limit)
     }
 
-    /// The tasks that are not due yet. Of all callers with the same ticket, only the first gets those of a queue.
+    /// Returns the tasks that are not due yet. Of all callers with the same ticket, only the first gets a queue's
+    /// tasks.
     package func entries(of queues: [String], ticket: String) async throws -> [Entry] {
-        let claims = queues.map { RedisCommand("SET", key: "\(key(of: $0)).\(ticket)", "", "NX", "EX", 60) }
-        let claimed = zip(queues, try await send(claims)).filter { !$1.isNull }.map(\.0)
+        let claims = queues.map {
+            RedisCommand("SET", key: "\(key(of: $0)).\(ticket)", "", "NX", "EX", Self.ticketLifetime)
+        }
+        let claimed = zip(queues, try await send(claims)).compactMap { queue, reply in reply.isNull ? nil : queue }
+
         let now = String(WallClock.seconds)
         let replies = try await send(claimed.map { RedisCommand("ZRANGEBYSCORE", key: key(of: $0), now, "+inf") })
         return replies.flatMap { $0.array ?? [] }.compactMap(Self.entry)

@@ -1,32 +1,35 @@
-/// The budgets of throttles: for each rate, a sliding window of what was started.
+/// The budgets of throttles. Each rate has a sliding window of the tasks that were started.
 package protocol ThrottleStore: Sendable {
     /// Charges the cost to all rates, or to none.
     func charge(_ request: ThrottleRequest) async throws -> ThrottleReply
-    /// Nothing is charged for this long. It never shortens a pause, but nil ends it.
+    /// Pauses a scope, so that nothing is charged for `time`. An existing pause is never shortened, but nil ends it.
     func pauseThrottle(_ scope: KeyedLine.Scope, for time: Duration?) async throws
     /// Records which task has paused the scope, so that an operator can end the pause by the task's name.
     func notePause(of scope: KeyedLine.Scope, by task: String, for time: Duration) async throws
     /// The scopes whose recorded pauses are not over.
     func pausedScopes(by task: String) async throws -> [KeyedLine.Scope]
-    /// The rest of its pause. Otherwise zero if it has refused a task that may still be waiting for that reason, or nil.
+    /// Returns the remaining time of the scope's pause.
+    ///
+    /// Without a pause, the result is zero if a task that was denied may still be waiting, and otherwise nil.
     func throttling(of scope: KeyedLine.Scope) async throws -> Duration?
 }
 
+/// A request to charge a task's cost to the rates of a throttle.
 package struct ThrottleRequest: Sendable {
-    /// Starts that are closer together than this part of a period are recorded as one, at the time of the last.
+    /// The number of steps in a period. Starts within one step are recorded as one, at the time of the last.
     package static let steps = 50
-    /// A charge lasts for a step longer than its period, but at most for this time, because a task starts a little later.
+    /// A charge outlasts its period by one step, but at most by this time, because a task starts a little after it.
     package static let longestMargin = Duration.seconds(1)
     /// How long after its wait a refused task is expected to ask again.
     package static let patience = Duration.seconds(3)
 
     package var scope: KeyedLine.Scope
     package var rates: [Throttle.Rate]
-    /// Nil only refunds.
+    /// The cost to charge, or nil for a request that only refunds.
     package var cost: Int?
-    /// An earlier charge, which is taken back first.
+    /// An earlier charge, which is refunded first.
     package var refund: ThrottleCharge?
-    /// Whether cheaper tasks must leave room for this one if it is refused. Otherwise they could pass it for ever.
+    /// Whether cheaper tasks must leave room for this one if it is denied. Otherwise they could overtake it forever.
     package var reservesRoom = false
 
     package init(_ scope: KeyedLine.Scope, _ rates: [Throttle.Rate], cost: Int?, refund: ThrottleCharge? = nil) {
@@ -37,15 +40,21 @@ package struct ThrottleRequest: Sendable {
     }
 }
 
+/// A cost that was charged to a throttle, with what is needed to refund it.
 package struct ThrottleCharge: Sendable, Hashable {
     package var cost: Int
-    /// By the store's clock, in milliseconds.
+    /// The time of the charge by the store's clock, in milliseconds.
     package var time: Int
 
-    package init(cost: Int, time: Int) { (self.cost, self.time) = (cost, time) }
+    package init(cost: Int, time: Int) {
+        self.cost = cost
+        self.time = time
+    }
 }
 
+/// The reply to a ``ThrottleRequest``.
 package enum ThrottleReply: Sendable, Hashable {
     case charged(ThrottleCharge)
+    /// Nothing was charged. The task may ask again after this time.
     case wait(Duration)
 }

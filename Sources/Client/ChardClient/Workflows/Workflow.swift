@@ -8,7 +8,7 @@ public import CeleryProtocol
 ///     let link = try await celery.send(work).value()
 ///
 /// It is sent as one of Celery's chains or chords. A workflow that starts with a task has the input `Void`, and can be
-/// sent. One that starts with a ``WorkflowStep`` continues another.
+/// sent. A workflow that starts with a ``WorkflowStep`` can only continue another workflow.
 public struct Workflow<Input, Output: Sendable>: Sendable {
     let plan: WorkflowPlan
 
@@ -78,7 +78,7 @@ public struct Workflow<Input, Output: Sendable>: Sendable {
 
     // MARK: Options
 
-    /// Sets options of the last task so far. They are those of `Signature.set`.
+    /// Sets options of the workflow's last task. The options are those of `Signature.set`.
     public func set(
         queue: String? = nil,
         countdown: Duration? = nil,
@@ -91,7 +91,7 @@ public struct Workflow<Input, Output: Sendable>: Sendable {
         return Workflow(plan: plan.changingLast(set))
     }
 
-    /// Runs a task if one of the tasks so far fails. It gets only its own arguments.
+    /// Runs a task if one of the tasks so far fails. That task receives only its own arguments.
     public func onError(_ task: some CeleryTask) -> Workflow {
         Workflow(plan: plan.onError { try task.si })
     }
@@ -103,7 +103,8 @@ public struct Workflow<Input, Output: Sendable>: Sendable {
 }
 
 extension Signature {
-    /// A container's own options would apply to its first tasks.
+    /// Applies `change` to the last task inside a chain, group or chord, whose own options would apply to its first
+    /// tasks.
     fileprivate func changingLastTask(_ change: (Signature) -> Signature) -> Signature {
         guard let subtaskType else { return change(self) }
         var tasks = Signature.list(kwargs[subtaskType == "chord" ? "body" : "tasks"])

@@ -1,9 +1,10 @@
 public import CeleryProtocol
 
-/// A workflow that ends with tasks that run in parallel. Its result is the array of theirs, in their order.
+/// A workflow that ends with tasks that run in parallel. Its result is the array of their results, in order.
 ///
 ///     let work = WorkflowGroup(texts.map { Count(text: $0) }).then(Sum())
 public struct WorkflowGroup<Input, Element: Sendable>: Sendable {
+    /// The part of the workflow that precedes the group, if any.
     private let before: WorkflowPlan?
     private let members: [WorkflowPlan]
 

@@ -5,7 +5,8 @@ import CeleryProtocol
 /// In Celery's chains, a group of one task is replaced by that task, and an empty group is left out. The next task
 /// would then not get a list, so a group with a task after it is always written as a chord.
 struct WorkflowPlan: Sendable {
-    /// Errors of encoding are kept until the workflow is sent, so that building one needs no `try`.
+    /// The elements of the chain. An encoding error is kept until the workflow is sent, so that building needs no
+    /// `try`.
     private let links: Result<[Signature], any Error>
 
     init(_ signature: () throws -> Signature) { links = Result { [try signature()] } }

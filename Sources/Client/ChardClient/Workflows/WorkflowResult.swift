@@ -1,10 +1,10 @@
 import CeleryProtocol
 
-/// A workflow that was sent.
+/// A handle to a workflow that was sent, for awaiting its result.
 public struct WorkflowResult<Output: Sendable>: Sendable {
-    /// The results of its tasks, and their IDs.
+    /// The untyped results and the IDs of the workflow's tasks.
     public let canvas: CanvasResult
-    /// The size of the group that it ends with, if any.
+    /// The size of the group that ends the workflow, if there is one.
     private let groupCount: Int?
 
     package init(_ canvas: CanvasResult, groupCount: Int? = nil) {
@@ -12,7 +12,7 @@ public struct WorkflowResult<Output: Sendable>: Sendable {
         self.groupCount = groupCount
     }
 
-    /// The ID of its last task, or of the group that it ends with.
+    /// The ID of the workflow's last task, or of the group that ends it.
     public var id: String { canvas.id }
 
     /// Waits for the result.
@@ -32,17 +32,20 @@ public struct WorkflowResult<Output: Sendable>: Sendable {
         _ = try await wait(timeout: timeout)
     }
 
-    /// The failure of a task is stored for the tasks after it, but not for the members of a group.
+    /// Waits for the untyped result.
+    ///
+    /// A task's failure is stored for the tasks after it, but not for the members of a following group. So if the
+    /// workflow ends with a group, the task before that group is watched too.
     private func wait(timeout: Duration) async throws -> CeleryValue {
-        guard canvas.children != nil, let before = canvas.parents.first else {
+        guard canvas.children != nil, let predecessor = canvas.parents.first else {
             return try await canvas.value(timeout: timeout)
         }
         return try await withThrowingTaskGroup(of: CeleryValue?.self) { group in
             group.addTask { try await canvas.value(timeout: timeout) }
             group.addTask {
-                // Not awaited first, because that task may ignore its result.
-                if let meta = try? await before.task.ended(timeout: timeout) {
-                    try TaskFailure.check(meta, id: before.id)
+                // The predecessor is awaited concurrently rather than first, because it may ignore its result.
+                if let meta = try? await predecessor.task.ended(timeout: timeout) {
+                    try TaskFailure.check(meta, id: predecessor.id)
                 }
                 return nil
             }

@@ -16,16 +16,16 @@ public import CeleryProtocol
 public protocol WorkflowStep: Codable, Sendable {
     /// The result of the previous task. After a group, it is an array of the group's results.
     associatedtype Input: Codable & Sendable
-    /// What it returns. It must be `Encodable`, or `Void`.
+    /// The step's result. It must be `Encodable`, or `Void`.
     associatedtype Output: Sendable = Void
 
     /// The task's name in messages.
     static var name: String { get }
-    /// How it is routed, retried and limited.
+    /// How the task is routed, retried and limited.
     static var options: TaskOptions { get }
-    /// How the names of its properties are written in messages.
+    /// How the names of the step's properties are written in messages.
     static var parameterStyle: ParameterStyle { get }
-    /// The name of its first parameter, for senders that pass the input by keyword. The default is `input`.
+    /// The name of the first parameter, for senders that pass the input by keyword. The default is `input`.
     static var inputName: String { get }
 }
 
