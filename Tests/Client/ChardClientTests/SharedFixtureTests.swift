@@ -159,7 +159,9 @@ import Testing
             properties.headers = row.map("headers")
             properties.replyTo = row["properties"]?["reply_to"]?.stringValue
             properties.correlationID = row["properties"]?["correlation_id"]?.stringValue
-            let (body, exchange, key) = (row.utf8("body"), row.string("exchange"), row.string("routing_key"))
+            let body = row.utf8("body")
+            let exchange = row.string("exchange")
+            let key = row.string("routing_key")
             try signed.compare(with: properties, body: body)
             try signed.checkDestination(exchange: exchange, routingKey: key, queues: [key])
             let own = SignedHeaders(properties, body: body, exchange: exchange, routingKey: key, lifetime: .seconds(60))

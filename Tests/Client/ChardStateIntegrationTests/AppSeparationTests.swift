@@ -44,7 +44,8 @@ struct AppSeparationTests {
 
     @Test func anAppWithAPrefixDoesNotReadAnAppWithout() async throws {
         try await RedisServerProcess.run { server async throws in
-            let (north, client) = (app("north", server.url), RedisClient(url: server.url))
+            let north = app("north", server.url)
+            let client = RedisClient(url: server.url)
             try await fill(app("", server.url))
             #expect(try await north.sessions.read("x") == nil)
             #expect(try await north.agents.readMany(["x"]).isEmpty)
@@ -58,7 +59,8 @@ struct AppSeparationTests {
 
     @Test func formerKeysStayInPlaceAndBelongToTheAppThatWritesThem() async throws {
         try await RedisServerProcess.run { server async throws in
-            let (north, south) = (app("north:", server.url), app("south:", server.url))
+            let north = app("north:", server.url)
+            let south = app("south:", server.url)
             let client = RedisClient(url: server.url)
             let header = "17 plain 0123456789abcdef" + String(repeating: " ", count: 38) + "\n"
             _ = try await client.pipeline([
@@ -106,7 +108,8 @@ struct AppSeparationTests {
             var url = server.url
             url.user = "north"
             url.password = "secret"
-            let (north, client) = (app("north:", url), RedisClient(url: server.url))
+            let north = app("north:", url)
+            let client = RedisClient(url: server.url)
             _ = try await client.send(RedisCommand("SET", key: "session:x:data", Self.oldDocument))
             let all = try await north.watch(.session, nil)
             let one = try await north.watch(.session, "end")

@@ -114,10 +114,11 @@ struct HTTPConnectionTests {
 
     @Test func onlyATrustedServerOfThatNameIsSpokenTo() async throws {
         let certificates = try TestCertificates()
-        func server(_ name: String) async throws -> HTTPTestServer {
+        func makeServer(_ name: String) async throws -> HTTPTestServer {
             try await HTTPTestServer(tls: certificates.server(certificates.issue(name))) { _ in .ok() }
         }
-        let (server, other) = (try await server("IP:127.0.0.1"), try await server("DNS:other"))
+        let server = try await makeServer("IP:127.0.0.1")
+        let other = try await makeServer("DNS:other")
         let ours = TLSSettings(authorityPath: certificates.authority.certificate)
         func outcome(_ server: HTTPTestServer, _ tls: TLSSettings?) async -> HTTPCall.Failure? {
             var call = server.call()
@@ -137,7 +138,8 @@ struct HTTPConnectionTests {
 
     @Test func filesForTLSAreReadAtOnce() throws {
         let certificates = try TestCertificates()
-        let (file, missing) = (certificates.authority, "\(certificates.folder)/missing.pem")
+        let file = certificates.authority
+        let missing = "\(certificates.folder)/missing.pem"
         _ = try TLSSettings(authorityPath: file.certificate, certificatePath: file.certificate, keyPath: file.key)
             .checked(attempt: "asking")
         for settings in [

@@ -20,8 +20,10 @@ struct KeyMeaningTests {
         let rows = try JSONParser.parse(Array(Data(contentsOf: url))).arrayValue ?? []
         #expect(rows.count > 20)
         for row in rows {
-            let (value, limit) = (try #require(row["json"]), try #require(row["limit"]?.stringValue))
-            let (arguments, duplicate) = (Self.arguments(["x": value]), try #require(row["duplicate"]?.stringValue))
+            let value = try #require(row["json"])
+            let limit = try #require(row["limit"]?.stringValue)
+            let arguments = Self.arguments(["x": value])
+            let duplicate = try #require(row["duplicate"]?.stringValue)
             #expect(arguments.key(["x"]) == "x=\(limit)")
             #expect(Uniqueness().claimKey("t", arguments) == "t\tx=\(duplicate)")
             #expect(Debounce(.seconds(1), key: "x").burstKey("t", arguments) == "t\tx=\(duplicate)")

@@ -58,7 +58,8 @@ struct HoldStoreTests {
         kind: StoreUnderTest
     ) async throws {
         try await kind.use { (store, _, queue) async throws in
-            let (held, done) = (FlowLine.rate(task: "held"), FlowLine.rate(task: "done"))
+            let held = FlowLine.rate(task: "held")
+            let done = FlowLine.rate(task: "done")
             try await store.parked(in: 0, held, of: queue, isHeld: true)
             #expect(try await !store.left(0, held, of: queue))
             try await store.parked(in: 1, done, of: queue, isHeld: false)
