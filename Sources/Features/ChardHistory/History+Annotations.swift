@@ -21,7 +21,7 @@ package struct Annotation: Sendable, Hashable {
     package var kind: Kind
     /// A worker, a queue or a service.
     package var subject: String
-    /// A predicate for a worker or a service, and a whole sentence for an action.
+    /// For a worker or a service, the text follows the subject in a sentence. For an action, it is a whole sentence.
     package var text: String
 
     package init(time: Double, kind: Kind, subject: String, text: String) {
@@ -33,22 +33,23 @@ package struct Annotation: Sendable, Hashable {
 }
 
 extension History {
-    /// The limit of one query.
+    /// One query returns at most this many annotations.
     private static let maxAnnotations = 500
+    /// The table keeps at most this many annotations.
     private static let keptAnnotations = 100_000
 
     /// Records changes of workers.
     package func annotate(_ annotations: [Annotation]) async throws {
         guard !annotations.isEmpty else { return }
         _ = try await write("recording worker changes") { db in
-            for one in annotations {
+            for annotation in annotations {
                 try db.cachedStatement(sql: "INSERT INTO annotations (time, worker, text) VALUES (?, ?, ?)")
-                    .execute(arguments: [one.time, one.storedSubject, one.text])
+                    .execute(arguments: [annotation.time, annotation.storedSubject, annotation.text])
             }
         }
     }
 
-    /// The newest first.
+    /// Returns the changes of workers, the operators' actions and the scaling decisions in a period, the newest first.
     ///
     /// - Parameter subject: A worker or a queue. Actions on all workers are included. Nil for all.
     package func annotations(from: Double, to: Double, of subject: String? = nil) async throws -> [Annotation] {
@@ -103,7 +104,7 @@ extension History {
 }
 
 extension Annotation {
-    /// Versions share the table with workers' changes.
+    /// Versions share a table with the changes of workers, so their subject is stored with the kind as a prefix.
     fileprivate var storedSubject: String { kind == .worker ? subject : "\(kind.rawValue):\(subject)" }
 
     fileprivate init(_ row: Row) {
@@ -115,21 +116,32 @@ extension Annotation {
             kind = stored
             subject = String(subject.dropFirst(stored.rawValue.count + 1))
         }
-        guard kind == .action else { return }
-        let (who, action, details) = (
-            row["who"] as String, row["action"] as String, Ciphertext.revealed(row["details"])
-        )
+        if kind == .action { text = actionSentence(row) }
+    }
+
+    private static let actionVerbs = [
+        "pause": "Paused",
+        "resume": "Resumed",
+        "set": "Set rules for",
+        "reset": "Reset the rules for",
+    ]
+
+    /// Describes an entry of the audit log, whose outcome is in `text`.
+    private func actionSentence(_ row: Row) -> String {
+        let who: String = row["who"]
+        let action: String = row["action"]
+        let details = Ciphertext.revealed(row["details"])
+        var sentence = text
+
         // A worker's reply to a new limit does not name the limit.
         if action.hasPrefix("worker-"), !details.isEmpty {
-            text = "\(action.dropFirst("worker-".count).replacing("-", with: " ")) \(details)"
+            sentence = "\(action.dropFirst("worker-".count).replacing("-", with: " ")) \(details)"
         }
         // The command line records only that it has succeeded.
-        if text == "done" {
-            let verbs = [
-                "pause": "Paused", "resume": "Resumed", "set": "Set rules for", "reset": "Reset the rules for",
-            ]
-            text = "\(action.split(separator: "-").last.flatMap { verbs[String($0)] } ?? action) \(subject)"
+        if sentence == "done" {
+            let verb = action.split(separator: "-").last.flatMap { Self.actionVerbs[String($0)] }
+            sentence = "\(verb ?? action) \(subject)"
         }
-        text = "\(who): \(text)"
+        return "\(who): \(sentence)"
     }
 }

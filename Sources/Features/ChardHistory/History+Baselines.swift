@@ -1,17 +1,24 @@
 import Foundation
 import GRDB
 
-/// What a task name has done before, to judge its present. These sums outlast the tasks themselves.
+/// Queries for a task name's past behaviour, against which the monitor judges its present. They read sums that outlast
+/// the tasks themselves.
 extension History {
     /// A minute or an hour in which a task name had events.
     package struct Period: Sendable {
-        /// Seconds since 1970, and seconds.
-        package var time, length: Double
-        package var arrived, started: Int
+        /// The start, in seconds since 1970.
+        package var time: Double
+        /// The length in seconds.
+        package var length: Double
+        package var arrived: Int
+        package var started: Int
         package var attempts: AttemptCounts
     }
 
-    /// The name's last 180 minutes with events, after its last 400 such hours. The oldest first.
+    private static let maxMinutePeriods = 180
+    private static let maxHourPeriods = 400
+
+    /// Returns the most recent minutes in which the name had events, preceded by such hours. The oldest comes first.
     package func periods(ofName name: String, now: Double) async throws -> [Period] {
         try await database.read { db in
             let sql = """
@@ -19,20 +26,24 @@ extension History {
                 WHERE step = ? AND kind = 1 AND key = ? AND time < ? ORDER BY time DESC LIMIT ?
                 """
             func read(_ step: Int, before: Double, limit: Int) throws -> [Period] {
-                try Row.fetchAll(db.cachedStatement(sql: sql), arguments: [step, name, before, limit]).reversed().map {
-                    let attempts = AttemptCounts(succeeded: $0[4], failed: $0[5], retried: $0[6])
-                    return Period(time: $0[0], length: $0[1], arrived: $0[2], started: $0[3], attempts: attempts)
+                let rows = try Row.fetchAll(db.cachedStatement(sql: sql), arguments: [step, name, before, limit])
+                return rows.reversed().map { row in
+                    let attempts = AttemptCounts(succeeded: row[4], failed: row[5], retried: row[6])
+                    return Period(time: row[0], length: row[1], arrived: row[2], started: row[3], attempts: attempts)
                 }
             }
-            let minutes = try read(60, before: .infinity, limit: 180)
-            // The first whole hour for which all minutes were read.
-            let start = minutes.count < 180 ? now - SeriesSteps.minutes.kept : minutes[0].time
+
+            let minutes = try read(60, before: .infinity, limit: Self.maxMinutePeriods)
+            let start = minutes.count < Self.maxMinutePeriods ? now - SeriesSteps.minutes.kept : minutes[0].time
+            // Minutes take over from hours at the first whole hour for which all minutes were read.
             let split = (start / 3600).rounded(.up) * 3600
-            return try read(3600, before: split, limit: 400) + minutes.filter { $0.time >= split }
+            let hours = try read(3600, before: split, limit: Self.maxHourPeriods)
+            return hours + minutes.filter { $0.time >= split }
         }
     }
 
-    /// The run times of a name since some time, and those of its other runs in the last eight days.
+    /// Returns two summaries of a name's run times: first of the runs since `since`, then of its other runs in the last
+    /// eight days.
     ///
     /// - Parameter version: Only the runs on this version of the app count as recent.
     package func runtimes(
@@ -55,6 +66,7 @@ extension History {
         }
     }
 
+    /// The task names that have had events since a time.
     package func countedNames(since: Double) async throws -> [String] {
         try await database.read { try Self.names(since: since, $0) }
     }

@@ -2,7 +2,7 @@ import CeleryProtocol
 import ChardMonitorModel
 import GRDB
 
-/// Which failure caused another.
+/// Queries that find which failure caused another.
 extension History {
     /// The task whose failure was copied to this one, which only the result backend knows.
     ///
@@ -10,8 +10,8 @@ extension History {
     package func origin(ofFailure task: TaskRecord) async throws -> TaskRecord? {
         guard task.state == "FAILURE", task.worker == nil, let time = task.failed else { return nil }
         return try await failures(around: time).first { other in
-            other.id != task.id && other.exception != nil
-                && (other.exception == task.exception || task.traceback != nil && other.traceback == task.traceback)
+            guard other.id != task.id, other.exception != nil else { return false }
+            return other.exception == task.exception || (task.traceback != nil && other.traceback == task.traceback)
         }
     }
 
@@ -24,7 +24,7 @@ extension History {
         return try await failures(around: time).filter { $0.exception?.hasPrefix("\(exception.className)(") == true }
     }
 
-    /// The nearest first.
+    /// The tasks that failed within a second or two of `time`, the nearest first.
     private func failures(around time: Double) async throws -> [TaskRecord] {
         try await database.read { db in
             try String.fetchAll(

@@ -11,10 +11,10 @@ package struct FailureGroup: Sendable, Hashable {
     package var count: Int
     /// Failed attempts that were retried.
     package var retried = 0
-    /// Seconds since 1970.
+    /// The time of the first failure, in seconds since 1970.
     package var first: Double
     package var last: Double
-    /// The newest task. Empty if it has been deleted.
+    /// The ID of the newest task. It is empty if that task has been deleted.
     package var exampleID: String
     package var exampleText: String
 }
@@ -30,22 +30,24 @@ extension History {
 
     /// The failures in a time range, cached for a few seconds.
     package func failures(of span: TimeRange, now: Double) async throws -> [FailureGroup] {
-        guard let remembered = causes[span] else { return try await failures(from: now - span.length) }
-        return try await remembered.recent(age: .seconds(3), atMost: .seconds(15)) { [self] in
+        guard let cache = causes[span] else { return try await failures(from: now - span.length) }
+        return try await cache.recent(age: .seconds(3), atMost: .seconds(15)) { [self] in
             try await failures(from: now - span.length)
         }
     }
 
     /// The newest failures for the Overview, cached for a few seconds and refreshed in the background.
     package func newestFailures(of range: TimeRange, most: Int, now: Double) async throws -> [FailureGroup] {
-        guard let remembered = newestCauses[range] else {
+        guard let cache = newestCauses[range] else {
             return try await failures(from: now - range.length, most: most)
         }
-        return try await remembered.recent(age: .seconds(2), atMost: .seconds(6)) { [self] in
+        return try await cache.recent(age: .seconds(2), atMost: .seconds(6)) { [self] in
             try await failures(from: now - range.length, most: most)
         }
     }
 
+    /// Groups the failures since a time, without a cache.
+    ///
     /// - Parameters:
     ///   - from: The earliest time, in seconds since 1970.
     ///   - most: How many of the newest failures to read.
@@ -90,16 +92,18 @@ extension History {
 
     /// One group for each name and exception, the most frequent first. The first example of each is kept.
     private static func merged(_ groups: [FailureGroup]) -> [FailureGroup] {
-        let merged = Dictionary(groups.map { ([$0.name, $0.exception], $0) }) { one, other in
-            var group = one
-            (group.count, group.retried) = (one.count + other.count, one.retried + other.retried)
-            (group.first, group.last) = (min(one.first, other.first), max(one.last, other.last))
+        let merged = Dictionary(groups.map { ([$0.name, $0.exception], $0) }) { first, duplicate in
+            var group = first
+            group.count += duplicate.count
+            group.retried += duplicate.retried
+            group.first = min(group.first, duplicate.first)
+            group.last = max(group.last, duplicate.last)
             return group
         }
         return merged.values.sorted { ($0.count + $0.retried, $0.last) > ($1.count + $1.retried, $1.last) }
     }
 
-    /// From the table `causes`, with final failures before retried attempts.
+    /// Reads groups from the table `causes`, with final failures before retried attempts.
     private static func countedCauses(
         from: Double,
         where condition: String,

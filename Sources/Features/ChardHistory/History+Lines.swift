@@ -17,8 +17,10 @@ package struct LogLine: Sendable, Hashable {
 }
 
 extension History {
-    /// The number of lines kept in total, and per task.
-    private static let (mostLines, mostOfTask) = (1_000_000, 2000)
+    /// The number of lines that the history keeps in total.
+    private static let maxLines = 1_000_000
+    /// The number of lines that are read for one task.
+    private static let maxLinesPerTask = 2000
 
     /// The log lines in a batch of events.
     struct LineBatch {
@@ -61,14 +63,14 @@ extension History {
             try Row.fetchAll(
                 db,
                 sql: "SELECT attempt, time, level, text FROM lines WHERE task = ? ORDER BY time, number LIMIT ?",
-                arguments: [id, Self.mostOfTask]
+                arguments: [id, Self.maxLinesPerTask]
             ).map { LogLine(attempt: $0[0], time: $0[1], level: $0[2], text: Ciphertext.revealed($0[3])) }
         }
     }
 
     /// Deletes the oldest lines over the limit.
     static func pruneLines(_ db: Database) throws {
-        try deleteLines(db, where: "number <= (SELECT max(number) FROM lines) - ?", mostLines)
+        try deleteLines(db, where: "number <= (SELECT max(number) FROM lines) - ?", maxLines)
     }
 
     /// Deletes the lines of these tasks.
@@ -77,15 +79,18 @@ extension History {
         try deleteLines(db, where: "task IN (SELECT value FROM json_each(?))", ids)
     }
 
-    /// - Parameter condition: With one argument.
+    /// Deletes lines from their table and from the full-text index.
+    ///
+    /// - Parameter condition: SQL with one parameter, which is bound to `argument`.
     private static func deleteLines(
         _ db: Database,
         where condition: String,
         _ argument: any DatabaseValueConvertible
     ) throws {
-        // Deleting several rows makes every full-text index flush its pending changes.
-        let exist = try db.cachedStatement(sql: "SELECT 1 FROM lines WHERE \(condition) LIMIT 1")
-        guard try Bool.fetchOne(exist, arguments: [argument]) == true else { return }
+        // Check first, because a statement that can delete several rows makes every full-text index flush its pending
+        // changes.
+        let anyMatch = try db.cachedStatement(sql: "SELECT 1 FROM lines WHERE \(condition) LIMIT 1")
+        guard try Bool.fetchOne(anyMatch, arguments: [argument]) == true else { return }
         for sql in [
             "INSERT INTO line_words(line_words, rowid, text) SELECT 'delete', number, text FROM lines WHERE \(condition)"
                 + " AND text NOT GLOB '\(Ciphertext.prefix)*'",

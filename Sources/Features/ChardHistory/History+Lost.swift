@@ -7,7 +7,7 @@ import GRDB
 package struct LostGroup: Sendable, Hashable {
     package var name: String
     package var count: Int
-    /// When they were found to be lost, in seconds since 1970.
+    /// When the first of the tasks was marked as lost, in seconds since 1970.
     package var first: Double
     package var last: Double
     package var workers: [String]
@@ -35,13 +35,19 @@ extension History {
                     AND NOT EXISTS (SELECT 1 FROM moments WHERE task = tasks.number AND type = :end AND time >= started)
                     """,
                 arguments: [
-                    "worker": worker, "from": period.lowerBound, "to": period.upperBound, "end": SilentEnd.eventType,
+                    "worker": worker,
+                    "from": period.lowerBound,
+                    "to": period.upperBound,
+                    "end": SilentEnd.eventType,
                 ]
             ).compactMap { try EventBatch.row($0, db)?.record }
         }
     }
 
-    /// Skips those that have ended or moved to another worker since they were read. One that was retried is no problem.
+    /// Marks tasks as lost with their worker.
+    ///
+    /// Tasks that have ended or moved to another worker since they were read are skipped. A task that an operator has
+    /// already retried is dismissed at once.
     package func markLost(_ ids: [String], with worker: String, now: Double) async throws {
         guard !ids.isEmpty else { return }
         _ = try await write("marking lost tasks") { db in
@@ -57,7 +63,7 @@ extension History {
         }
     }
 
-    /// For a worker that only seemed dead. Its tasks are unknown until it reports them.
+    /// Removes the marks for a worker that only seemed dead. Its tasks have an unknown outcome until it reports them.
     package func unmarkLost(with worker: String, since time: Double) async throws {
         _ = try await write("correcting lost tasks") { db in
             try db.execute(
@@ -70,7 +76,7 @@ extension History {
         }
     }
 
-    /// The largest group first.
+    /// The lost tasks that are not dismissed, grouped by name, the largest group first.
     package func lostGroups(since time: Double = 0) async throws -> [LostGroup] {
         try await database.read { db in
             try Row.fetchAll(
@@ -102,7 +108,7 @@ extension History {
         }
     }
 
-    /// The tasks stay lost, but are no longer a problem.
+    /// Stops reporting these tasks as a problem. They stay marked as lost.
     package func dismissLost(_ ids: [String]) async throws {
         _ = try await write("dismissing lost tasks", byAnybody: true) { db in
             for id in ids { try Self.dismissLost(id, db) }

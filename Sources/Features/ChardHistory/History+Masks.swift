@@ -6,18 +6,28 @@ import OrderedCollections
 
 /// Remembers what Chard's workers report beside Celery's events, as moments: masked arguments, options and silent ends.
 extension History {
+    /// The moments that a batch of events adds to its tasks.
     struct MaskBatch {
-        private let marks: [(task: String, type: String, time: Double, text: String)]
+        private struct Moment {
+            var taskID: String
+            var type: String
+            var time: Double
+            var text: String
+        }
+
+        private let moments: [Moment]
 
         init(_ events: [CeleryMap], now: Double) {
-            marks = events.compactMap { event in
+            moments = events.compactMap { event in
                 guard let type = event["type"]?.stringValue, let text = Self.text(type, event),
                     let id = event["uuid"]?.stringValue
                 else { return nil }
-                return (id, type, TaskEventReading.time(event["timestamp"], now: now), text)
+                let time = TaskEventReading.time(event["timestamp"], now: now)
+                return Moment(taskID: id, type: type, time: time, text: text)
             }
         }
 
+        /// The text to store for an event, or nil if the event is not one of those that this batch records.
         private static func text(_ type: String, _ event: CeleryMap) -> String? {
             switch type {
             case MessageOptions.eventType: MessageOptions(event).json
@@ -27,16 +37,16 @@ extension History {
             }
         }
 
-        var isEmpty: Bool { marks.isEmpty }
+        var isEmpty: Bool { moments.isEmpty }
 
-        /// Call it after the tasks are written.
+        /// Stores the moments. Their tasks must have been written first.
         func write(to db: Database) throws {
-            for (task, type, time, text) in marks {
+            for moment in moments {
                 // Each run has its own end, and only the last one matters.
-                if type == SilentEnd.eventType {
+                if moment.type == SilentEnd.eventType {
                     try db.cachedStatement(
                         sql: "DELETE FROM moments WHERE task = (SELECT number FROM tasks WHERE id = ?) AND type = ?"
-                    ).execute(arguments: [task, type])
+                    ).execute(arguments: [moment.taskID, moment.type])
                 }
                 try db.cachedStatement(
                     sql: """
@@ -46,7 +56,12 @@ extension History {
                         FROM tasks
                         WHERE id = :id AND NOT EXISTS (SELECT 1 FROM moments WHERE task = tasks.number AND type = :type)
                         """
-                ).execute(arguments: ["type": type, "time": time, "text": text, "id": task])
+                ).execute(arguments: [
+                    "type": moment.type,
+                    "time": moment.time,
+                    "text": moment.text,
+                    "id": moment.taskID,
+                ])
             }
         }
     }

@@ -3,18 +3,23 @@ import GRDB
 /// A page of tasks, with the counts of all phases for the same search.
 package struct PhasedPage: Sendable {
     package var page: TaskPage
-    /// nil when counting would take too long.
+    /// The number of tasks in each phase. It is nil when counting would take too long.
     package var counts: [TaskPhase: Int]?
     /// See `OpenTasks.isPartial`.
     package var isPartial = false
 
-    package init(page: TaskPage, isPartial: Bool = false) { (self.page, self.isPartial) = (page, isPartial) }
+    package init(page: TaskPage, isPartial: Bool = false) {
+        self.page = page
+        self.isPartial = isPartial
+    }
 }
 
 /// What the history knows about the tasks of each queue.
 package struct QueueActivity: Sendable {
+    /// Failures and successes are counted over at most this many seconds.
     package static let longestSpan = 3600.0
 
+    /// The number of tasks in each phase, by queue.
     package var counts: [String: [TaskPhase: Int]] = [:]
     /// The tasks whose queue is unknown, by worker. The key is empty if that is unknown too.
     package var withoutQueue: [String: [TaskPhase: Int]] = [:]
@@ -24,9 +29,18 @@ package struct QueueActivity: Sendable {
     package var isPartial = false
 
     package init(isPartial: Bool = false) { self.isPartial = isPartial }
+
+    /// Adds to the count of a queue, or to that of the worker if the queue is unknown. No count goes below zero.
+    fileprivate mutating func add(_ count: Int, to phase: TaskPhase, queue: String?, worker: String?) {
+        let table = queue == nil ? \QueueActivity.withoutQueue : \.counts
+        let key = queue ?? worker ?? ""
+        let sum = max(0, (self[keyPath: table][key]?[phase] ?? 0) + count)
+        self[keyPath: table][key, default: [:]][phase] = sum
+    }
 }
 
 extension History {
+    /// Returns a page of the tasks that match a filter and are in `phase`, or in any phase if that is nil.
     package func tasks(
         _ filter: TaskFilter,
         in phase: TaskPhase?,
@@ -37,16 +51,18 @@ extension History {
         try await database.read { db in
             let open = try OpenTasks(rules, db)
             let query = try TaskSelect(try phase.map { try open.narrow(filter, to: $0, db) } ?? filter, db)
-            var found = PhasedPage(page: try query.page(after: after, limit: limit), isPartial: open.isPartial)
+            var result = PhasedPage(page: try query.page(after: after, limit: limit), isPartial: open.isPartial)
+
+            // The counts cover all phases, so they need the filter without its states.
             var everyState = filter
             everyState.states = []
             let all = phase == nil && filter.states.isEmpty ? query : try TaskSelect(everyState, db, like: query)
-            guard let states = try all.countsByState() else { return found }
+            guard let states = try all.countsByState() else { return result }
             let numbers = open.entries.isEmpty ? nil : try all.fewNumbers()
-            found.page.states = states
-            found.counts = open.phases(states) { numbers?.contains($0.number) ?? true }
-            if let phase, found.page.total == nil { found.page.total = found.counts?[phase] }
-            return found
+            result.page.states = states
+            result.counts = open.phases(states) { numbers?.contains($0.number) ?? true }
+            if let phase, result.page.total == nil { result.page.total = result.counts?[phase] }
+            return result
         }
     }
 
@@ -58,30 +74,32 @@ extension History {
         ) GROUP BY queue, runner
         """
 
-    /// Queued, paused and parked tasks are left out: the broker counts those better.
+    /// Counts each queue's tasks by phase. Queued, paused and parked tasks are left out, because the broker counts
+    /// those better.
     package func activity(_ rules: PhaseRules, now: Double, most: Int = OpenTasks.most) async throws -> QueueActivity {
         try await database.read { db in
             let open = try OpenTasks(rules, db, most: most)
             var activity = QueueActivity(isPartial: open.isPartial)
-            func add(_ count: Int, _ phase: TaskPhase, _ queue: String?, _ worker: String?) {
-                let table = queue == nil ? \QueueActivity.withoutQueue : \.counts
-                let key = queue ?? worker ?? ""
-                let sum = max(0, (activity[keyPath: table][key]?[phase] ?? 0) + count)
-                activity[keyPath: table][key, default: [:]][phase] = sum
-            }
+
             for state in ["STARTED", "RETRY", "FAILURE", "SUCCESS"] {
                 let phase = TaskPhase(state: state)
                 let from = phase.isFinal ? now - QueueActivity.longestSpan : 0
                 let rows = try Row.fetchAll(db, sql: Self.activitySQL, arguments: [state, from, most])
-                for row in rows { add(row[1], phase, row[0], row[3]) }
-                let isCut = rows.reduce(0) { $0 + ($1[1] as Int) } >= most
-                let oldest = isCut ? rows.map { $0[2] as Double }.min() ?? from : from
+                for row in rows { activity.add(row[1], to: phase, queue: row[0], worker: row[3]) }
+
+                let total = rows.reduce(0) { sum, row in sum + (row[1] as Int) }
+                let isTruncated = total >= most
+                let oldest = isTruncated ? rows.map { $0[2] as Double }.min() ?? from : from
                 if phase.isFinal { activity.spans[phase] = max(1, now - oldest) }
             }
+
+            // Correct the counts for the tasks whose phase is not the usual one for their state.
             for entry in open.entries {
                 let usual = TaskPhase(state: entry.state)
-                if usual != .queued { add(-1, usual, entry.queue, entry.worker) }
-                if [.scheduled, .retrying].contains(entry.phase) { add(1, entry.phase, entry.queue, entry.worker) }
+                if usual != .queued { activity.add(-1, to: usual, queue: entry.queue, worker: entry.worker) }
+                if [.scheduled, .retrying].contains(entry.phase) {
+                    activity.add(1, to: entry.phase, queue: entry.queue, worker: entry.worker)
+                }
             }
             return activity
         }

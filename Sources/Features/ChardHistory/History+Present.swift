@@ -5,15 +5,16 @@ import ChardMonitorModel
 import Foundation
 import GRDB
 
-/// Corrects unfinished tasks by what workers and the broker hold now. A task that nobody vouches for is orphaned: its
-/// outcome is unknown until an event, a worker or the result backend reports it.
+/// Corrects unfinished tasks by what workers and the broker hold now. A task that neither is known to hold is orphaned:
+/// its outcome is unknown until an event, a worker or the result backend reports it.
 extension History {
-    /// A delayed task stays in the broker or returns there, whatever happens to a worker or to the monitor.
+    /// SQL that excludes delayed tasks. Those stay in the broker or return there, whatever happens to a worker or to
+    /// the monitor.
     private static let isDue = "NOT coalesce(julianday(eta) > julianday(:now, 'unixepoch'), 0)"
 
     /// Orphans the tasks of a worker whose last event is older than `time`.
     ///
-    /// - Returns: How many.
+    /// - Returns: The number of tasks that were orphaned.
     @discardableResult
     package func loseSight(
         of worker: String,
@@ -40,9 +41,9 @@ extension History {
 
     /// The broker's queues at one time.
     package struct Queues: Sendable {
-        /// How many messages each one held.
+        /// The number of messages in each queue.
         package var sizes: [String: Int] = [:]
-        /// Those without messages, not even unacknowledged ones.
+        /// The queues that have no messages, not even unacknowledged ones.
         package var empty: Set<String> = []
         /// The names of tasks that can wait outside their queue.
         package var exempt: Set<String> = []
@@ -55,46 +56,68 @@ extension History {
     /// - Parameter gapEnd: Tasks from before it also need a listed queue that has not moved past them.
     package func loseSight(outside queues: Queues, at time: Double, gapEnd: Double) async throws -> Int {
         let numbers = try await database.read { db in
-            var room = queues.sizes
-            var heads = [String: [String: Double]]()
-            var found = [Int64]()
-            for (state, before) in [("PENDING", time), ("RECEIVED", time - 300)] {
-                let sql = """
-                    SELECT number, coalesce(queue, ''), arrived, name FROM tasks INDEXED BY tasks_state_arrived
-                    WHERE state = :state AND arrived < :now AND orphaned = 0 AND \(Self.isDue) ORDER BY arrived DESC
-                    """
-                let rows = try Row.fetchCursor(db, sql: sql, arguments: ["state": state, "now": before])
-                while found.count < 50_000, let row = try rows.next() {
-                    let queue: String = row[1]
-                    let sent: Double = row[2]
-                    guard !queues.exempt.contains(row[3]), state == "PENDING" || queues.empty.contains(queue) else {
-                        continue
-                    }
-                    if sent < gapEnd, heads[queue] == nil {
-                        heads[queue] = try Self.heads(of: queue, after: gapEnd, db)
-                    }
-                    room[queue]? -= 1
-                    let isOvertaken = sent < min(gapEnd, heads[queue]?[row[3]] ?? 0)
-                    if isOvertaken || room[queue].map({ $0 < 0 }) ?? (sent < gapEnd) { found.append(row[0]) }
-                }
-            }
-            return found
+            try Self.numbersOfTasks(outside: queues, at: time, gapEnd: gapEnd, db)
         }
         guard !numbers.isEmpty else { return 0 }
         let condition = "number IN (SELECT value FROM json_each(?)) AND +state IN ('PENDING', 'RECEIVED')"
         return try await orphan(condition + " AND arrived < ?", ["\(numbers)", time])
     }
 
-    /// By name, when the oldest task was sent that the queue has delivered since then. Names can differ in priority,
-    /// and so can a few tasks of one name.
+    /// One call orphans at most this many tasks.
+    private static let maxOrphansPerCall = 50_000
+    /// A received task is left alone for this many seconds after its arrival.
+    private static let receivedGracePeriod = 300.0
+
+    /// Assigns each queue's messages to its newest tasks, and returns the tasks for which no message is left.
+    private static func numbersOfTasks(
+        outside queues: Queues,
+        at time: Double,
+        gapEnd: Double,
+        _ db: Database
+    ) throws -> [Int64] {
+        let sql = """
+            SELECT number, coalesce(queue, ''), arrived, name FROM tasks INDEXED BY tasks_state_arrived
+            WHERE state = :state AND arrived < :now AND orphaned = 0 AND \(isDue) ORDER BY arrived DESC
+            """
+        var unassignedMessages = queues.sizes
+        var headsByQueue: [String: [String: Double]] = [:]
+        var numbers: [Int64] = []
+
+        for (state, before) in [("PENDING", time), ("RECEIVED", time - receivedGracePeriod)] {
+            let rows = try Row.fetchCursor(db, sql: sql, arguments: ["state": state, "now": before])
+            while numbers.count < maxOrphansPerCall, let row = try rows.next() {
+                let queue: String = row[1]
+                let sent: Double = row[2]
+                let name: String = row[3]
+                guard !queues.exempt.contains(name), state == "PENDING" || queues.empty.contains(queue) else {
+                    continue
+                }
+
+                if sent < gapEnd, headsByQueue[queue] == nil {
+                    headsByQueue[queue] = try heads(of: queue, after: gapEnd, db)
+                }
+                unassignedMessages[queue]? -= 1
+
+                let isOvertaken = sent < min(gapEnd, headsByQueue[queue]?[name] ?? 0)
+                let hasNoMessage = unassignedMessages[queue].map { $0 < 0 } ?? (sent < gapEnd)
+                if isOvertaken || hasNoMessage { numbers.append(row[0]) }
+            }
+        }
+        return numbers
+    }
+
+    /// For each task name, the send time of the oldest task that arrived after `time` and that the queue has delivered.
+    ///
+    /// Names are kept apart because they can differ in priority. A few tasks of one name can too, so a name needs ten
+    /// deliveries.
     private static func heads(of queue: String, after time: Double, _ db: Database) throws -> [String: Double] {
         let sql = """
             SELECT name, min(coalesce(sent, received)) FROM (
               SELECT * FROM tasks INDEXED BY tasks_queue WHERE queue = ? AND arrived >= ? ORDER BY arrived LIMIT 5000
             ) WHERE received NOTNULL AND eta IS NULL AND retries = 0 GROUP BY name HAVING count(*) >= 10
             """
-        return try Row.fetchAll(db, sql: sql, arguments: [queue, time]).reduce(into: [:]) {
-            $0[$1[0] as String] = $1[1] as Double
+        return try Row.fetchAll(db, sql: sql, arguments: [queue, time]).reduce(into: [:]) { heads, row in
+            heads[row[0] as String] = row[1] as Double
         }
     }
 
@@ -108,18 +131,17 @@ extension History {
         } ?? 0
     }
 
-    /// Records tasks that workers have listed. They must be redacted.
+    /// Records the tasks that workers have listed as theirs. The caller must have redacted them.
     package func confirm(_ held: [TaskRecord]) async throws {
-        try await change(Dictionary(grouping: held, by: \.id)) { [settings] in
-            $0.merge(held: $1, maxText: settings.maxText)
+        try await change(Dictionary(grouping: held, by: \.id)) { [settings] task, listed in
+            task.merge(held: listed, maxText: settings.maxText)
         }
     }
 
     /// Replaces withheld output, now that the events' secrets are known and removed.
     package func restoreOutput(of events: [CeleryMap]) async throws {
-        let newest = events.compactMap { TaskEventReading($0, now: clock.seconds) }.sorted {
-            $0.timestamp > $1.timestamp
-        }
+        let newest = events.compactMap { TaskEventReading($0, now: clock.seconds) }
+            .sorted { $0.timestamp > $1.timestamp }
         try await change(Dictionary(grouping: newest, by: \.id)) { [settings, redact] task, event in
             for (key, path) in TaskRecord.outputs {
                 guard let text = event.text(key, to: .max), task[keyPath: path] == Redaction.withheld(text, key) else {
@@ -131,6 +153,7 @@ extension History {
         }
     }
 
+    /// Changes tasks in one transaction, by applying each of their items. The keys of `items` are task IDs.
     private func change<Item: Sendable>(
         _ items: [String: [Item]],
         _ apply: @escaping @Sendable (inout TaskRecord, Item) -> Void
@@ -138,12 +161,16 @@ extension History {
         guard !items.isEmpty else { return }
         _ = try await write("correcting tasks") { [self] db in
             var batch = EventBatch(db, for: self, now: clock.seconds)
-            for (id, items) in items { try batch.change(id) { task in for item in items { apply(&task, item) } } }
+            for (id, items) in items {
+                try batch.change(id) { task in
+                    for item in items { apply(&task, item) }
+                }
+            }
             try batch.flush()
         }
     }
 
-    /// Those of these tasks whose arguments are recorded, and contain no secret.
+    /// Returns the IDs of the tasks whose arguments are recorded and contain no secret.
     package func tasksWithoutSecrets(among ids: Set<String>) async throws -> [String] {
         try await database.read { db in try ids.filter { try EventBatch.row($0, db)?.record.mayHaveSecrets == false } }
     }

@@ -12,9 +12,9 @@ extension History {
                     WHERE t.id = ? AND m.type = ? AND m.time > coalesce(t.retried, 0) AND m.time > t.started - 1
                     """
             )
-            return try ids.reduce(into: [:]) { found, id in
+            return try ids.reduce(into: [:]) { progressByID, id in
                 guard let text = try String.fetchOne(read, arguments: [id, TaskMoment.progress]) else { return }
-                found[id] = TaskProgress(json: Ciphertext.revealed(text))
+                progressByID[id] = TaskProgress(json: Ciphertext.revealed(text))
             }
         }
     }

@@ -6,6 +6,7 @@ import GRDB
 extension History {
     static let confirmedType = "sent-again"
     private static let unconfirmedType = "sending-again"
+    /// The SQL list of the moment types that record a retry.
     private static let types = "('\(confirmedType)', '\(unconfirmedType)')"
 
     /// Records retries by the IDs of the retried tasks. Tasks that are not in the history are ignored.
@@ -18,7 +19,7 @@ extension History {
 
     /// Records a retry before it is sent, so that only one of several simultaneous requests sends it.
     ///
-    /// - Parameter earlier: The retries that the caller knew of when it decided.
+    /// - Parameter earlier: The retries that the caller had read when it decided.
     /// - Returns: False if there has been another one since.
     package func claim(_ repetition: Repetition, of id: String, after earlier: [Repetition]) async throws -> Bool {
         try await write("recording the retry of \(id)", byAnybody: true) { db in
@@ -36,7 +37,7 @@ extension History {
 
     /// Confirms or withdraws a claim. A lost task is no longer a problem once its retry is confirmed.
     ///
-    /// - Parameter newID: The ID that the retry really has; nil: it was not sent.
+    /// - Parameter newID: The ID that the retry was sent with, or nil if it was not sent.
     package func amend(_ repetition: Repetition, of id: String, newID: String?) async throws {
         _ = try await write("recording the retry of \(id)", byAnybody: true) { db in
             try Self.delete(repetition, of: id, db)
@@ -49,7 +50,10 @@ extension History {
         }
     }
 
+    /// SQL that selects the retries of one task. Its parameter is the task's ID.
     private static let ofTask = "task = (SELECT number FROM tasks WHERE id = ?) AND type IN \(types)"
+    /// One query looks up at most this many IDs.
+    private static let maxIDsPerQuery = 1000
 
     private static func delete(_ repetition: Repetition, of id: String, _ db: Database) throws {
         try db.execute(sql: "DELETE FROM moments WHERE \(ofTask) AND text = ?", arguments: [id, repetition.storedText])
@@ -66,29 +70,29 @@ extension History {
         ).execute(arguments: [type, repetition.time, repetition.who, repetition.storedText, id])
     }
 
-    /// By the ID of the retried task, the newest last.
+    /// Returns the retries of these tasks by task ID, the newest last.
     package func repetitions(of ids: [String]) async throws -> [String: [Repetition]] {
         guard !ids.isEmpty else { return [:] }
         return try await database.read { db in
-            var found: [String: [Repetition]] = [:]
-            for start in stride(from: 0, to: ids.count, by: 1000) {
-                let some = ids[start..<min(start + 1000, ids.count)]
+            var repetitions: [String: [Repetition]] = [:]
+            for start in stride(from: 0, to: ids.count, by: Self.maxIDsPerQuery) {
+                let batch = ids[start..<min(start + Self.maxIDsPerQuery, ids.count)]
                 let rows = try Row.fetchAll(
                     db,
                     sql: """
                         SELECT t.id, m.text, m.worker, m.time, m.type FROM tasks t JOIN moments m ON m.task = t.number
-                        WHERE t.id IN (\(databaseQuestionMarks(count: some.count))) AND m.type IN \(Self.types)
+                        WHERE t.id IN (\(databaseQuestionMarks(count: batch.count))) AND m.type IN \(Self.types)
                         ORDER BY m.number
                         """,
-                    arguments: StatementArguments(some)
+                    arguments: StatementArguments(batch)
                 )
                 for row in rows {
                     let isConfirmed = row[4] == Self.confirmedType
                     let repetition = Repetition(stored: row[1], who: row[2], time: row[3], isConfirmed: isConfirmed)
-                    found[row[0], default: []].append(repetition)
+                    repetitions[row[0], default: []].append(repetition)
                 }
             }
-            return found
+            return repetitions
         }
     }
 }

@@ -13,6 +13,7 @@ package struct WorkflowOutline: Sendable {
 
     package static let maxTasks = 30_000
 
+    /// Reconstructs the attempts of one of the workflow's tasks.
     package func attempts(of task: TaskRecord) -> [TaskAttempt] {
         guard let stored = earlier[task.id] else {
             // Most tasks run once, and a large workflow is much faster without sorting their events.
@@ -23,15 +24,21 @@ package struct WorkflowOutline: Sendable {
             }
             return TaskAttempt.all(task, task.ownMoments)
         }
-        let own = task.ownMoments.filter { own in !stored.contains { $0.type == own.type && $0.time == own.time } }
+        let own = task.ownMoments.filter { moment in
+            !stored.contains { $0.type == moment.type && $0.time == moment.time }
+        }
         return TaskAttempt.all(task, own + stored)
     }
 }
 
 extension History {
+    /// The start of a query for tasks that leaves their texts null.
     private static let withoutTexts = "SELECT \(TaskRow.columns) FROM tasks t LEFT JOIN texts x ON 0"
 
-    /// - Parameter id: Of the root, of any of its tasks, of a group, or of a chord's body, even one that never ran.
+    /// Reads the workflow that an ID belongs to.
+    ///
+    /// - Parameter id: The ID of the root, of any of its tasks, of a group, or of a chord's body, even one that never
+    ///   ran.
     package func outline(ofWorkflow id: String) async throws -> WorkflowOutline {
         let workflow = try await database.read { db in
             let sql = "SELECT coalesce(workflow, root, id) FROM tasks WHERE"
@@ -41,6 +48,8 @@ extension History {
         return try await outline(ofRoot: workflow)
     }
 
+    /// Reads the workflow with this root.
+    ///
     /// A durable process is the root of its steps, even if the task that started it is a part of another workflow.
     package func outline(ofRoot workflow: String) async throws -> WorkflowOutline {
         try await database.read { db in
@@ -48,6 +57,7 @@ extension History {
             let members = ["id", "root", "workflow"].map {
                 "SELECT number FROM tasks WHERE \($0) = ?1 AND name NOT IN ('chard.process.done', 'chard.process.failed')"
             }.joined(separator: " UNION ")
+
             var outline = WorkflowOutline()
             let rows = try Row.fetchCursor(
                 db,
@@ -59,6 +69,7 @@ extension History {
             )
             while let row = try rows.next() { outline.tasks.append(TaskRow(row).record) }
             outline.isCut = outline.tasks.count == WorkflowOutline.maxTasks
+
             let moments = try Row.fetchCursor(
                 db,
                 sql: """
@@ -155,24 +166,26 @@ extension History {
     /// Records what Chard's workers report in their events: a task's group, and the body of its chord.
     package func join(_ members: [TaskRecord], group: String, body: TaskRecord?) async throws {
         _ = try await write("recording a group", byAnybody: true) { db in
-            let mark = try db.cachedStatement(
+            let setGroup = try db.cachedStatement(
                 sql: """
                     UPDATE tasks SET group_id = ?, chord = coalesce(chord, ?), chord_task = coalesce(chord_task, ?)
                     WHERE id = ?
                     """
             )
-            for member in members { try mark.execute(arguments: [group, body?.id, body?.name, member.id]) }
+            for member in members { try setGroup.execute(arguments: [group, body?.id, body?.name, member.id]) }
+
             // Members that a task sent already share its workflow. Those that a client sent are each their own root.
             let roots = Set(members.map { $0.rootID ?? $0.id })
             guard roots.count > 1 || members.contains(where: { roots.contains($0.id) }) else { return }
-            let move = try db.cachedStatement(
+            let setWorkflow = try db.cachedStatement(
                 sql: "UPDATE tasks SET workflow = ?1 WHERE (id = ?2 OR root = ?2) AND workflow IS NULL"
             )
-            let forget = try db.cachedStatement(sql: "DELETE FROM workflows WHERE root = ?")
+            let deleteWorkflow = try db.cachedStatement(sql: "DELETE FROM workflows WHERE root = ?")
             for root in roots {
-                try move.execute(arguments: [group, root])
-                try forget.execute(arguments: [root])
+                try setWorkflow.execute(arguments: [group, root])
+                try deleteWorkflow.execute(arguments: [root])
             }
+
             try db.execute(
                 sql: """
                     INSERT OR REPLACE INTO workflows (root, newest, tasks)

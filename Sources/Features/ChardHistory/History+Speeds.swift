@@ -5,17 +5,28 @@ import GRDB
 package struct Slowness: Sendable, Hashable {
     /// The task at which it is slowest.
     package var name: String
-    /// Its runtime divided by that of the others.
+    /// The worker's mean runtime for that task, divided by that of the other workers.
     package var factor: Double
+}
+
+/// The successful runs of one task name on one worker.
+private struct WorkerRuns {
+    var name: String
+    var worker: String
+    var runs: Double
+    var seconds: Double
 }
 
 extension History {
     /// Only this many of the newest tasks are read, which takes tens of milliseconds.
     private static let maxRuns = 20_000
-    /// The minimum number of runs of a task on a worker, and the minimum factor.
-    private static let (minRuns, minFactor) = (10.0, 2.0)
+    /// A worker is compared only for tasks that it has run at least this often.
+    private static let minRuns = 10.0
+    /// A worker is slow if it takes at least this many times as long as the others.
+    private static let minFactor = 2.0
 
-    /// By worker, for the last hour. Refreshed in the background every 15 seconds, so only the first caller waits.
+    /// The slow workers of the last hour, by name. The result is refreshed in the background every 15 seconds, so only
+    /// the first caller waits.
     package func slowWorkers(lately now: Double, among workers: [WorkerStatus]) async throws -> [String: Slowness] {
         try await slowness.recent(age: .seconds(15), atMost: .seconds(60)) { [self] in
             let present = Set(workers.filter { !$0.isOffline }.map(\.name))
@@ -23,11 +34,15 @@ extension History {
         }
     }
 
-    /// By worker.
+    /// The slow workers, by name.
     ///
-    /// - Parameter from: The earliest end of a run, in seconds since 1970.
-    package func slowWorkers(from: Double, counts: (String) -> Bool = { _ in true }) async throws -> [String: Slowness]
-    {
+    /// - Parameters:
+    ///   - from: The earliest end of a run, in seconds since 1970.
+    ///   - isCompared: Whether the worker with this name takes part in the comparison.
+    package func slowWorkers(
+        from: Double,
+        counts isCompared: (String) -> Bool = { _ in true }
+    ) async throws -> [String: Slowness] {
         let rows = try await database.read { db in
             try Row.fetchAll(
                 db,
@@ -38,18 +53,20 @@ extension History {
                     ) WHERE runtime >= 0 GROUP BY name, worker
                     """,
                 arguments: [from, Self.maxRuns]
-            ).map { (name: $0[0] as String, worker: $0[1] as String, runs: $0[2] as Double, seconds: $0[3] as Double) }
+            ).map { row in WorkerRuns(name: row[0], worker: row[1], runs: row[2], seconds: row[3]) }
         }
+
         var slow: [String: Slowness] = [:]
         // A few long runs prove nothing about a worker, and would hide other slow workers.
-        let significant = rows.filter { $0.runs >= Self.minRuns && counts($0.worker) }
-        for (name, all) in Dictionary(grouping: significant, by: \.name) where all.count > 1 {
-            let (runs, seconds) = all.reduce((0.0, 0.0)) { ($0.0 + $1.runs, $0.1 + $1.seconds) }
-            for one in all {
-                let others = (seconds - one.seconds) / (runs - one.runs)
-                let factor = one.seconds / one.runs / max(others, 0.001)
-                guard factor >= Self.minFactor, factor > slow[one.worker]?.factor ?? 0 else { continue }
-                slow[one.worker] = Slowness(name: name, factor: factor)
+        let significant = rows.filter { $0.runs >= Self.minRuns && isCompared($0.worker) }
+        for (name, workers) in Dictionary(grouping: significant, by: \.name) where workers.count > 1 {
+            let runs = workers.reduce(0.0) { $0 + $1.runs }
+            let seconds = workers.reduce(0.0) { $0 + $1.seconds }
+            for entry in workers {
+                let othersMean = (seconds - entry.seconds) / (runs - entry.runs)
+                let factor = entry.seconds / entry.runs / max(othersMean, 0.001)
+                guard factor >= Self.minFactor, factor > slow[entry.worker]?.factor ?? 0 else { continue }
+                slow[entry.worker] = Slowness(name: name, factor: factor)
             }
         }
         return slow

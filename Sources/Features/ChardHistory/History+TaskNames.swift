@@ -5,7 +5,7 @@ import GRDB
 /// What the runs of one task name did in a time range.
 package struct TaskNameTotals: Sendable {
     package var name: String
-    /// Its `work` is set. In a ranking, it has no waiting times.
+    /// The sums for the whole range, including `work`. In a ranking, the bucket has no waiting times.
     package var bucket: SeriesBucket
 
     package var attempts: AttemptCounts {
@@ -20,7 +20,7 @@ package struct TaskNameTotals: Sendable {
 
 /// The attempts of one task name on one worker with one app version.
 package struct WorkerAttempts: Sendable, Hashable, Comparable {
-    /// Nil for the workers beyond the limit.
+    /// The worker's name. It is nil for the entry that sums the workers beyond `OutcomeBatch.maxWorkers`.
     package var worker: String?
     package var version: String?
     package var attempts: AttemptCounts
@@ -32,10 +32,10 @@ package struct WorkerAttempts: Sendable, Hashable, Comparable {
     }
 
     /// The most errors first, then by name.
-    package static func < (one: Self, other: Self) -> Bool {
-        let errors = one.attempts.errors
-        let otherErrors = other.attempts.errors
-        return (otherErrors, one.worker ?? "", one.version ?? "") < (errors, other.worker ?? "", other.version ?? "")
+    package static func < (lhs: Self, rhs: Self) -> Bool {
+        let lhsErrors = lhs.attempts.errors
+        let rhsErrors = rhs.attempts.errors
+        return (rhsErrors, lhs.worker ?? "", lhs.version ?? "") < (lhsErrors, rhs.worker ?? "", rhs.version ?? "")
     }
 }
 
@@ -55,6 +55,8 @@ extension History {
         } ?? []
     }
 
+    /// The totals of one name, including its waiting times.
+    ///
     /// - Parameter from: A whole minute, in seconds since 1970.
     package func totals(ofName name: String, from: Double) async throws -> TaskNameTotals {
         try await database.read { try Self.totals(name, from: from, withWaits: true, $0) }
@@ -74,6 +76,8 @@ extension History {
         }
     }
 
+    /// How the attempts of one name ended, for each worker and app version.
+    ///
     /// - Parameter from: The start of a `TimeRange`.
     package func attemptsByWorker(ofName name: String, from: Double) async throws -> [WorkerAttempts] {
         try await database.read { db in
@@ -109,7 +113,8 @@ extension History {
         }
     }
 
-    /// Steps from one name to the next in the index, because listing them would read all their rows.
+    /// The task names with events since a time. The query steps from one name to the next in the index, because
+    /// `DISTINCT` would read all their rows.
     static func names(since from: Double, _ db: Database) throws -> [String] {
         try String.fetchAll(
             db,
@@ -134,6 +139,7 @@ extension History {
             SELECT \(columns.joined(separator: ", ")) FROM series
             WHERE step = ? AND kind = 1 AND key = ? AND time >= ? AND time < ?
             """
+
         var counts = [Int](repeating: 0, count: SeriesBatch.columns.count)
         var measures = SeriesMeasures()
         for span in SeriesSteps.spans(from: from, steps: [.minutes, .hours]) {
@@ -146,6 +152,7 @@ extension History {
                 measures.add(row, at: counts.count)
             }
         }
+
         var bucket = SeriesBucket(time: from)
         for (path, count) in zip(SeriesBucket.paths, counts) { bucket[keyPath: path] = count }
         bucket.set(measures)
@@ -166,14 +173,17 @@ extension SeriesSteps {
     static func spans(from: Double, steps: [SeriesSteps]) -> [(step: Int, from: Int, to: Int)] {
         var start = steps[0].beginning(of: from)
         return steps.indices.map { index in
-            let coarser = steps.dropFirst(index + 1).first
-            let end = coarser?.beginning(of: Double(start + (coarser?.seconds ?? 0) - 1)) ?? Int.max
+            var end = Int.max
+            if let coarser = steps.dropFirst(index + 1).first {
+                end = coarser.beginning(of: Double(start + coarser.seconds - 1))
+            }
             defer { start = end }
             return (steps[index].seconds, start, end)
         }
     }
 
-    /// The rows of those spans, for the `FROM` of a query. It ends in a condition.
+    /// SQL for the `FROM` clause that selects the rows of `spans(from:steps:)`. It ends in a condition, so `AND …` can
+    /// follow.
     static func join(_ table: String, from: Double, steps: [SeriesSteps]) -> String {
         let values = spans(from: from, steps: steps).map { "(\($0.step), \($0.from), \($0.to))" }
         return "(VALUES \(values.joined(separator: ", "))) CROSS JOIN \(table) "

@@ -3,23 +3,24 @@ import ChardMonitorModel
 import GRDB
 import OrderedCollections
 
-/// Tasks without a final event.
+/// Queries and corrections for tasks that have no final event.
 extension History {
-    /// How long a final event may take to arrive; seconds.
+    /// The seconds that a final event may take to arrive.
     package static let grace = 5.0
 
+    /// The position from which `sweep` continues.
     package struct SweepCursor: Sendable {
         var arrived: Double
         package var number: Int64
 
-        /// For the tasks that arrived before that time.
+        /// A cursor that starts with the newest task that arrived before `time`.
         package static func before(_ time: Double) -> Self { Self(arrived: time, number: 0) }
     }
 
     /// The tasks in a state, the newest first. `next` is nil at the end.
     package func sweep(
         _ state: String,
-        after place: SweepCursor?,
+        after cursor: SweepCursor?,
         limit: Int
     ) async throws -> (tasks: [TaskRecord], next: SweepCursor?) {
         try await database.read { db in
@@ -29,7 +30,7 @@ extension History {
                     SELECT id, arrived, number FROM tasks INDEXED BY tasks_state_arrived
                     WHERE state = ? AND (arrived, number) < (?, ?) ORDER BY arrived DESC, number DESC LIMIT ?
                     """,
-                arguments: [state, place?.arrived ?? 1e300, place?.number ?? 0, limit]
+                arguments: [state, cursor?.arrived ?? 1e300, cursor?.number ?? 0, limit]
             )
             let next = rows.count < limit ? nil : rows.last.map { SweepCursor(arrived: $0[1], number: $0[2]) }
             return (try rows.compactMap { try EventBatch.row($0[0], db)?.record }, next)
@@ -47,13 +48,15 @@ extension History {
                     WHERE state = 'STARTED' AND orphaned = 0 AND worker IS NOT NULL GROUP BY worker
                     """,
                 arguments: [now]
-            ).reduce(into: [:]) { $0[$1[0] as String] = ($1[1] as Int, $1[2] as Double) }
+            ).reduce(into: [:]) { work, row in
+                work[row[0] as String] = (tasks: row[1] as Int, seconds: row[2] as Double)
+            }
         }
     }
 
     /// Gives a task the outcome that the result backend has, unless an event has changed the task since it was read.
     ///
-    /// - Returns: What it has counted, or nil if it has changed nothing.
+    /// - Returns: The counts of the event that was added, or nil if the task was not changed.
     package func settle(
         _ task: TaskRecord,
         as stored: TaskRecord,
@@ -83,9 +86,12 @@ extension TaskRecord {
             let began = [started, received].compactMap { $0 }.max() ?? sent ?? 0
             guard stored.timestamp >= began - 1, now - stored.timestamp > History.grace else { return nil }
         }
+
         var event: CeleryMap = [
-            "type": .string("task-\(subject)"), "uuid": .string(id),
-            "timestamp": .double(max(stored.timestamp, timestamp)), TaskEventReading.storedMark: true,
+            "type": .string("task-\(subject)"),
+            "uuid": .string(id),
+            "timestamp": .double(max(stored.timestamp, timestamp)),
+            TaskEventReading.storedMark: true,
         ]
         event["hostname"] = worker.map { .string($0) }
         let texts = ["result": stored.result, "exception": stored.exception, "traceback": stored.traceback]

@@ -3,6 +3,7 @@ import GRDB
 
 /// The small, bounded queries behind the monitor's headline.
 extension History {
+    /// A task whose last event is its start.
     package struct StartedTask: Sendable {
         package var id: String
         package var name: String
@@ -20,7 +21,7 @@ extension History {
         package var time: Double
     }
 
-    /// The 2,000 oldest, the oldest first.
+    /// The 2,000 tasks that have been running longest, the oldest first.
     package func runningTasks() async throws -> [StartedTask] {
         try await database.read { db in
             try Row.fetchAll(
@@ -30,11 +31,11 @@ extension History {
                     FROM tasks INDEXED BY tasks_state_started
                     WHERE state = 'STARTED' AND started > 0 AND orphaned = 0 AND name <> '' ORDER BY started LIMIT 2000
                     """
-            ).map { StartedTask(id: $0[0], name: $0[1], worker: $0[2], queue: $0[3], started: $0[4]) }
+            ).map { row in StartedTask(id: row[0], name: row[1], worker: row[2], queue: row[3], started: row[4]) }
         }
     }
 
-    /// Those that have received a task without an ETA which has not started.
+    /// Returns the workers that have received a task without an ETA, and have not started it.
     package func workersHoldingDueTasks(among workers: Set<String>) async throws -> Set<String> {
         guard !workers.isEmpty else { return [] }
         return try await database.read { db in
@@ -61,7 +62,9 @@ extension History {
                       WHERE state = 'SUCCESS' AND runtime >= 5 ORDER BY runtime DESC LIMIT 20000
                     ) GROUP BY name
                     """
-            ).reduce(into: [:]) { $0[$1[0] as String] = $1[1] as Double }
+            ).reduce(into: [:]) { longest, row in
+                longest[row[0] as String] = row[1] as Double
+            }
         }
     }
 

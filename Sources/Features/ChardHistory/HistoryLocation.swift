@@ -8,7 +8,7 @@ import Foundation
 
 /// The default path of the history. It does not depend on the working directory, and each broker has its own file.
 package struct HistoryLocation: Sendable {
-    /// The earlier default, in the working directory. It is still used if it exists.
+    /// The default path of earlier releases, relative to the working directory. It is still used if the file exists.
     static let former = ".chard/monitor.sqlite"
 
     package var environment: [String: String]
@@ -24,14 +24,16 @@ package struct HistoryLocation: Sendable {
         )
     }
 
+    /// The path of the history for a broker.
     package func path(of broker: BrokerURL?) -> String {
         let former = (folder as NSString).appendingPathComponent(Self.former)
-        return FileManager.default.fileExists(atPath: former) ? former : "\(state)/\(Self.name(broker))"
+        if FileManager.default.fileExists(atPath: former) { return former }
+        return "\(stateDirectory)/\(Self.fileName(for: broker))"
     }
 
     /// systemd passes `StateDirectory=` as `STATE_DIRECTORY` (systemd.exec(5)). Otherwise the XDG Base Directory
     /// Specification applies.
-    private var state: String {
+    private var stateDirectory: String {
         func absolute(_ name: String) -> String? { environment[name].flatMap { $0.hasPrefix("/") ? $0 : nil } }
         if let folders = absolute("STATE_DIRECTORY") { return String(folders.prefix { $0 != ":" }) }
         if let folder = absolute("XDG_STATE_HOME") { return "\(folder)/chard" }
@@ -40,15 +42,17 @@ package struct HistoryLocation: Sendable {
     }
 
     /// For example `monitor@rabbit.example.org+orders.sqlite`. A default port or virtual host is omitted.
-    private static func name(_ broker: BrokerURL?) -> String {
+    private static func fileName(for broker: BrokerURL?) -> String {
         guard let broker else { return "monitor.sqlite" }
         var parts = [Format.path(broker.host)]
         if ![5671, 5672].contains(broker.port) { parts.append("\(broker.port)") }
         if case .sentinel(let sentinels)? = broker.redis?.endpoint { parts.append(Format.path(sentinels.master)) }
         if broker.virtualHost != "/" { parts.append(Format.path(broker.virtualHost)) }
         let text = parts.joined(separator: "+")
+
         // A file name is limited to 255 bytes, and SQLite adds suffixes.
         guard text.utf8.count > 200 else { return "monitor@\(text).sqlite" }
-        return "monitor@\(text.prefix(100))+\(Base64URL.encode(Data(Digest.sha256(Array(text.utf8))))).sqlite"
+        let digest = Base64URL.encode(Data(Digest.sha256(Array(text.utf8))))
+        return "monitor@\(text.prefix(100))+\(digest).sqlite"
     }
 }

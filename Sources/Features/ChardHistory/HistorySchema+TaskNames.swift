@@ -1,5 +1,5 @@
 extension HistorySchema {
-    /// Usage and waiting times, and the tables of `OutcomeBatch`.
+    /// The migration that adds the columns for resource usage and waiting times, and the tables of `OutcomeBatch`.
     static let taskNames = """
         ALTER TABLE tasks ADD COLUMN cpu_time REAL;
         ALTER TABLE tasks ADD COLUMN memory INTEGER;

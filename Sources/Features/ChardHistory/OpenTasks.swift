@@ -14,7 +14,9 @@ package struct OpenTasks {
         package var phase: TaskPhase
     }
 
+    /// At most this many tasks of each state are examined.
     package static let most = 10_000
+    /// The Celery states of unfinished tasks.
     package static let states = ["PENDING", "RECEIVED", "STARTED", "RETRY"]
 
     package private(set) var entries: [Entry] = []
@@ -29,15 +31,7 @@ package struct OpenTasks {
             if count > Double(most) { isPartial = true }
             let rows = try Row.fetchCursor(db, sql: Self.sql(state, rules), arguments: [state, most])
             while let row = try rows.next() {
-                var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
-                task.queue = row[2]
-                task.eta = row[3]
-                task.isOrphaned = row[4]
-                task.retries = row[5]
-                task.lost = row[7]
-                let texts = TaskRow.Texts(args: row[8], kwargs: row[9]).revealed
-                task.args = texts.args
-                task.kwargs = texts.kwargs
+                let task = Self.task(from: row, state: state)
                 let phase = rules.phase(of: task)
                 guard !phase.states.contains(state) else { continue }
                 entries.append(Entry(number: row[0], state: state, queue: task.queue, worker: row[6], phase: phase))
@@ -45,30 +39,54 @@ package struct OpenTasks {
         }
     }
 
+    /// Makes a record with only the fields that decide the phase, from a row of `sql(_:_:)`.
+    private static func task(from row: Row, state: String) -> TaskRecord {
+        var task = TaskRecord(id: "", name: row[1], state: state, timestamp: 0)
+        task.queue = row[2]
+        task.eta = row[3]
+        task.isOrphaned = row[4]
+        task.retries = row[5]
+        task.lost = row[7]
+        let texts = TaskRow.Texts(args: row[8], kwargs: row[9]).revealed
+        task.args = texts.args
+        task.kwargs = texts.kwargs
+        return task
+    }
+
+    /// The query for the tasks of a state that may be in an unusual phase. Its parameters are the state and a limit.
     static func sql(_ state: String, _ rules: PhaseRules) -> String {
-        let waits = TaskPhase(state: state) == .queued
-        let reads = waits && rules.readsArguments
+        let isQueued = TaskPhase(state: state) == .queued
+        let readsArguments = isQueued && rules.readsArguments
+        let condition =
+            if !isQueued {
+                "orphaned"
+            } else if rules.holdsAny {
+                "1"
+            } else {
+                "orphaned OR eta IS NOT NULL"
+            }
         return """
-            SELECT t.*, \(reads ? "x.args, x.kwargs" : "NULL, NULL") FROM (
+            SELECT t.*, \(readsArguments ? "x.args, x.kwargs" : "NULL, NULL") FROM (
               SELECT number, name, queue, eta, orphaned, retries, worker, lost FROM tasks INDEXED BY tasks_state_arrived
               WHERE state = ? ORDER BY arrived DESC LIMIT ?
-            ) t \(reads ? "LEFT JOIN texts x ON x.number = t.number" : "")
-            WHERE \(!waits ? "orphaned" : rules.holdsAny ? "1" : "orphaned OR eta IS NOT NULL")
+            ) t \(readsArguments ? "LEFT JOIN texts x ON x.number = t.number" : "")
+            WHERE \(condition)
             """
     }
 
     /// Restricts a filter to a phase.
     func narrow(_ filter: TaskFilter, to phase: TaskPhase, _ db: Database) throws -> TaskFilter {
         var filter = filter
-        var own = entries.filter { $0.phase == phase }.map(\.number)
-        if own.isEmpty, !phase.states.isEmpty {
+        var numbersInPhase = entries.filter { $0.phase == phase }.map(\.number)
+        if numbersInPhase.isEmpty, !phase.states.isEmpty {
             filter.states = phase.states
             let others = entries.filter { phase.states.contains($0.state) }.map(\.number)
             filter.numbers = others.isEmpty ? nil : .except(others)
             return filter
         }
+
         for state in phase.states {
-            own += try Int64.fetchAll(
+            numbersInPhase += try Int64.fetchAll(
                 db,
                 sql: """
                     SELECT number FROM tasks INDEXED BY tasks_state_arrived WHERE state = ?
@@ -77,7 +95,7 @@ package struct OpenTasks {
                 arguments: [state, Self.most]
             )
         }
-        filter.numbers = .only(own)
+        filter.numbers = .only(numbersInPhase)
         return filter
     }
 

@@ -7,27 +7,30 @@ import GRDB
 struct OutcomeBatch {
     /// Finer steps only serve the start of a short range, so they are deleted soon.
     static let steps = [
-        SeriesSteps(seconds: 60, kept: 2 * 3600), SeriesSteps(seconds: 300, kept: 25 * 3600),
+        SeriesSteps(seconds: 60, kept: 2 * 3600),
+        SeriesSteps(seconds: 300, kept: 25 * 3600),
         SeriesSteps(seconds: 3600, kept: 8 * 86_400),
     ]
     /// In each period, a name has at most this many workers and causes. The rest is counted under an empty key.
-    static let (maxWorkers, maxCauses) = (100, 20)
-    /// A name's further rows, for the app versions of the workers that are not listed.
+    static let maxWorkers = 100
+    static let maxCauses = 20
+    /// A name can have this many more rows, for the app versions of the workers beyond `maxWorkers`.
     private static let maxOverflowRows = 20
     /// The rows of all names in one period. Beyond this, attempts are counted only in `series`.
-    private static let (maxOutcomeRows, maxCauseRows) = (10_000, 1000)
+    private static let maxOutcomeRows = 10_000
+    private static let maxCauseRows = 1000
 
     private struct Period: Hashable {
         var step: Int
         var time: Int
     }
 
-    private struct Place: Hashable {
+    private struct NamePeriod: Hashable {
         var period: Period
         var name: String
     }
 
-    private struct Runner: Hashable {
+    private struct WorkerVersion: Hashable {
         var worker: String
         var version: String
     }
@@ -37,6 +40,7 @@ struct OutcomeBatch {
         var isRetried: Bool
     }
 
+    /// The failures with one cause. `task` is the ID of the newest.
     private struct Failures {
         var count: Int
         var first: Double
@@ -44,36 +48,47 @@ struct OutcomeBatch {
         var task: String
 
         mutating func add(_ other: Failures) {
-            (count, first) = (count + other.count, min(first, other.first))
-            if other.last >= last { (last, task) = (other.last, other.task) }
+            count += other.count
+            first = min(first, other.first)
+            if other.last >= last {
+                last = other.last
+                task = other.task
+            }
         }
     }
 
-    private var outcomes: [Place: [Runner: AttemptCounts]] = [:]
-    private var causes: [Place: [Cause: Failures]] = [:]
-    /// Each worker's app version.
+    private var outcomes: [NamePeriod: [WorkerVersion: AttemptCounts]] = [:]
+    private var causes: [NamePeriod: [Cause: Failures]] = [:]
+    /// A cache of the results of `version`, by worker.
     private var versions: [String: String] = [:]
+    /// Looks up a worker's app version.
     var version: History.AppVersion = { _ in nil }
 
-    /// Empty if it is unknown.
+    /// The worker's app version, or an empty string if it is unknown.
     mutating func appVersion(of worker: String) -> String {
         if versions[worker] == nil { versions[worker] = TaskEventReading.cut(version(worker) ?? "", to: 100) }
         return versions[worker] ?? ""
     }
 
+    /// Counts an event that ends an attempt, and ignores all others.
+    ///
     /// - Parameter time: The event's time, if it is plausible.
     mutating func count(_ event: TaskEventReading, name: String?, at time: Double, isEncrypted: Bool) {
         guard let counts = AttemptCounts(event.subject) else { return }
         let worker = event.hostname ?? ""
-        let runner = Runner(worker: worker, version: appVersion(of: worker))
+        let origin = WorkerVersion(worker: worker, version: appVersion(of: worker))
         let exception = counts.succeeded > 0 ? nil : Self.exceptionType(event.text("exception"), isEncrypted)
+
         for step in Self.steps {
-            let place = Place(period: Period(step: step.seconds, time: step.beginning(of: time)), name: name ?? "")
-            if name != nil { outcomes[place, default: [:]][runner, default: AttemptCounts()].add(counts) }
+            let namePeriod = NamePeriod(
+                period: Period(step: step.seconds, time: step.beginning(of: time)),
+                name: name ?? ""
+            )
+            if name != nil { outcomes[namePeriod, default: [:]][origin, default: AttemptCounts()].add(counts) }
             guard let exception else { continue }
             let cause = Cause(exception: exception, isRetried: counts.retried > 0)
-            let none = Failures(count: 0, first: time, last: time, task: event.id)
-            causes[place, default: [:]][cause, default: none]
+            let empty = Failures(count: 0, first: time, last: time, task: event.id)
+            causes[namePeriod, default: [:]][cause, default: empty]
                 .add(Failures(count: 1, first: time, last: time, task: event.id))
         }
     }
@@ -83,7 +98,9 @@ struct OutcomeBatch {
         guard let text = text.map(RetryCause.unwrapped) else { return "" }
         let type = Traceback.leadingName(of: text)
         let next = text.dropFirst(type.count).first
-        return next == "(" || next == nil && (!isEncrypted || text == "None") ? type : ""
+        let isCall = next == "("
+        let isBareName = next == nil && (!isEncrypted || text == "None")
+        return isCall || isBareName ? type : ""
     }
 
     func write(to db: Database) throws {
@@ -92,7 +109,7 @@ struct OutcomeBatch {
     }
 
     private func writeOutcomes(_ db: Database) throws {
-        var room = Room(table: "outcomes", maxRows: Self.maxOutcomeRows)
+        var quota = RowQuota(table: "outcomes", maxRows: Self.maxOutcomeRows)
         let read = try db.cachedStatement(
             sql: "SELECT worker, version FROM outcomes WHERE step = ? AND name = ? AND time = ?"
         )
@@ -104,29 +121,32 @@ struct OutcomeBatch {
                 retried = retried + excluded.retried
                 """
         )
-        for (place, runners) in outcomes {
-            let key: StatementArguments = [place.period.step, place.name, place.period.time]
-            var known = try Set(Row.fetchCursor(read, arguments: key).map { Runner(worker: $0[0], version: $0[1]) })
-            var rows: [Runner: AttemptCounts] = [:]
-            for (var runner, counts) in runners {
-                if known.count >= Self.maxWorkers, !known.contains(runner) { runner.worker = "" }
-                if !known.contains(runner) {
-                    guard known.count < Self.maxWorkers + Self.maxOverflowRows, try room.take(place.period, db)
+
+        for (namePeriod, countsByOrigin) in outcomes {
+            let key: StatementArguments = [namePeriod.period.step, namePeriod.name, namePeriod.period.time]
+            var stored = try Set(
+                Row.fetchCursor(read, arguments: key).map { WorkerVersion(worker: $0[0], version: $0[1]) }
+            )
+            var rows: [WorkerVersion: AttemptCounts] = [:]
+            for (var origin, counts) in countsByOrigin {
+                if stored.count >= Self.maxWorkers, !stored.contains(origin) { origin.worker = "" }
+                if !stored.contains(origin) {
+                    guard stored.count < Self.maxWorkers + Self.maxOverflowRows, try quota.take(namePeriod.period, db)
                     else { continue }
-                    known.insert(runner)
+                    stored.insert(origin)
                 }
-                rows[runner, default: AttemptCounts()].add(counts)
+                rows[origin, default: AttemptCounts()].add(counts)
             }
-            for (runner, counts) in rows {
+            for (origin, counts) in rows {
                 try write.execute(
-                    arguments: key + [runner.worker, runner.version, counts.succeeded, counts.failed, counts.retried]
+                    arguments: key + [origin.worker, origin.version, counts.succeeded, counts.failed, counts.retried]
                 )
             }
         }
     }
 
     private func writeCauses(_ db: Database) throws {
-        var room = Room(table: "causes", maxRows: Self.maxCauseRows)
+        var quota = RowQuota(table: "causes", maxRows: Self.maxCauseRows)
         let read = try db.cachedStatement(
             sql: "SELECT exception, is_retried FROM causes WHERE step = ? AND name = ? AND time = ?"
         )
@@ -138,14 +158,17 @@ struct OutcomeBatch {
                 task = CASE WHEN excluded.last >= last THEN excluded.task ELSE task END
                 """
         )
-        for (place, causes) in causes {
-            let key: StatementArguments = [place.period.step, place.name, place.period.time]
-            var known = try Set(Row.fetchCursor(read, arguments: key).map { Cause(exception: $0[0], isRetried: $0[1]) })
+
+        for (namePeriod, causes) in causes {
+            let key: StatementArguments = [namePeriod.period.step, namePeriod.name, namePeriod.period.time]
+            var stored = try Set(
+                Row.fetchCursor(read, arguments: key).map { Cause(exception: $0[0], isRetried: $0[1]) }
+            )
             for (var cause, failures) in causes {
-                if known.count >= Self.maxCauses, !known.contains(cause) { cause.exception = "" }
-                if !known.contains(cause) {
-                    guard try room.take(place.period, db) else { continue }
-                    known.insert(cause)
+                if stored.count >= Self.maxCauses, !stored.contains(cause) { cause.exception = "" }
+                if !stored.contains(cause) {
+                    guard try quota.take(namePeriod.period, db) else { continue }
+                    stored.insert(cause)
                 }
                 try write.execute(
                     arguments: key + [cause.exception, cause.isRetried, failures.count]
@@ -156,7 +179,7 @@ struct OutcomeBatch {
     }
 
     /// Limits the rows of a table in each period.
-    private struct Room {
+    private struct RowQuota {
         let table: String
         let maxRows: Int
         var rows: [Period: Int] = [:]
@@ -173,7 +196,7 @@ struct OutcomeBatch {
 
     /// Deletes whole periods, about `limit` rows of each table and step.
     ///
-    /// - Returns: How many rows it has deleted.
+    /// - Returns: The number of deleted rows.
     static func prune(_ db: Database, now: Double, limit: Int) throws -> Int {
         var deleted = 0
         for table in ["outcomes", "causes"] {
@@ -188,38 +211,5 @@ struct OutcomeBatch {
             }
         }
         return deleted
-    }
-}
-
-/// Attempts by how they ended.
-package struct AttemptCounts: Sendable, Hashable {
-    package var succeeded = 0
-    /// They failed for good.
-    package var failed = 0
-    package var retried = 0
-
-    package init(succeeded: Int = 0, failed: Int = 0, retried: Int = 0) {
-        self.succeeded = succeeded
-        self.failed = failed
-        self.retried = retried
-    }
-
-    /// Nil for an event that is none of these outcomes.
-    fileprivate init?(_ subject: String) {
-        switch subject {
-        case "succeeded": succeeded = 1
-        case "failed": failed = 1
-        case "retried": retried = 1
-        default: return nil
-        }
-    }
-
-    package var total: Int { succeeded + failed + retried }
-    package var errors: Int { failed + retried }
-    /// Nil without attempts.
-    package var errorRate: Double? { total > 0 ? Double(errors) / Double(total) : nil }
-
-    package mutating func add(_ other: AttemptCounts) {
-        (succeeded, failed, retried) = (succeeded + other.succeeded, failed + other.failed, retried + other.retried)
     }
 }

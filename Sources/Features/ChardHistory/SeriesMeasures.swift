@@ -10,7 +10,9 @@ struct SeriesMeasures {
 
     static let columns = ["runtime", "waiting", "queue_time"] + UsageTotals.columns
 
-    /// - Parameter first: The index of the first of `columns`.
+    /// Adds the measures of a row.
+    ///
+    /// - Parameter first: The index in the row of the first of `columns`.
     mutating func add(_ row: Row, at first: Int) {
         if let bytes = row[first] as Data? { runtime.add(LogHistogram(bytes)) }
         if let bytes = row[first + 1] as Data? { waiting.add(LogHistogram(bytes)) }
@@ -18,6 +20,7 @@ struct SeriesMeasures {
         usage.add(UsageTotals(row, at: first + 3))
     }
 
+    /// The values to store, in the order of `columns`.
     var values: [(any DatabaseValueConvertible)?] {
         [runtime, waiting, queueTime].map { $0.isEmpty ? nil : $0.bytes } + usage.values
     }
@@ -27,7 +30,8 @@ extension SeriesBucket {
     mutating func set(_ measures: SeriesMeasures) {
         runtime = measures.runtime.percentiles
         waiting = measures.waiting.percentiles
-        (queueTime, queueTimeRuns) = (measures.queueTime.percentiles, measures.queueTime.total)
+        queueTime = measures.queueTime.percentiles
+        queueTimeRuns = measures.queueTime.total
         usage = measures.usage
     }
 }

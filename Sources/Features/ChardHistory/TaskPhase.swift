@@ -6,14 +6,14 @@ import ChardMonitorModel
 /// A task's state as the pages name it. The history and the API keep Celery's states.
 package enum TaskPhase: String, CaseIterable, Sendable {
     case scheduled, queued, paused, waiting, running, retrying, failed, succeeded, revoked
-    /// It died with its worker, and nothing will run it again.
+    /// The task died with its worker, and nothing will run it again.
     case lost
-    /// It has no reported outcome, and neither a worker nor the broker is known to have it.
+    /// The task has no reported outcome, and neither a worker nor the broker is known to have it.
     case unknown
     /// REJECTED, or a custom state.
     case other
 
-    /// What a Celery state means, unless an ETA, a pause, a limit or a lost worker says more.
+    /// The usual phase for a Celery state. An ETA, a pause, a limit or a lost worker can put a task in another one.
     package init(state: String) {
         self = Self.allCases.first { $0.states.contains(state) } ?? .other
     }
@@ -31,12 +31,13 @@ package enum TaskPhase: String, CaseIterable, Sendable {
         }
     }
 
-    /// Whether it is just another name for a Celery state.
+    /// Whether the task has ended. Each of these phases is just another name for one Celery state.
     package var isFinal: Bool { [.failed, .succeeded, .revoked].contains(self) }
 }
 
 /// Gives tasks their phases. No event says that a task was parked, so that follows from the pauses and limits.
 package struct PhaseRules: Sendable {
+    /// A task name and queue for which tasks are parked.
     private struct Line: Hashable {
         var task: String
         var queue: String?
@@ -53,7 +54,9 @@ package struct PhaseRules: Sendable {
         self.now = now
     }
 
+    /// Whether any task is paused or parked.
     var holdsAny: Bool { !pauses.isEmpty || !lines.isEmpty }
+    /// Whether a phase can depend on a task's arguments.
     var readsArguments: Bool { pauses.contains { !$0.pause.arguments.isEmpty } }
 
     package func phase(of task: TaskRecord) -> TaskPhase {
@@ -71,30 +74,32 @@ package struct PhaseRules: Sendable {
     /// The pause that keeps the task from starting.
     package func pause(of task: TaskRecord) -> Pause? {
         pauses.first { pause, pattern in
-            (pause.queue == nil || pause.queue == task.queue) && pattern?.matches(task.name ?? "") != false
-                && pause.arguments.allSatisfy { task.hasArgument($0, value: $1) }
+            let matchesQueue = pause.queue == nil || pause.queue == task.queue
+            guard matchesQueue, pattern?.matches(task.name ?? "") != false else { return false }
+            return pause.arguments.allSatisfy { name, value in task.hasArgument(name, value: value) }
         }?.pause
     }
 }
 
 extension TaskRecord {
+    /// The Python types whose repr wraps a string, as in `UUID('…')`.
+    private static let wrapperTypes = ["UUID", "Decimal"]
+
+    /// Whether the task's printed arguments match a pause's condition.
+    ///
     /// Events do not name positional arguments, so for a name that is not a keyword, any of them may have the value.
     fileprivate func hasArgument(_ name: String, value: String) -> Bool {
         // Only a pause's value has a fingerprint after the mark.
         let value = value.hasPrefix(Redaction.mark) ? Redaction.mark : value
-        let isWord = ["true", "false", "null"].contains(value)
-        guard isWord || kwargs?.contains(value) == true || args?.contains(value) == true else { return false }
-        if ["UUID", "Decimal"].contains(where: { args?.contains("\($0)('\(value)')") == true }) { return true }
+        let isJSONConstant = ["true", "false", "null"].contains(value)
+        guard isJSONConstant || kwargs?.contains(value) == true || args?.contains(value) == true else { return false }
+        if Self.wrapperTypes.contains(where: { args?.contains("\($0)('\(value)')") == true }) { return true }
+
         let positions = args.flatMap { try? PythonReprReader.arguments($0) } ?? []
         guard let keywords = try? PythonReprReader.keywords(kwargs ?? "{}") else {
-            // Celery has truncated the text, or it has a typed value.
-            if ["UUID", "Decimal"].contains(where: { kwargs?.contains("'\(name)': \($0)('\(value)')") == true }) {
-                return true
-            }
-            return [", ", "}"].contains { end in
-                ["", "'"].contains { kwargs?.contains("'\(name)': \($0)\(value)\($0)\(end)") == true }
-            }
+            return keywordTextContains(name, value: value)
         }
+
         let first = String(name.prefix { $0 != "." })
         let isNamed = keywords[name] != nil || keywords[first] != nil || Int(first) != nil
         let candidates =
@@ -104,5 +109,13 @@ extension TaskRecord {
         return candidates.contains { arguments in
             arguments.key([name]) == "\(name)=\(value)" || arguments[name].map { PythonRepr.repr($0) } == value
         }
+    }
+
+    /// Searches keyword arguments that cannot be parsed, because Celery has truncated them or they have a typed value.
+    private func keywordTextContains(_ name: String, value: String) -> Bool {
+        guard let kwargs else { return false }
+        let wrapped = Self.wrapperTypes.map { "\($0)('\(value)')" }
+        let plain = ["\(value), ", "'\(value)', ", "\(value)}", "'\(value)'}"]
+        return (wrapped + plain).contains { kwargs.contains("'\(name)': \($0)") }
     }
 }

@@ -6,36 +6,50 @@ import Synchronization
 /// Remembers the values of recent tasks' redacted arguments, in memory only, to remove them from those tasks' output.
 package final class TaskSecrets: Sendable {
     static let argumentKeys = ["args", "kwargs"]
-    /// Custom events can nest their progress in the last two.
+    /// The fields of an event that hold a task's output. Custom events can nest their progress in the last two.
     private static let outputKeys =
         ["result", "exception", "traceback"] + TaskProgress.labelKeys + ["progress", "meta"]
+    /// The fields that never hold a task's data.
     private static let envelopeKeys: Set = ["type", "uuid", "hostname", "timestamp", "utcoffset", "pid", "clock"]
     /// Bytes of an event's output that are kept in memory until its task's arguments are known.
     private static let maxWithheld = 16_384
+    /// When this many events are withheld, the older half is dropped.
+    private static let maxWithheldEvents = 2000
+    /// The size of one generation of tasks without secrets.
+    private static let maxPlainTasks = 200_000
+    /// The estimated bytes of a dictionary entry, apart from its ID and its values.
+    private static let entryOverhead = 128
 
-    /// When `young` is full, it replaces `old`.
+    /// Hashes of the IDs of tasks that have no secret arguments, in two generations.
+    private struct PlainTasks {
+        var young: Set<Int> = []
+        var old: Set<Int> = []
+
+        func contains(idHash: Int) -> Bool { young.contains(idHash) || old.contains(idHash) }
+    }
+
+    /// The secrets by task ID, in two generations. When `young` is full, it replaces `old`.
     private struct Generations {
         var young: [String: SecretValues] = [:]
         var old: [String: SecretValues] = [:]
         var youngBytes = 0
-
-        /// Hashes of the IDs of tasks that have no secret arguments.
-        var plain: (young: Set<Int>, old: Set<Int>) = ([], [])
+        var plain = PlainTasks()
 
         subscript(id: String) -> SecretValues? { young[id] ?? old[id] }
     }
 
-    private let known = Mutex(Generations())
+    private let generations = Mutex(Generations())
+    /// The original events whose output was withheld, until their tasks' arguments are known.
     private let withheld = Mutex<[CeleryMap]>([])
     private let maxBytes: Int
 
     package init(maxBytes: Int = 32 << 20) { self.maxBytes = maxBytes }
 
-    /// Nil if the task's arguments are unknown.
+    /// The secrets of a task, or nil if its arguments are unknown.
     package subscript(id: String) -> SecretValues? {
         let hash = id.hashValue
-        return known.withLock {
-            $0[id] ?? ($0.plain.young.contains(hash) || $0.plain.old.contains(hash) ? SecretValues() : nil)
+        return generations.withLock { generations in
+            generations[id] ?? (generations.plain.contains(idHash: hash) ? SecretValues() : nil)
         }
     }
 
@@ -52,7 +66,7 @@ package final class TaskSecrets: Sendable {
             defer { events.removeSubrange(split...) }
             return Array(events[split...])
         }
-        // A retry can have other secrets than the attempt that raised this.
+        // A retry can have other secrets than the attempt whose exception a `task-retried` event quotes.
         let safe = events.filter {
             $0["type"] != "task-retried" || self[$0["uuid"]?.stringValue ?? ""]?.isEmpty == true
         }
@@ -62,13 +76,14 @@ package final class TaskSecrets: Sendable {
     /// Removes all data from the event's output, if its task's arguments are unknown.
     package func withholding(_ event: CeleryMap) -> CeleryMap {
         guard let id = event["uuid"]?.stringValue, self[id] == nil else { return event }
-        let size = TaskRecord.outputs.keys.reduce(0) { $0 + (event[$1]?.stringValue?.utf8.count ?? 0) }
+        let size = TaskRecord.outputs.keys.reduce(0) { size, key in size + (event[key]?.stringValue?.utf8.count ?? 0) }
         if (1...Self.maxWithheld).contains(size) {
-            withheld.withLock {
-                if $0.count >= 2000 { $0.removeFirst(1000) }
-                $0.append(event)
+            withheld.withLock { events in
+                if events.count >= Self.maxWithheldEvents { events.removeFirst(Self.maxWithheldEvents / 2) }
+                events.append(event)
             }
         }
+
         var event = event
         for key in Self.outputKeys {
             if let text = event[key]?.stringValue { event[key] = .string(Redaction.withheld(text, key)) }
@@ -80,51 +95,60 @@ package final class TaskSecrets: Sendable {
     /// Redacts the arguments in the events, and removes their values from all texts of the same task.
     package func removed(from events: [CeleryMap], by redaction: Redaction, maxText: Int) -> [CeleryMap] {
         var events = events
-        // Arguments first, because a batch can have a task's events in any order.
-        for index in events.indices {
-            var found = events[index]["type"] == "task-received" ? SecretValues() : nil
-            for key in Self.argumentKeys {
-                guard case .string(let text) = events[index][key] else { continue }
-                found = found ?? SecretValues()
-                let parameters = key == "args" ? redaction.parameters(in: events[index]) : []
-                guard let (shown, secrets) = redaction.split(Self.bounded(text, key, maxText: maxText), parameters)
-                else { continue }
-                events[index][key] = .string(shown)
-                found?.add(secrets)
-            }
-            if let found, let id = events[index]["uuid"]?.stringValue { remember(found, of: id) }
-        }
-        for index in events.indices {
-            for key in ["exception", "traceback", "message"] {
-                guard case .string(let text) = events[index][key] else { continue }
-                if let shown = withoutSecrets(ofMemberIn: text, redaction) { events[index][key] = .string(shown) }
-            }
-        }
-        guard known.withLock({ !$0.young.isEmpty }) else { return events }
-        for index in events.indices {
-            guard let id = events[index]["uuid"]?.stringValue, let secrets = self[id], !secrets.isEmpty else {
-                continue
-            }
-            for key in Self.userKeys(of: events[index]) {
-                if events[index][key]?.stringValue == nil {
-                    events[index][key] = events[index][key].map(redaction.hiding(secrets).value)
-                }
-                guard case .string(let text) = events[index][key] else { continue }
-                // By name first: a value such as "password" would remove the names.
-                events[index][key] = .string(redaction.hiding(secrets).text(Self.bounded(text, key, maxText: maxText)))
-            }
-        }
+        // All arguments come first, because a batch can have a task's events in any order.
+        for index in events.indices { redactArguments(in: &events[index], by: redaction, maxText: maxText) }
+        for index in events.indices { redactChordErrors(in: &events[index], by: redaction) }
+
+        guard generations.withLock({ !$0.young.isEmpty }) else { return events }
+        for index in events.indices { removeSecrets(from: &events[index], by: redaction, maxText: maxText) }
         return events
     }
 
-    /// Any field of an app's own event can have its data.
+    /// Redacts an event's arguments, and remembers the values that were removed.
+    private func redactArguments(in event: inout CeleryMap, by redaction: Redaction, maxText: Int) {
+        var taskSecrets = event["type"] == "task-received" ? SecretValues() : nil
+        for key in Self.argumentKeys {
+            guard case .string(let text) = event[key] else { continue }
+            taskSecrets = taskSecrets ?? SecretValues()
+            let parameters = key == "args" ? redaction.parameters(in: event) : []
+            let bounded = Self.bounded(text, key, maxText: maxText)
+            guard let (shown, secrets) = redaction.split(bounded, parameters) else { continue }
+            event[key] = .string(shown)
+            taskSecrets?.add(secrets)
+        }
+        if let taskSecrets, let id = event["uuid"]?.stringValue { remember(taskSecrets, of: id) }
+    }
+
+    private func redactChordErrors(in event: inout CeleryMap, by redaction: Redaction) {
+        for key in ["exception", "traceback", "message"] {
+            guard case .string(let text) = event[key] else { continue }
+            if let shown = withoutSecrets(ofMemberIn: text, redaction) { event[key] = .string(shown) }
+        }
+    }
+
+    /// Removes the remembered secrets of the event's task from all fields that can have its data.
+    private func removeSecrets(from event: inout CeleryMap, by redaction: Redaction, maxText: Int) {
+        guard let id = event["uuid"]?.stringValue, let secrets = self[id], !secrets.isEmpty else { return }
+        for key in Self.userKeys(of: event) {
+            if event[key]?.stringValue == nil {
+                event[key] = event[key].map(redaction.hiding(secrets).value)
+            }
+            guard case .string(let text) = event[key] else { continue }
+            // `text` redacts by name before it redacts by value, because a value such as "password" would remove the
+            // names.
+            event[key] = .string(redaction.hiding(secrets).text(Self.bounded(text, key, maxText: maxText)))
+        }
+    }
+
+    /// The fields that can have the task's data. In an app's own event, that is any field outside the envelope.
     private static func userKeys(of event: CeleryMap) -> [String] {
         let type = event["type"]?.stringValue ?? ""
         let isCustom = type.hasPrefix("task-") && !TaskEventReading.isLifecycle(String(type.dropFirst("task-".count)))
         return isCustom ? event.keys.filter { !envelopeKeys.contains($0) } : argumentKeys + outputKeys
     }
 
-    /// A chord's error quotes that of a member, and is logged by whichever member ends last. Nil for other texts.
+    /// Removes a member's secrets from a chord's error, which quotes the member's error and is logged by whichever
+    /// member ends last. Returns nil for other texts.
     private func withoutSecrets(ofMemberIn text: String, _ redaction: Redaction) -> String? {
         guard redaction.isEnabled, let (member, end) = ChordErrorText.member(in: text) else { return nil }
         return self[member].map { redaction.hiding($0).text(text) } ?? text[..<end] + Redaction.mark
@@ -138,23 +162,33 @@ package final class TaskSecrets: Sendable {
             : TaskEventReading.cut(text, to: maxText &* 4)
     }
 
-    /// - Parameter secrets: Empty for a task that has none.
+    /// Adds to the secrets of a task.
+    ///
+    /// - Parameter secrets: An empty value records that the task has none.
     package func remember(_ secrets: SecretValues, of id: String) {
         guard id.utf8.count <= 255 else { return }
         let hash = id.hashValue
-        known.withLock { known in
+        generations.withLock { generations in
             if secrets.isEmpty {
-                if known.plain.young.count >= 200_000 { known.plain = ([], known.plain.young) }
-                if known[id] == nil { known.plain.young.insert(hash) }
+                if generations.plain.young.count >= Self.maxPlainTasks {
+                    generations.plain = PlainTasks(old: generations.plain.young)
+                }
+                if generations[id] == nil { generations.plain.young.insert(hash) }
                 return
             }
-            known.plain.young.remove(hash)
-            known.plain.old.remove(hash)
+
+            generations.plain.young.remove(hash)
+            generations.plain.old.remove(hash)
             var all = secrets
-            if let earlier = known[id] { all.add(earlier) }
-            if known.youngBytes >= maxBytes / 2 { known = Generations(old: known.young, plain: known.plain) }
-            let replaced = known.young.updateValue(all, forKey: id)
-            known.youngBytes += all.size - (replaced?.size ?? -(id.utf8.count + 128))
+            if let earlier = generations[id] { all.add(earlier) }
+            if generations.youngBytes >= maxBytes / 2 {
+                generations = Generations(old: generations.young, plain: generations.plain)
+            }
+            if let replaced = generations.young.updateValue(all, forKey: id) {
+                generations.youngBytes += all.size - replaced.size
+            } else {
+                generations.youngBytes += all.size + id.utf8.count + Self.entryOverhead
+            }
         }
     }
 }

@@ -21,6 +21,7 @@ extension TaskRow.Texts {
         return texts
     }
 
+    /// Transforms every text but the exception, which has its own format.
     private func mapping(_ change: (String) -> String?) -> Self {
         var texts = self
         for field in [\Self.args, \.kwargs, \.result, \.traceback] {
@@ -30,12 +31,14 @@ extension TaskRow.Texts {
     }
 }
 
-/// `ValueError(` and the ciphertext of the whole exception, so that SQL can still group failures by their type.
+/// The stored form of an exception in an encrypted history: its type, `(`, and the ciphertext of the whole exception.
+/// SQL can thus still group failures by their type.
 enum EncryptedException {
     static func text(_ exception: String, _ keys: KeyRing) -> String {
         guard parts(exception) == nil else { return exception }
         let kind = exception.prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." }
-        return "\(exception[kind.endIndex...].first == "(" ? kind : "")(\(keys.encryptOnce(exception))"
+        let isCall = exception[kind.endIndex...].first == "("
+        return "\(isCall ? kind : "")(\(keys.encryptOnce(exception))"
     }
 
     static func revealed(_ stored: String) -> String {

@@ -7,16 +7,16 @@ package struct UsageTotals: Sendable, Hashable {
     package private(set) var cpuRuns = 0
     private var growthSum = 0.0
     package private(set) var memoryRuns = 0
-    /// 0 if it is unknown.
+    /// The highest memory peak in bytes, or 0 if it is unknown.
     private var highestPeak = 0
     private var kills = 0
 
     package init() {}
 
-    /// Seconds.
+    /// The total CPU time in seconds.
     package var cpuTime: Double? { cpuRuns > 0 ? cpuSum : nil }
     package var cpuTimePerRun: Double? { cpuTime.map { $0 / Double(cpuRuns) } }
-    /// Bytes. Runs that shrink their child process cancel those that grow it.
+    /// The total growth in bytes. Runs that shrink their child process cancel those that grow it.
     package var memoryGrowth: Double? { memoryRuns > 0 ? growthSum : nil }
     package var memoryGrowthPerRun: Double? { memoryGrowth.map { $0 / Double(memoryRuns) } }
     package var memoryPeak: Int? { highestPeak > 0 ? highestPeak : nil }
@@ -24,16 +24,25 @@ package struct UsageTotals: Sendable, Hashable {
     package var outOfMemory: Int? { kills > 0 || memoryRuns > 0 || highestPeak > 0 ? kills : nil }
 
     package mutating func add(_ run: RunUsage) {
-        if let seconds = run.cpuTime { (cpuSum, cpuRuns) = (cpuSum + seconds, cpuRuns + 1) }
-        if let bytes = run.memoryGrowth { (growthSum, memoryRuns) = (growthSum + Double(bytes), memoryRuns + 1) }
+        if let seconds = run.cpuTime {
+            cpuSum += seconds
+            cpuRuns += 1
+        }
+        if let bytes = run.memoryGrowth {
+            growthSum += Double(bytes)
+            memoryRuns += 1
+        }
         highestPeak = max(highestPeak, run.highestMemory ?? 0)
         if run.isOutOfMemory { kills += 1 }
     }
 
     mutating func add(_ other: UsageTotals) {
-        (cpuSum, cpuRuns) = (cpuSum + other.cpuSum, cpuRuns + other.cpuRuns)
-        (growthSum, memoryRuns) = (growthSum + other.growthSum, memoryRuns + other.memoryRuns)
-        (highestPeak, kills) = (max(highestPeak, other.highestPeak), kills + other.kills)
+        cpuSum += other.cpuSum
+        cpuRuns += other.cpuRuns
+        growthSum += other.growthSum
+        memoryRuns += other.memoryRuns
+        highestPeak = max(highestPeak, other.highestPeak)
+        kills += other.kills
     }
 
     // MARK: In the table `series`

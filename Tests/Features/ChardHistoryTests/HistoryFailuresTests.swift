@@ -59,7 +59,8 @@ struct HistoryFailuresTests {
     @Test func workflowsWithFailuresAreFound() async throws {
         let history = try Fixture.history()
         for (number, end) in ["succeeded", "failed", "succeeded", "failed"].enumerated() {
-            let (root, time) = ("root-\(number)", Fixture.now + Double(number))
+            let root = "root-\(number)"
+            let time = Fixture.now + Double(number)
             try await history.add(
                 Fixture.run(root, "n", at: time) + [
                     Fixture.event("received", "child-\(number)", at: time, ["name": "n", "root_id": .string(root)]),

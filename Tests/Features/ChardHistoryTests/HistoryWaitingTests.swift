@@ -55,7 +55,9 @@ struct HistoryWaitingTests {
     }
 
     @Test func eachAttemptNeedsItsOwnSending() async throws {
-        let (sent, received, started) = (Step("sent", 0), Step("received", 1), Step("started", 2))
+        let sent = Step("sent", 0)
+        let received = Step("received", 1)
+        let started = Step("started", 2)
         let retry = Step("sent", 2.5, ["retries": 1])
         let again = Step("received", 60, ["retries": 1])
         #expect(try await waited(sent, received, started, retry, again, Step("started", 61)) == (58.5, 2))
@@ -68,7 +70,8 @@ struct HistoryWaitingTests {
 
     @Test(arguments: [(-300.0, 0.0), (300, 0), (0, 300), (0, -300), (10, 0)])
     func clocksThatDisagreeAreNotCompared(producer: Double, worker: Double) async throws {
-        let (received, started) = (Step("received", 1, drift: worker), Step("started", 2, drift: worker))
+        let received = Step("received", 1, drift: worker)
+        let started = Step("started", 2, drift: worker)
         #expect(try await waited(Step("sent", 0, drift: producer), received, started) == (nil, 0))
     }
 }

@@ -1,13 +1,14 @@
 /// Splits the printed arguments of an event into their top-level values, and reads the values of a search.
 ///
-/// It accepts any text. Unlike `PythonReprReader`, it keeps the complete values that precede a truncated or unusual one.
+/// It accepts any text. Unlike `PythonReprReader`, it keeps the complete values that precede a truncated or unusual
+/// one.
 struct ArgumentScanner {
     typealias Bytes = ArraySlice<UInt8>
 
     private let bytes: [UInt8]
-    private(set) var place = 0
+    private(set) var position = 0
 
-    /// The values of one tuple or dictionary that are read.
+    /// At most this many values of one tuple or dictionary are read.
     private static let maxValues = 64
 
     init(_ text: String) { bytes = Array(text.utf8) }
@@ -52,32 +53,34 @@ struct ArgumentScanner {
 
     static func isQuote(_ byte: UInt8) -> Bool { byte == UInt8(ascii: "'") || byte == UInt8(ascii: "\"") }
 
-    var next: UInt8? { place < bytes.count ? bytes[place] : nil }
+    /// The byte at the current position, or nil at the end.
+    var next: UInt8? { position < bytes.count ? bytes[position] : nil }
 
-    mutating func skipSpaces() { while let byte = next, byte <= UInt8(ascii: " ") { place += 1 } }
+    mutating func skipSpaces() { while let byte = next, byte <= UInt8(ascii: " ") { position += 1 } }
 
+    /// Skips spaces, and consumes `scalar` if it comes next.
     mutating func take(_ scalar: Unicode.Scalar) -> Bool {
         skipSpaces()
         guard next == UInt8(ascii: scalar) else { return false }
-        place += 1
+        position += 1
         return true
     }
 
     mutating func read(while isPart: (UInt8) -> Bool) -> Bytes {
-        let start = place
-        while let byte = next, isPart(byte) { place += 1 }
-        return bytes[start..<place]
+        let start = position
+        while let byte = next, isPart(byte) { position += 1 }
+        return bytes[start..<position]
     }
 
-    /// A string with its quotes; nil if there is none, or it has no end.
+    /// Consumes a string and returns it with its quotes. Returns nil if no string comes next, or if it is not closed.
     mutating func quoted() -> Bytes? {
         skipSpaces()
         guard let quote = next, Self.isQuote(quote) else { return nil }
-        let start = place
-        place += 1
+        let start = position
+        position += 1
         while let byte = next {
-            place += 1
-            if byte == quote, bytes[place - 2] != UInt8(ascii: "\\") { return bytes[start..<place] }
+            position += 1
+            if byte == quote, bytes[position - 2] != UInt8(ascii: "\\") { return bytes[start..<position] }
         }
         return nil
     }
@@ -85,29 +88,37 @@ struct ArgumentScanner {
     /// A value up to the next comma or closing bracket of its container; nil if the text ends before that.
     private mutating func item() -> Bytes? {
         skipSpaces()
-        let start = place
-        return skipValue { $0 == UInt8(ascii: ",") } && next != nil && place > start ? bytes[start..<place] : nil
+        let start = position
+        let isClosed = skipValue { $0 == UInt8(ascii: ",") }
+        guard isClosed, next != nil, position > start else { return nil }
+        return bytes[start..<position]
     }
 
     /// A value of a search, which ends at a space. Nil if a quote or a bracket is not closed.
     mutating func typed() -> Bytes? {
         skipSpaces()
-        let start = place
+        let start = position
         var word = self
         let plain = word.read { $0 > UInt8(ascii: " ") }
         // The apostrophe in O'Brien does not start a string.
-        guard next.map(Self.isQuote) == true || plain.contains(where: Self.opens) else {
+        guard next.map(Self.isQuote) == true || plain.contains(where: Self.isOpeningBracket) else {
             self = word
             return plain
         }
-        return skipValue { $0 <= UInt8(ascii: " ") } ? bytes[start..<place] : nil
+        return skipValue { $0 <= UInt8(ascii: " ") } ? bytes[start..<position] : nil
     }
 
-    private static func opens(_ byte: UInt8) -> Bool {
+    private static func isOpeningBracket(_ byte: UInt8) -> Bool {
         byte == UInt8(ascii: "(") || byte == UInt8(ascii: "[") || byte == UInt8(ascii: "{")
     }
 
-    /// - Returns: Whether all of its quotes and brackets are closed.
+    private static func isClosingBracket(_ byte: UInt8) -> Bool {
+        byte == UInt8(ascii: ")") || byte == UInt8(ascii: "]") || byte == UInt8(ascii: "}")
+    }
+
+    /// Advances to the first byte outside all quotes and brackets that ends the value.
+    ///
+    /// - Returns: Whether all of the value's quotes and brackets are closed.
     private mutating func skipValue(until isEnd: (UInt8) -> Bool) -> Bool {
         var depth = 0
         while let byte = next {
@@ -115,10 +126,14 @@ struct ArgumentScanner {
                 guard quoted() != nil else { return false }
                 continue
             }
-            let closes = byte == UInt8(ascii: ")") || byte == UInt8(ascii: "]") || byte == UInt8(ascii: "}")
-            if depth == 0, closes || isEnd(byte) { return true }
-            depth += Self.opens(byte) ? 1 : closes ? -1 : 0
-            place += 1
+            let isClosing = Self.isClosingBracket(byte)
+            if depth == 0, isClosing || isEnd(byte) { return true }
+            if Self.isOpeningBracket(byte) {
+                depth += 1
+            } else if isClosing {
+                depth -= 1
+            }
+            position += 1
         }
         return depth == 0
     }

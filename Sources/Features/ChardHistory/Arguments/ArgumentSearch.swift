@@ -4,7 +4,7 @@ import ChardMonitorModel
 package struct ArgumentSearch: Sendable, Hashable {
     struct Condition: Sendable, Hashable {
         var name: String
-        /// Any of these.
+        /// The argument must have one of these values.
         var values: [ArgumentValue]
     }
 
@@ -21,6 +21,7 @@ package struct ArgumentSearch: Sendable, Hashable {
         var scanner = ArgumentScanner(text)
         scanner.skipSpaces()
         while scanner.next != nil {
+            // Each alternative reads ahead on its own copy of the scanner.
             var condition = scanner
             var phrase = scanner
             let name = String(decoding: condition.read(while: Self.isPartOfName), as: UTF8.self)
@@ -44,7 +45,7 @@ package struct ArgumentSearch: Sendable, Hashable {
             throw .badRequest("You cannot search by \(shown), because its values are redacted (monitor.redact).")
         }
         guard var value = typed else { throw .badRequest("The value of \(shown) lacks a closing quote or bracket.") }
-        // As in a call: a=1, b=2
+        // Conditions may be separated by commas, as in a call: a=1, b=2
         if value.last == UInt8(ascii: ",") { value.removeLast() }
         guard !value.isEmpty else {
             throw .badRequest("\(shown)= needs a value. For an empty string, use \(shown)=''.")

@@ -16,25 +16,30 @@ struct ArgumentTerm {
         bytes = [UInt8(ascii: "p"), UInt8(truncatingIfNeeded: position)] + task.utf8 + [0] + value.bytes
     }
 
-    /// Lets the index restrict a search to a task name, and find the names whose signature a search needs.
+    /// A term for the task's name. It lets the index restrict a search to that name, and find the names whose signature
+    /// a search needs.
     init(task: String, hasPositional: Bool) { bytes = [UInt8(ascii: hasPositional ? "a" : "n")] + task.utf8 }
 
-    /// FNV-1a.
+    /// The token in an unencrypted history: the term's FNV-1a hash.
     var plainToken: String {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         for byte in bytes { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
         return Self.token(hash)
     }
 
+    /// The token to store, which is a keyed hash if the history has keys.
     func token(_ keys: KeyRing?) -> String { keys.map { Self.token($0.hash(bytes)) } ?? plainToken }
 
-    /// For an encrypted task after encryption was turned off. Nil without any key.
+    /// The token for a task that was encrypted before encryption was turned off. Nil if there is no key.
     var keyedToken: String? { KeyRing.hashes(bytes).first.map(Self.token) }
 
-    /// The tokens that it may have been stored as, with any key or none.
+    /// Every token that the term may have been stored as, with any key or none.
     var allTokens: [String] { [plainToken] + KeyRing.hashes(bytes).map(Self.token) }
 
-    private static func token(_ hash: [UInt8]) -> String { token(hash.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }) }
+    private static func token(_ hash: [UInt8]) -> String {
+        let leadingBytes: UInt64 = hash.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }
+        return token(leadingBytes)
+    }
 
     /// All tokens have the same length, so none is a part of another.
     private static func token(_ hash: UInt64) -> String {

@@ -8,17 +8,23 @@ struct ArgumentValue: Sendable, Hashable {
     private static let mark = Array(Redaction.mark.utf8)
     private static let constants = ["null": "None", "none": "None", "true": "True", "false": "False"]
 
-    private init(_ kind: Unicode.Scalar, _ value: some Sequence<UInt8>) { bytes = [UInt8(ascii: kind)] + value }
+    private enum Kind: Unicode.Scalar {
+        case string = "s"
+        case number = "n"
+        case expression = "w"
+    }
 
-    /// From an event. Nil if any part of it is redacted.
+    private init(_ kind: Kind, _ value: some Sequence<UInt8>) { bytes = [UInt8(ascii: kind.rawValue)] + value }
+
+    /// Reads a value as an event prints it. Returns nil if any part of it is redacted.
     init?(printed text: ArraySlice<UInt8>) {
         guard !text.contains(Self.mark[0]) || text.firstRange(of: Self.mark) == nil else { return nil }
         if let string = ArgumentScanner.content(ofQuoted: text) ?? Self.argument(of: "UUID(", in: text) {
-            self.init("s", string)
+            self.init(.string, string)
         } else if let number = Self.number(Self.argument(of: "Decimal(", in: text)?[...] ?? text) {
             self = number
         } else {
-            self.init("w", Self.expression(text))
+            self.init(.expression, Self.expression(text))
         }
     }
 
@@ -26,12 +32,12 @@ struct ArgumentValue: Sendable, Hashable {
     static func meanings(ofTyped text: ArraySlice<UInt8>) -> [ArgumentValue] {
         let quoted = ArgumentScanner.content(ofQuoted: text)
         let string = quoted ?? Array(text)
-        var all = [Self("s", string)] + spellings(ofUUID: string).map { Self("s", $0) }
+        var meanings = [Self(.string, string)] + spellings(ofUUID: string).map { Self(.string, $0) }
         if quoted == nil {
             let constant = constants[String(decoding: text, as: UTF8.self).lowercased()]
-            if let value = Self(printed: constant.map { Array($0.utf8)[...] } ?? text) { all.append(value) }
+            if let value = Self(printed: constant.map { Array($0.utf8)[...] } ?? text) { meanings.append(value) }
         }
-        return all
+        return meanings
     }
 
     /// The string in `UUID('…')`.
@@ -45,32 +51,33 @@ struct ArgumentValue: Sendable, Hashable {
         guard let first = digits.first, isDigit(first) else { return nil }
         // 01234 is a postal code, not the number 1234.
         if first == UInt8(ascii: "0"), digits.count > 1, digits.dropFirst().first != UInt8(ascii: ".") { return nil }
-        if digits.allSatisfy(isDigit) { return Self("n", text) }
+        if digits.allSatisfy(isDigit) { return Self(.number, text) }
         guard let value = Double(String(decoding: text, as: UTF8.self)), value.isFinite else { return nil }
-        return Self("n", (Int(exactly: value).map { "\($0)" } ?? "\(value)").utf8)
+        let canonical = Int(exactly: value).map { "\($0)" } ?? "\(value)"
+        return Self(.number, canonical.utf8)
     }
 
     private static func isDigit(_ byte: UInt8) -> Bool { byte >= UInt8(ascii: "0") && byte <= UInt8(ascii: "9") }
 
     /// A list, a date or another value, without the spaces between its parts and with single quotes.
     private static func expression(_ text: ArraySlice<UInt8>) -> [UInt8] {
-        var plain = [UInt8]()
+        var normalized = [UInt8]()
         var quote = UInt8?.none
         for byte in text {
             if let open = quote {
-                if byte == open, plain.last != UInt8(ascii: "\\") { quote = nil }
-                plain.append(quote == nil ? UInt8(ascii: "'") : byte)
+                if byte == open, normalized.last != UInt8(ascii: "\\") { quote = nil }
+                normalized.append(quote == nil ? UInt8(ascii: "'") : byte)
             } else if ArgumentScanner.isQuote(byte) {
                 quote = byte
-                plain.append(UInt8(ascii: "'"))
+                normalized.append(UInt8(ascii: "'"))
             } else if byte != UInt8(ascii: " ") {
-                plain.append(byte)
+                normalized.append(byte)
             }
         }
-        return plain
+        return normalized
     }
 
-    /// Apps pass a UUID with or without hyphens.
+    /// Both spellings of a UUID, because apps pass it with or without hyphens. Empty if the text is not a UUID.
     private static func spellings(ofUUID text: [UInt8]) -> [[UInt8]] {
         let hex = String(decoding: text.filter { $0 != UInt8(ascii: "-") }, as: UTF8.self).lowercased()
         guard hex.utf8.count == 32, hex.allSatisfy(\.isHexDigit), !text.allSatisfy(isDigit) else { return [] }

@@ -12,7 +12,7 @@ package struct ArgumentGaps: Sendable {
 }
 
 extension History {
-    /// Nil unless the filter searches by argument.
+    /// Returns what the filter's search by argument cannot find, or nil if it does not search by argument.
     package func argumentGaps(of filter: TaskFilter) async throws -> ArgumentGaps? {
         guard let search = filter.arguments else { return nil }
         return try await database.read { db in
@@ -32,10 +32,20 @@ extension TaskSelect {
     /// Beyond this number of task names, the index is not asked to check the name.
     private static let maxIndexedNames = 50
 
-    /// - Parameter names: The task names that the filter allows; nil for all.
-    static func condition(_ search: ArgumentSearch, names: [String]?, _ db: Database, few: Int) throws -> TaskCondition
-    {
+    /// Builds the condition for a search by argument.
+    ///
+    /// - Parameters:
+    ///   - names: The task names that the filter allows, or nil for all.
+    ///   - few: Up to this many matches are listed in the condition, instead of being looked up in the index again.
+    static func condition(
+        _ search: ArgumentSearch,
+        names: [String]?,
+        _ db: Database,
+        few: Int
+    ) throws -> TaskCondition {
         let tasks = try names ?? (search.signatures.isEmpty ? [] : argumentNames(db))
+
+        // A task matches if it has one token of each group.
         var groups: [[String]] = []
         for condition in search.conditions {
             var terms = condition.values.map { ArgumentTerm(keyword: condition.name.utf8, value: $0) }
@@ -47,17 +57,14 @@ extension TaskSelect {
             guard !tokens.isEmpty else { return .nothing(.arguments) }
             groups.append(tokens)
         }
-        // Tokens are hexadecimal, so they need no escaping.
-        let checks = groups.map { "1 IN (\($0.map { "instr(a.tokens, '\($0)') > 0" }.joined(separator: ", ")))" }
+
+        let checks = groups.map(sqlMatchingAny)
         if let names, (1...maxIndexedNames).contains(names.count) {
-            groups.append(
-                names.flatMap { name in [true, false].map { ArgumentTerm(task: name, hasPositional: $0).plainToken } }
-            )
+            groups.append(names.flatMap(tokens(ofTaskName:)))
         }
-        let expression = groups.map { "(\($0.map { "\"\($0)\"" }.joined(separator: " OR ")))" }.joined(
-            separator: " AND "
-        )
+        let expression = groups.map(fullTextQueryMatchingAny).joined(separator: " AND ")
         let numbers = try Int64.fetchAll(db, sql: "\(matches) LIMIT \(few + 1)", arguments: [expression])
+
         let row = "SELECT 1 FROM arguments a WHERE a.number = tasks.number AND \(checks.joined(separator: " AND "))"
         var condition = TaskCondition(.arguments, "EXISTS (\(row))", [])
         condition.knownCount = numbers.count
@@ -68,6 +75,21 @@ extension TaskSelect {
             condition.drivingArguments = ["[\(numbers.map(String.init).joined(separator: ","))]"]
         }
         return condition
+    }
+
+    /// Tokens are hexadecimal, so they need no escaping.
+    private static func sqlMatchingAny(of tokens: [String]) -> String {
+        let tests = tokens.map { "instr(a.tokens, '\($0)') > 0" }
+        return "1 IN (\(tests.joined(separator: ", ")))"
+    }
+
+    private static func fullTextQueryMatchingAny(of tokens: [String]) -> String {
+        let phrases = tokens.map { "\"\($0)\"" }
+        return "(\(phrases.joined(separator: " OR ")))"
+    }
+
+    private static func tokens(ofTaskName name: String) -> [String] {
+        [true, false].map { ArgumentTerm(task: name, hasPositional: $0).plainToken }
     }
 
     private static let matches = "SELECT rowid FROM argument_words WHERE argument_words MATCH ?"
@@ -83,14 +105,16 @@ extension TaskSelect {
     static func numbers(
         byArgumentsAmong conditions: [TaskCondition],
         isDescending: Bool,
-        after place: TaskPlace?,
+        after cursor: TaskPlace?,
         limit: Int,
         _ db: Database,
         many: Int
     ) throws -> SQL? {
+
         guard let expression = conditions.lazy.compactMap(\.argumentWords).first else { return nil }
         let others = conditions.filter { $0.kind != .arguments }
         let indexed = others.filter { $0.knownCount == nil }
+
         if !indexed.isEmpty {
             let sql = "SELECT count(*) FROM (\(matches) LIMIT \(many))"
             let count = try Int.fetchOne(db, sql: sql, arguments: [expression]) ?? 0
@@ -98,13 +122,15 @@ extension TaskSelect {
             if count == many, indexed.contains(where: { $0.kind == .arrived }) { return nil }
             if try indexed.contains(where: { try $0.count(db, upTo: count) < count }) { return nil }
         }
-        let (comparison, direction) = isDescending ? ("<", "DESC") : (">", "ASC")
+
+        let comparison = isDescending ? "<" : ">"
+        let direction = isDescending ? "DESC" : "ASC"
         let sql = """
             SELECT number FROM argument_words w CROSS JOIN tasks NOT INDEXED ON number = w.rowid
             WHERE argument_words MATCH ? AND w.rowid \(comparison) ? \(others.map { "AND \($0.sql) " }.joined())
             ORDER BY w.rowid \(direction) LIMIT \(limit)
             """
-        let start: TaskCondition.Arguments = [expression, place?.number ?? (isDescending ? Int64.max : 0)]
+        let start: TaskCondition.Arguments = [expression, cursor?.number ?? (isDescending ? Int64.max : 0)]
         return (sql, start + others.flatMap(\.arguments))
     }
 }
