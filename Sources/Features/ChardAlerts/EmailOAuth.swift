@@ -18,12 +18,16 @@ struct EmailOAuth: Sendable, Hashable {
     /// Returns nil, and records each problem, if the section is invalid.
     init?(reading reader: SettingsReader) {
         let keys = ConfigKeys.EmailOAuthKeys.self
-        let required = [keys.tokenURL, keys.clientID, keys.clientSecret].map { key in
+        func required(_ key: ConfigKey) -> String? {
             let value = reader.text(key)?.text
             if value == nil { reader.problem("is missing", key) }
             return value
         }
-        guard let url = required[0], let id = required[1], let secret = required[2] else { return nil }
+        let url = required(keys.tokenURL)
+        let id = required(keys.clientID)
+        let secret = required(keys.clientSecret)
+        guard let url, let id, let secret else { return nil }
+
         if !HostName.isSecure(url: url) { reader.problem("must start with https://", keys.tokenURL) }
         self.url = url
         clientID = id
@@ -33,27 +37,36 @@ struct EmailOAuth: Sendable, Hashable {
         refreshToken = reader.text(keys.refreshToken)?.text
     }
 
-    /// Not cached, because emails are rare and tokens last an hour.
+    private struct TokenResponse: Decodable {
+        var access_token: String
+    }
+
+    private struct ErrorResponse: Decodable {
+        var error: String
+    }
+
+    /// Requests an access token. It is not cached, because emails are rare and tokens last an hour.
     ///
     /// - Throws: `AlertDeliveryError`.
     func token() async throws -> String {
-        let answer = try await HTTPPost.send(call)
-        struct Token: Decodable { var access_token: String }
-        if answer.status == 200, let token = try? JSONDecoder().decode(Token.self, from: Data(answer.body)) {
+        let response = try await HTTPPost.send(tokenRequest)
+        if response.status == 200, let token = try? JSONDecoder().decode(TokenResponse.self, from: Data(response.body))
+        {
             return token.access_token
         }
-        struct Problem: Decodable { var error: String }
-        let problem = try? JSONDecoder().decode(Problem.self, from: Data(answer.body))
-        let words = problem.map { " (\(Format.short($0.error, 60)))" } ?? ""
+
+        let problem = try? JSONDecoder().decode(ErrorResponse.self, from: Data(response.body))
+        let details = problem.map { " (\(Format.short($0.error, 60)))" } ?? ""
         throw AlertDeliveryError(
-            "\(HTTPPost.host(url)): returned HTTP \(answer.status)\(words) without an access token; check "
+            "\(HTTPPost.host(url)): returned HTTP \(response.status)\(details) without an access token; check "
                 + "monitor.alerts.email.oauth"
         )
     }
 
-    private var call: HTTPCall {
+    private var tokenRequest: HTTPCall {
         var fields = [
-            ("grant_type", refreshToken == nil ? "client_credentials" : "refresh_token"), ("client_id", clientID),
+            ("grant_type", refreshToken == nil ? "client_credentials" : "refresh_token"),
+            ("client_id", clientID),
             ("client_secret", clientSecret),
         ]
         if let scope { fields.append(("scope", scope)) }
@@ -62,7 +75,8 @@ struct EmailOAuth: Sendable, Hashable {
             method: "POST",
             url: url,
             headers: [
-                ("Content-Type", "application/x-www-form-urlencoded"), ("Accept", "application/json"),
+                ("Content-Type", "application/x-www-form-urlencoded"),
+                ("Accept", "application/json"),
                 ("User-Agent", "chard"),
             ],
             body: Array(Format.form(fields).utf8),

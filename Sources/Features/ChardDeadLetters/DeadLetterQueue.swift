@@ -6,12 +6,13 @@ import ProcessEngine
 package struct DeadLetterQueue: Sendable {
     /// The result of a requeue or a drop.
     package struct Outcome: Sendable {
+        /// The number of messages that were requeued or dropped.
         package var done: Int
         /// Messages that remain because their original queue does not exist.
         package var refused: Int
         /// Why other messages remain.
         package var skipped: String?
-        /// Why it stopped early.
+        /// Why the job stopped early, if it did.
         package var problem: String?
 
         package var isComplete: Bool { refused == 0 && skipped == nil && problem == nil }
@@ -29,32 +30,35 @@ package struct DeadLetterQueue: Sendable {
         self.redaction = redaction
     }
 
-    /// The matching messages from the head of the queue, redacted.
+    /// Reads the matching messages from the head of the queue, and redacts them.
     ///
     /// - Parameter count: The maximum number to read.
-    /// - Returns: Also the number of unread messages.
+    /// - Returns: The messages, and the number of those in the queue that were not read.
     package func letters(_ filter: DeadFilter, count: Int) async throws -> (letters: [DeadMessage], unread: Int) {
         let reader = DeadChannel.connection(configuration)
         defer { reader.stop() }
         let envelopes = Envelopes(configuration)
         return try await reader.perform { [name, redaction] (queues) throws(BrokerError) in
-            let there = try queues.status(of: name).messages
+            let total = try queues.status(of: name).messages
             let dead = DeadChannel(access: queues, queue: name, deliveryLimit: Self.deliveryLimit, envelopes: envelopes)
-            let (letters, seen) = try dead.read(min(there, count)) { message in
-                guard filter.selects(message) else { return nil }
-                var shown = message.redacted(redaction)
-                shown.arguments = message.arguments.map { arguments in
-                    (arguments.args.map(redaction.value), redaction.map(arguments.kwargs))
-                }
-                // Saves memory.
-                shown.body = []
-                shown.openedBody = nil
-                shown.propertyBytes = []
-                shown.properties = nil
-                return shown
+            let (letters, readCount) = try dead.read(min(total, count)) { message in
+                filter.selects(message) ? Self.listed(message, redaction: redaction) : nil
             }
-            return (letters, max(0, there - seen))
+            return (letters, max(0, total - readCount))
         }
+    }
+
+    /// A message as it is listed: redacted, and without its raw body and properties, to save memory.
+    private static func listed(_ message: DeadMessage, redaction: Redaction) -> DeadMessage {
+        var shown = message.redacted(redaction)
+        shown.arguments = message.arguments.map { arguments in
+            (arguments.args.map(redaction.value), redaction.map(arguments.kwargs))
+        }
+        shown.body = []
+        shown.openedBody = nil
+        shown.propertyBytes = []
+        shown.properties = nil
+        return shown
     }
 
     /// Sends messages back to their original queues.
@@ -67,24 +71,24 @@ package struct DeadLetterQueue: Sendable {
         rate: Double?,
         progress: @escaping @Sendable (Int) -> Void
     ) async -> Outcome {
-        await run(.requeue(nil), filter, rate, progress)
+        await run(.requeue(nil), filter: filter, rate: rate, progress: progress)
     }
 
-    /// There is no undo.
+    /// Deletes the matching messages. This cannot be undone.
     package func drop(_ filter: DeadFilter, progress: @escaping @Sendable (Int) -> Void) async -> Outcome {
-        await run(.drop, filter, nil, progress)
+        await run(.drop, filter: filter, rate: nil, progress: progress)
     }
 
     private func run(
-        _ deed: DeadOrder.Deed,
-        _ filter: DeadFilter,
-        _ rate: Double?,
-        _ progress: @escaping @Sendable (Int) -> Void
+        _ action: DeadOrder.Deed,
+        filter: DeadFilter,
+        rate: Double?,
+        progress: @escaping @Sendable (Int) -> Void
     ) async -> Outcome {
         let order = DeadOrder(
             queue: name,
             selection: .matching(filter),
-            deed: deed,
+            deed: action,
             rate: rate,
             who: "chard dead requeue"
         )
@@ -99,10 +103,12 @@ package struct DeadLetterQueue: Sendable {
             envelopes: celery.envelopes,
             check: check
         )
+
         await job.run(DeadChannel.connection(configuration)) { progress(job.progress.done) }
         await processes?.close()
-        let end = job.progress
-        let skipped = end.skipped.count > 0 ? String(end.skipped.text.dropFirst()) : nil
-        return Outcome(done: end.done, refused: end.refused, skipped: skipped, problem: end.problem)
+
+        let result = job.progress
+        let skipped = result.skipped.count > 0 ? String(result.skipped.text.dropFirst()) : nil
+        return Outcome(done: result.done, refused: result.refused, skipped: skipped, problem: result.problem)
     }
 }

@@ -18,7 +18,8 @@ extension DeadOrder {
                 message.properties = try properties.encoded()
                 return try envelopes.seal(message)
             }
-            // A replay must stay one, or requeueing all dead letters would run it.
+            // A message that was rejected as a replay keeps its old signature, or requeueing all dead letters would run
+            // it.
             guard letter.reason != "replay" else { return message }
             let headers = DeadHeaders(letter.properties?.headers ?? [:])
             let route = (headers.text("x-chard-exchange") ?? "", headers.text("x-chard-routing-key") ?? "")

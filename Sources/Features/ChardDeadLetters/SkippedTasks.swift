@@ -1,7 +1,8 @@
 import ChardMonitorModel
 
-/// What a bulk action left alone, by reason.
+/// Counts the tasks that a bulk action has skipped, by reason.
 package struct SkippedTasks: Sendable, Hashable {
+    /// `text` names only this many of the most frequent reasons.
     private static let maxReasons = 3
 
     private var reasons: [String: Int] = [:]
@@ -17,8 +18,11 @@ package struct SkippedTasks: Sendable, Hashable {
     /// Sentences to append to a message, each with a space before it.
     package var text: String {
         let sorted = reasons.sorted { ($1.value, $0.key) < ($0.value, $1.key) }
-        let rest = sorted.dropFirst(Self.maxReasons).reduce(0) { $0 + $1.value }
-        return sorted.prefix(Self.maxReasons).map { " \(Format.count($0.value)) skipped: \($0.key)" }.joined()
-            + (rest > 0 ? " \(Format.count(rest)) skipped for other reasons." : "")
+        var sentences = sorted.prefix(Self.maxReasons).map { reason, count in
+            " \(Format.count(count)) skipped: \(reason)"
+        }
+        let others = sorted.dropFirst(Self.maxReasons).reduce(0) { $0 + $1.value }
+        if others > 0 { sentences.append(" \(Format.count(others)) skipped for other reasons.") }
+        return sentences.joined()
     }
 }

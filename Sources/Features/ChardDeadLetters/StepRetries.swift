@@ -8,22 +8,34 @@ import ProcessEngine
 ///
 /// It reads each process once, however many of its tasks are retried.
 package struct StepRetries: Sendable {
+    /// How a task relates to the current state of its durable process.
     package enum Standing: Sendable, Hashable {
         /// The process is waiting for this very task.
         case awaited
-        /// The process is stuck on it.
+        /// The process is stuck on this task, so retrying the process runs the step again.
         case retryable(process: String, step: String)
+        /// The task must not be retried, for the given reason.
         case refused(String)
     }
 
+    /// Reads a process by its ID, or returns nil if there is none.
     package typealias Read = @Sendable (_ process: String) async throws -> ProcessDetails?
 
-    /// For recognizing a step by its ID alone.
+    /// The result of reading a process.
+    private enum Lookup: Sendable {
+        /// The standings of the process's attempts, by task ID.
+        case loaded([String: Standing])
+        case missing
+        case failed
+    }
+
+    /// Without its process, a step is recognized by its ID. This many of the process's possible IDs are tried.
     private static let maxCalls = 2000
 
     private let engine: ProcessEngine?
     private let read: Read
-    private var processes: [String: Result<[String: Standing]?, any Error>] = [:]
+    private var processes: [String: Lookup] = [:]
+    /// The IDs of the processes that have been retried.
     private var retried: Set<String> = []
 
     package init(_ engine: ProcessEngine?, read: Read? = nil) {
@@ -31,33 +43,43 @@ package struct StepRetries: Sendable {
         self.read = read ?? { try await engine?.process($0) }
     }
 
-    /// - Returns: nil if the task is not a step.
+    /// Returns nil if the task is not a step.
     package mutating func standing(of task: TaskRecord) async -> Standing? {
         guard task.isProcessStep, let process = task.rootID else { return nil }
-        if processes[process] == nil {
-            do {
-                processes[process] = .success(try await read(process).map(Self.standings))
-            } catch {
-                processes[process] = .failure(error)
-            }
-        }
-        if case .success(let standings?)? = processes[process] {
+
+        switch await lookUp(process) {
+        case .loaded(let standings):
             return standings[task.id] ?? .refused("It belongs to a durable process. Use the page of the process.")
-        }
-        guard (0...Self.maxCalls).contains(where: { ProcessID.of(call: $0, by: process) == task.id }) else {
-            return nil
-        }
-        if case .failure? = processes[process] {
+        case .failed:
+            guard Self.isStepID(task.id, of: process) else { return nil }
             return .refused("It is a step of a durable process, and the process database is unavailable.")
+        case .missing:
+            guard Self.isStepID(task.id, of: process) else { return nil }
+            return .refused(
+                engine == nil
+                    ? "It is a step of a durable process. Set processes.url to retry it through its process."
+                    : "It is a step of a durable process that has been deleted."
+            )
         }
-        return .refused(
-            engine == nil
-                ? "It is a step of a durable process. Set processes.url to retry it through its process."
-                : "It is a step of a durable process that has been deleted."
-        )
     }
 
-    /// Retries all failed steps of the process, unless this has done so already.
+    private mutating func lookUp(_ process: String) async -> Lookup {
+        if let cached = processes[process] { return cached }
+        let lookup: Lookup
+        do {
+            lookup = try await read(process).map { .loaded(Self.standings($0)) } ?? .missing
+        } catch {
+            lookup = .failed
+        }
+        processes[process] = lookup
+        return lookup
+    }
+
+    private static func isStepID(_ id: String, of process: String) -> Bool {
+        (0...maxCalls).contains { ProcessID.of(call: $0, by: process) == id }
+    }
+
+    /// Retries all failed steps of the process, unless this value has already retried it.
     package mutating func retry(_ process: String, by who: String) async throws(PageError) {
         guard !retried.contains(process) else { return }
         do {
@@ -71,12 +93,12 @@ package struct StepRetries: Sendable {
         }
     }
 
-    /// By task ID.
+    /// The standing of each attempt of a process, by task ID.
     private static func standings(_ details: ProcessDetails) -> [String: Standing] {
         let status = details.summary.status
         var standings: [String: Standing] = [:]
         for step in details.steps {
-            let latest = Dictionary(step.attempts.map { ($0.job, $0.id) }) { $1 }
+            let latest = Dictionary(step.attempts.map { ($0.job, $0.id) }) { _, later in later }
             for attempt in step.attempts {
                 let hasFailed = attempt.outcome == .failed || attempt.outcome == .inDoubt
                 standings[attempt.id] =

@@ -9,6 +9,8 @@ package struct OpenAPIWriter {
 
     package init() {}
 
+    /// Adds an operation to the document.
+    ///
     /// - Parameter fields: The other fields of the operation, such as `parameters` and `responses`.
     package mutating func add(
         _ method: String,
@@ -19,9 +21,11 @@ package struct OpenAPIWriter {
         _ fields: CeleryMap
     ) {
         let names: CeleryMap = ["operationId": .string(id), "summary": .string(summary), "tags": [.string(tag)]]
-        paths[path, default: [:]][method.lowercased()] = .map(names.merging(fields) { $1 })
+        paths[path, default: [:]][method.lowercased()] = .map(names.merging(fields) { _, new in new })
     }
 
+    /// Returns the document with all operations that were added.
+    ///
     /// - Parameters:
     ///   - security: The security schemes by name. A request needs one of them.
     ///   - fields: The other fields of the document, such as `servers` and `webhooks`.
@@ -34,34 +38,43 @@ package struct OpenAPIWriter {
     ) -> CeleryValue {
         let names: CeleryMap = ["title": .string(title), "version": .string(ChardVersion.current)]
         var document: CeleryMap = [
-            "openapi": "3.1.0", "info": .map(names.merging(info) { $1 }),
-            "security": .array(security.keys.map { .map([$0: []]) }), "paths": .map(paths.mapValues(CeleryValue.map)),
+            "openapi": "3.1.0",
+            "info": .map(names.merging(info) { _, new in new }),
+            "security": .array(security.keys.map { .map([$0: []]) }),
+            "paths": .map(paths.mapValues(CeleryValue.map)),
         ]
+
         var components = CeleryMap()
         components["schemas"] = schemas.map(CeleryValue.map)
         components["securitySchemes"] = .map(security)
-        document.merge(fields) { $1 }
+        document.merge(fields) { _, new in new }
         document["components"] = .map(components)
         return .map(document)
     }
 
+    /// A parameter object. `location` is where a request has it, such as `path` or `query`.
     package static func parameter(
         _ name: String,
-        in place: String,
+        in location: String,
         isRequired: Bool,
         _ description: String,
         _ schema: CeleryValue
     ) -> CeleryValue {
         [
-            "name": .string(name), "in": .string(place), "required": .bool(isRequired),
-            "description": .string(description), "schema": schema,
+            "name": .string(name),
+            "in": .string(location),
+            "required": .bool(isRequired),
+            "description": .string(description),
+            "schema": schema,
         ]
     }
 
+    /// A request body object for the media type `type`.
     package static func body(_ schema: CeleryValue, as type: String, isRequired: Bool) -> CeleryValue {
         ["required": .bool(isRequired), "content": .map([type: ["schema": schema]])]
     }
 
+    /// A response object for the media type `type`. Without a schema, the response has no content.
     package static func response(_ description: String, _ schema: CeleryValue?, as type: String) -> CeleryValue {
         guard let schema else { return ["description": .string(description)] }
         return ["description": .string(description), "content": .map([type: ["schema": schema]])]

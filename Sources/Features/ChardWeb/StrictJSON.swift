@@ -20,8 +20,8 @@ package enum StrictJSON {
 
     private static func strict(_ value: CeleryValue) -> CeleryValue {
         switch value {
-        case .double(let number) where !number.isFinite:
-            .string(number.isNaN ? "NaN" : number < 0 ? "-Infinity" : "Infinity")
+        case .double(let number) where number.isNaN: .string("NaN")
+        case .double(let number) where number.isInfinite: .string(number < 0 ? "-Infinity" : "Infinity")
         case .array(let items): .array(items.map(strict))
         case .map(let map): .map(map.mapValues(strict))
         default: value

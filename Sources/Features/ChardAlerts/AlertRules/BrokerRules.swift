@@ -9,7 +9,7 @@ package enum BrokerSilentRule: AlertRule {
     package static let defaults = AlertRuleSettings(hold: 60, severity: .critical)
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        // It has not been polled yet.
+        // Nothing is known until the broker has been polled once.
         guard inputs.broker.time > 0 || inputs.broker.problem != nil else { return nil }
         guard let problem = inputs.broker.problem, !inputs.isAMQPEnough else { return [] }
         return [
@@ -34,16 +34,21 @@ package enum BrokerNodeRule: AlertRule {
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
         guard inputs.hasBroker else { return nil }
         return inputs.broker.nodes.map { node in
-            let parted = node.partitions ?? []
+            let partitions = node.partitions ?? []
+            let isHealthy = node.running && partitions.isEmpty
+            let text =
+                if !node.running {
+                    "broker node \(node.name) is down"
+                } else if partitions.isEmpty {
+                    "broker node \(node.name) is running"
+                } else {
+                    "broker node \(node.name) is partitioned from \(partitions.joined(separator: ", "))"
+                }
             return AlertReading(
                 subject: node.name,
-                value: node.running && parted.isEmpty ? 0 : 1,
-                level: node.running && parted.isEmpty ? .good : .bad,
-                text: !node.running
-                    ? "broker node \(node.name) is down"
-                    : parted.isEmpty
-                        ? "broker node \(node.name) is running"
-                        : "broker node \(node.name) is partitioned from \(parted.joined(separator: ", "))",
+                value: isHealthy ? 0 : 1,
+                level: isHealthy ? .good : .bad,
+                text: text,
                 advice: "restart the node, or remove it from the cluster"
             )
         }

@@ -9,7 +9,7 @@ package enum DependencyRule: AlertRule {
         inputs.dependencies.compactMap { $0.reading(of: name) }
     }
 
-    /// Unknown does not end an alert.
+    /// An alert continues while the state of its dependency is unknown.
     package static func mayEnd(_ alert: Alert, _ inputs: AlertInputs, _ settings: AlertRuleSettings) -> Bool {
         !inputs.dependencies.contains { $0.alert == alert.key && $0.condition.state == .unknown }
     }
@@ -27,8 +27,10 @@ package enum NoProgressRule: AlertRule {
         guard let status = inputs.dependencies.first(where: { $0.dependency.rule == name }),
             status.condition.state != .unknown
         else { return nil }
-        return status.reading(of: name, value: settings.threshold + inputs.now - (status.since ?? inputs.now))
-            .map { [$0] } ?? []
+        // The dependency reports the problem only after the threshold has passed.
+        let duration = settings.threshold + inputs.now - (status.since ?? inputs.now)
+        guard let reading = status.reading(of: name, value: duration) else { return [] }
+        return [reading]
     }
 
     /// A monitor that has just started has not yet measured for long enough.
@@ -38,6 +40,7 @@ package enum NoProgressRule: AlertRule {
 }
 
 extension DependencyStatus {
+    /// The reading for the dependency's problem, or nil if it has none that this rule reports.
     fileprivate func reading(of rule: String, value: Double = 1) -> AlertReading? {
         guard let problem = condition.problem, alert.rule == rule else { return nil }
         let text = problem.hasSuffix(".") ? String(problem.dropLast()) : problem

@@ -2,7 +2,7 @@ import CeleryWorker
 import ChardAdmin
 import ChardMonitorModel
 
-/// A backlog behind a concurrency limit. The depth of the queue does not show it.
+/// Reports a backlog behind a concurrency limit, which the depth of the queue does not show.
 enum ParkedTasksRule: AlertRule {
     static let name = "parked-tasks"
     static let summary = "Tasks of a queue that are waiting for a concurrency slot"

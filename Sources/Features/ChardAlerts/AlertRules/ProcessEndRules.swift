@@ -1,6 +1,6 @@
 import ChardDurableProcesses
 
-/// Failed processes. This is an event, so no notification reports its end.
+/// Reports durable processes that have failed. A failure is an event, so no notification reports its end.
 package enum ProcessFailedRule: AlertRule {
     package static let name = "process-failed"
     package static let summary = "A durable process failed and its finished steps were compensated"
@@ -8,11 +8,13 @@ package enum ProcessFailedRule: AlertRule {
     package static let isEvent = true
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        inputs.failedProcesses?.map { $0.reading("has failed\($0.reason.isEmpty ? "" : ": \($0.reason)")") }
+        inputs.failedProcesses?.map { process in
+            process.reading(process.reason.isEmpty ? "has failed" : "has failed: \(process.reason)")
+        }
     }
 }
 
-/// Processes that have completed.
+/// Reports durable processes that have completed.
 package enum ProcessCompletedRule: AlertRule {
     package static let name = "process-completed"
     package static let summary = "A durable process completed"
@@ -25,12 +27,17 @@ package enum ProcessCompletedRule: AlertRule {
 }
 
 extension AlertInputs.ProcessAtIssue {
-    func reading(_ what: String, furtherAdvice: String = "") -> AlertReading {
+    /// A reading about the process.
+    ///
+    /// - Parameters:
+    ///   - predicate: The rest of a sentence that begins with the process's title.
+    ///   - furtherAdvice: Text to append to the command that shows the process.
+    func reading(_ predicate: String, furtherAdvice: String = "") -> AlertReading {
         AlertReading(
             subject: id,
             value: 1,
             level: .bad,
-            text: "\(title) \(what)",
+            text: "\(title) \(predicate)",
             advice: "chard process show \(ProcessText.shellWord(id))\(furtherAdvice)",
             topic: topic
         )

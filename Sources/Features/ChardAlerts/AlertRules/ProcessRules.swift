@@ -1,6 +1,6 @@
 import ChardMonitorModel
 
-/// Processes that need an operator.
+/// Reports durable processes that cannot continue without an operator.
 package enum StuckProcessRule: AlertRule {
     package static let name = "process-stuck"
     package static let summary = "A durable process is stuck and needs manual intervention"
@@ -13,7 +13,7 @@ package enum StuckProcessRule: AlertRule {
     }
 }
 
-/// Pending approvals.
+/// Reports approvals that have been pending for longer than the threshold.
 package enum ProcessDecisionRule: AlertRule {
     package static let name = "process-decision"
     package static let summary = "Time that a durable process has waited for an approval"

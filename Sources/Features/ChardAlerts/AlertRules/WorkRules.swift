@@ -25,21 +25,25 @@ extension WorkRule {
     }
 }
 
+/// Reports task names that fail often or repeatedly.
 package enum TaskFailingRule: WorkRule {
     package static let name = "task-failing"
     package static let summary = "A task fails often, or it keeps failing, retrying, being requeued or expiring"
 }
 
+/// Reports tasks that died with their worker.
 package enum TaskLostRule: WorkRule {
     package static let name = "task-lost"
     package static let summary = "Tasks died with their worker, and nobody has retried or dismissed them"
 }
 
+/// Reports a worker or an app version on which tasks fail unusually often.
 package enum WorkerFailingRule: WorkRule {
     package static let name = "worker-failing"
     package static let summary = "A worker or a version of the app fails tasks far more often than the others"
 }
 
+/// Reports single runs that take unusually long.
 package enum TaskStuckRule: WorkRule {
     package static let name = "task-stuck"
     package static let summary = "Run time of a task that takes far longer than usual, or that blocks a whole worker"
@@ -47,6 +51,7 @@ package enum TaskStuckRule: WorkRule {
     package static let defaults = AlertRuleSettings(threshold: 30, hold: 60, severity: .critical)
 }
 
+/// Reports queues whose consumers start no tasks.
 package enum QueueStalledRule: WorkRule {
     package static let name = "queue-stalled"
     package static let summary = "Time for which a queue's workers have started none of its waiting tasks"
@@ -54,16 +59,19 @@ package enum QueueStalledRule: WorkRule {
     package static let defaults = AlertRuleSettings(threshold: 40, hold: 60, severity: .warning)
 }
 
+/// Reports task names whose run time has increased.
 package enum TaskSlowRule: WorkRule {
     package static let name = "task-slow"
     package static let summary = "A task is far slower than before, after a deploy or while its queue grows"
 }
 
+/// Reports task names that no longer arrive as usual.
 package enum TaskMissingRule: WorkRule {
     package static let name = "task-missing"
     package static let summary = "A task that usually arrives at this time has stopped arriving"
 }
 
+/// Reports memory leaks and out-of-memory kills.
 package enum TaskMemoryRule: WorkRule {
     package static let name = "task-memory"
     package static let summary = "A task leaks memory, or child processes are killed for memory"

@@ -10,7 +10,7 @@ package enum WorkerLostRule: AlertRule {
     package static let memory = 3600.0
 
     package static func readings(_ inputs: AlertInputs, _ settings: AlertRuleSettings) -> [AlertReading]? {
-        // Missing heartbeats then mean nothing.
+        // Missing heartbeats mean nothing while the monitor receives no events.
         guard inputs.isListening else { return nil }
         let busy = SilentWorkers(workers: inputs.workers, reports: inputs.reports, broker: inputs.broker).busy
         return inputs.workers.compactMap { worker in

@@ -3,7 +3,7 @@
 /// A new kind is one file in the monitor's Dependencies/Kinds and one line in `Dependencies.all`, or is in
 /// ChardCLI/DependencyChecks. It then appears on the Overview, in alerts, in `/metrics` and in the API.
 package struct Dependency: Sendable {
-    /// Stable: metrics, alerts and the API use it.
+    /// Identifies a dependency. It must not change between releases, because metrics, alerts and the API use it.
     package struct ID: Sendable, Hashable {
         package let text: String
 
@@ -19,11 +19,11 @@ package struct Dependency: Sendable {
 
     /// A server that the check connects to.
     package struct Server: Sendable {
-        /// Without credentials.
+        /// The address to show, without credentials.
         package var address: String
         /// The subject of a sentence, such as "The broker".
         package var subject: String
-        /// What to do if it does not respond.
+        /// What an operator should do if the server does not respond.
         package var advice: String
 
         package init(address: String, subject: String, advice: String) {
@@ -34,11 +34,12 @@ package struct Dependency: Sendable {
     }
 
     package var id: ID
-    /// Its label in the strip.
+    /// The label in the strip of dependencies on the Overview.
     package var name: String
-    /// If the check throws, a server is unreachable. Anything else is then unknown.
+    /// The server behind the dependency. If the check throws, a dependency with a server is unreachable, and one
+    /// without is unknown.
     package var server: Server?
-    /// The page that helps, below the URL prefix.
+    /// The path of the page with details, below the URL prefix.
     package var link = "/dependencies"
     /// While one of these is down, this one is unknown rather than a second cause.
     package var needs: [ID] = []
@@ -48,10 +49,12 @@ package struct Dependency: Sendable {
     package var isOptional = false
     /// Whether the check only reads the monitor's memory, so that it can run often and needs no confirmation.
     package var isLocal = false
-    /// The alert rules whose symptoms a problem of it explains.
+    /// The alert rules whose alerts are symptoms of a problem with this dependency.
     package var explains: Set<String>
+    /// The name of the alert rule that reports its problems.
     package var rule = DependencyRule.name
-    /// Cancelled after `DependencyWatch.timeout`. Its errors must not contain secrets.
+    /// Checks the dependency. The call is cancelled after `DependencyWatch.timeout`, and its errors must not contain
+    /// secrets.
     package var check: @Sendable () async throws -> DependencyCondition
 
     package init(

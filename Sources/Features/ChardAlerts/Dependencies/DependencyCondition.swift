@@ -1,16 +1,16 @@
 import ChardMonitorModel
 
-/// The result of one check.
+/// The result of one check of a dependency.
 package struct DependencyCondition: Sendable, Hashable {
     package enum State: String, Sendable, CaseIterable {
         case ok
-        /// Tasks still run.
+        /// The dependency has a problem, but tasks still run.
         case degraded
-        /// It responds, but cannot do its work.
+        /// The dependency responds, but cannot do its work.
         case failing
         case unreachable
         case unknown
-        /// Not shown anywhere.
+        /// Nothing uses the dependency, so it is not shown anywhere.
         case unused
 
         package var isDown: Bool { self == .failing || self == .unreachable }
@@ -19,11 +19,13 @@ package struct DependencyCondition: Sendable, Hashable {
     package var state: State
     /// A few words for the strip, such as "read-only".
     package var summary: String
-    /// One sentence for the headline and the alert. nil: there is no problem, or a finding already reports it.
+    /// One sentence for the headline and the alert. It is nil if there is no problem, or if a finding already reports
+    /// it.
     package var problem: String?
     /// The reason and the fix.
     package var advice = ""
-    /// False for something that the monitor never checks. Unlike `unknown`, it does not affect the headline or an alert.
+    /// False for something that the monitor never checks. Unlike `unknown`, it does not affect the headline or an
+    /// alert.
     package var isChecked = true
 
     package static func ok(_ summary: String = "OK") -> Self { Self(state: .ok, summary: summary) }
@@ -48,9 +50,10 @@ package struct DependencyCondition: Sendable, Hashable {
 
     package static let unused = Self(state: .unused, summary: "")
 
-    /// The start of an advice that quotes an error.
+    /// The first sentence of advice that quotes an error.
     package static func reason(_ error: any Error) -> String {
         let text = Format.short("\(error)", 300)
-        return "Reason: \(text)\(text.hasSuffix("?") || text.hasSuffix(".") ? "" : ".")"
+        let hasPunctuation = text.hasSuffix("?") || text.hasSuffix(".")
+        return "Reason: \(text)\(hasPunctuation ? "" : ".")"
     }
 }

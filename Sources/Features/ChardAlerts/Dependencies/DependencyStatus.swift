@@ -1,15 +1,15 @@
-/// What is known of one dependency. Pure: the time comes with each call.
+/// The confirmed condition of one dependency. It reads no clock: each call passes the time.
 package struct DependencyStatus: Sendable {
-    /// An older result is not trusted; seconds.
-    static let longestAge = 30.0
+    /// A result that is older than this many seconds is not trusted.
+    static let maxAge = 30.0
 
     package let dependency: Dependency
     package private(set) var condition: DependencyCondition
-    /// When it was last checked; seconds since 1970.
+    /// When the dependency was last checked, in seconds since 1970.
     package private(set) var checked: Double?
     /// When its state last changed.
     package private(set) var since: Double?
-    /// The last check found a problem, which the next one must confirm.
+    /// Whether the last check found a problem that the next one must confirm.
     package private(set) var isInDoubt = false
 
     package init(_ dependency: Dependency) {
@@ -17,6 +17,8 @@ package struct DependencyStatus: Sendable {
         condition = dependency.isOptional ? .unused : .unknown("It has not been checked yet.")
     }
 
+    /// Records the result of a check.
+    ///
     /// A problem counts only if two checks in a row find one, so that a reconnect or a failover raises no alarm.
     package mutating func record(_ new: DependencyCondition, now: Double) {
         if new.state == .unknown, condition.state == .unused { return }
@@ -34,7 +36,7 @@ package struct DependencyStatus: Sendable {
             let needs = status.dependency.needs
             if let cause = all.first(where: { needs.contains($0.dependency.id) && $0.condition.state.isDown }) {
                 status.condition = .unknown("It cannot be checked while this is down: \(cause.dependency.name).")
-            } else if let checked = status.checked, now - checked > longestAge {
+            } else if let checked = status.checked, now - checked > maxAge {
                 status.condition = .unknown("Its last check is too old.")
             }
             return status

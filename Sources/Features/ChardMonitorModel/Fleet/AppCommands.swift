@@ -5,28 +5,33 @@ package struct AppCommands: Sendable {
         "autoscale", "beat", "gateway", "once", "process", "relay", "result", "resume", "topology", "worker",
     ]
 
-    /// `APP` if there is one but its name is unknown. Nil if nothing suggests a Python app.
+    /// The value for `-A`. It is `APP` if the app's name is unknown, and nil if nothing suggests a Python app.
     private let app: String?
 
     /// - Parameter app: The monitor's own `-A`.
     package init(app: String? = nil, workers: [WorkerStatus] = []) {
         let online = workers.filter(\.isAlive)
-        let known = online.isEmpty ? workers : online
-        let apps = app.map { [$0] } ?? Set(known.compactMap(\.app))
-        // The name comes from an event, and a person will paste it into a shell.
-        if apps.count == 1, let only = apps.first, only.first?.isLetter == true || only.first == "_",
-            only.allSatisfy({ $0.isLetter || $0.isNumber || "_.:".contains($0) })
-        {
-            self.app = only
+        let relevant = online.isEmpty ? workers : online
+        let apps = app.map { [$0] } ?? Set(relevant.compactMap(\.app))
+        if apps.count == 1, let name = apps.first, Self.isSafeAppName(name) {
+            self.app = name
+        } else if !apps.isEmpty || relevant.contains(where: \.isCelery) {
+            self.app = "APP"
         } else {
-            self.app = !apps.isEmpty || known.contains(where: \.isCelery) ? "APP" : nil
+            self.app = nil
         }
+    }
+
+    /// An app's name can come from an event, and a person will paste it into a shell.
+    private static func isSafeAppName(_ name: String) -> Bool {
+        guard let first = name.first, first.isLetter || first == "_" else { return false }
+        return name.allSatisfy { $0.isLetter || $0.isNumber || "_.:".contains($0) }
     }
 
     package var chard: String { app.map { "chard -A \($0)" } ?? "chard" }
     package var celery: String { "celery -A \(app ?? "APP")" }
 
-    /// Adds `-A` to each `chard` command in an advice.
+    /// Adds `-A` to each `chard` command in a piece of advice.
     package func completing(_ advice: String) -> String {
         guard let app, advice.contains("chard ") else { return advice }
         let words = advice.split(separator: " ", omittingEmptySubsequences: false)
@@ -37,6 +42,6 @@ package struct AppCommands: Sendable {
 }
 
 extension WorkerStatus {
-    /// False also while its software is unknown.
+    /// Whether the worker is Celery's own. It is false while the worker's software is unknown.
     package var isCelery: Bool { software?.hasPrefix("py-celery") == true }
 }

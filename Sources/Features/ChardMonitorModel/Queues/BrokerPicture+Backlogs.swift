@@ -1,24 +1,28 @@
 import ChardAdmin
 
 extension BrokerPicture {
-    /// Counts the parked tasks that wait only for a worker as ready in their queues, for the pages and the alerts alike.
+    /// Counts the parked tasks that wait only for a worker as ready in their queues, for the pages and the alerts
+    /// alike.
     package mutating func includeBacklogs(_ held: [String: HeldCounts.Counts]) {
-        // The last known figures include them already.
+        // A stale snapshot repeats the last figures, which already include the backlogs.
         guard isCurrent, held.values.contains(where: { !$0.backlogs.isEmpty }) else { return }
-        let places = Dictionary(queues.enumerated().map { ($1.name, $0) }) { first, _ in first }
+        let indices = Dictionary(queues.enumerated().map { ($0.element.name, $0.offset) }) { first, _ in first }
+
         for (name, counts) in held {
-            guard let own = places[name] else { continue }
-            // Without the management API, the picture has no holding queues.
+            guard let queueIndex = indices[name] else { continue }
+            // Without the management API, the snapshot has no holding queues.
             var ready = isPartial ? counts.waitingForWorker : 0
             var growth = 0.0
-            for place in counts.backlogs.compactMap({ places[$0] }) {
-                queues[place].isBacklog = true
-                (ready, growth) = (ready &+ queues[place].ready, growth + queues[place].growth)
+            for holdingIndex in counts.backlogs.compactMap({ indices[$0] }) {
+                queues[holdingIndex].isBacklog = true
+                ready &+= queues[holdingIndex].ready
+                growth += queues[holdingIndex].growth
             }
-            queues[own].ready &+= ready
+
+            queues[queueIndex].ready &+= ready
             // The broker counts a task as delivered when it is parked, and not when it starts.
-            queues[own].delivered = max(0, queues[own].delivered - growth)
-            queues[own].acknowledged = max(0, queues[own].acknowledged - growth)
+            queues[queueIndex].delivered = max(0, queues[queueIndex].delivered - growth)
+            queues[queueIndex].acknowledged = max(0, queues[queueIndex].acknowledged - growth)
         }
     }
 }

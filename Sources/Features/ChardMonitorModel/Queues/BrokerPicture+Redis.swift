@@ -30,26 +30,37 @@ extension QueuePicture {
         acknowledged = metrics.finishRate ?? 0
         delivered = metrics.deliveryRate ?? 0
         growth = metrics.growthRate ?? 0
+
         celeryConsumers = celery.workers[name] ?? []
         consumers = (metrics.consumers ?? 0) + celeryConsumers.count
         let isForTasks = !QueueNaming.isInternal(name) && !isDeadLetters
         knowsConsumers = !isForTasks || celery.knowsAll(of: name)
-        let isChardsAlone = knowsConsumers && celeryConsumers.isEmpty
-        knowsRates = isChardsAlone && metrics.finishRate != nil
-        knowsUnacknowledged = isChardsAlone && !celery.former.contains(name) || metrics.uncounted?.mostHeld == 0
-        if isForTasks, let wait = metrics.observedWait { (oldest, oldestIsAtLeast) = (time - wait, true) }
+
+        // Only Chard's workers record their deliveries and acknowledgements in Redis.
+        let hasOnlyChardWorkers = knowsConsumers && celeryConsumers.isEmpty
+        knowsRates = hasOnlyChardWorkers && metrics.finishRate != nil
+        knowsUnacknowledged = (hasOnlyChardWorkers && !celery.former.contains(name)) || metrics.uncounted?.mostHeld == 0
+
+        if isForTasks, let wait = metrics.observedWait {
+            oldest = time - wait
+            oldestIsAtLeast = true
+        }
     }
 }
 
 extension RedisServerState {
     /// The conditions that make Redis reject new messages.
     package var alarms: [(text: String, advice: String)] {
-        (isFull ? [("Redis is out of memory", "Raise maxmemory, or add workers to empty the queues.")] : [])
-            + (cannotSave ? [("Redis cannot save to disk", "Check its log, and the free space on its disk.")] : [])
+        var alarms: [(text: String, advice: String)] = []
+        if isFull { alarms.append(("Redis is out of memory", "Raise maxmemory, or add workers to empty the queues.")) }
+        if cannotSave { alarms.append(("Redis cannot save to disk", "Check its log, and the free space on its disk.")) }
+        return alarms
     }
 
-    /// Such as `1.2 GB of 2 GB`.
+    /// The memory in use and its limit, such as `1.2 GB of 2 GB`.
     package var memoryText: String? {
-        memoryUsed.map { Format.bytes($0) + (memoryLimit.map { " of \(Format.bytes($0))" } ?? "") }
+        guard let memoryUsed else { return nil }
+        guard let memoryLimit else { return Format.bytes(memoryUsed) }
+        return "\(Format.bytes(memoryUsed)) of \(Format.bytes(memoryLimit))"
     }
 }

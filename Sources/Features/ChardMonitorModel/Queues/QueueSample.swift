@@ -4,11 +4,12 @@ package struct QueueSample: Sendable, Hashable {
     /// Seconds since 1970.
     package var time: Double
     package var ready: Int
-    /// Nil if unknown, as are the rates.
+    /// The number of delivered messages without an acknowledgement, or nil if it is unknown.
     package var unacknowledged: Int?
     package var consumers: Int
-    /// Messages per second.
+    /// Messages published per second, or nil if the rate is unknown.
     package var published: Double?
+    /// Messages delivered per second, or nil if the rate is unknown.
     package var delivered: Double?
 
     package init(

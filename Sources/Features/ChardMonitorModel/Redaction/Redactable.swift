@@ -5,6 +5,7 @@ import ChardStores
 
 /// A record with user data. Its rule is written once, here, for every page, route, command and alert that shows it.
 package protocol Redactable {
+    /// Returns a copy without secrets.
     func redacted(_ redaction: Redaction) -> Self
 }
 
@@ -67,14 +68,16 @@ extension BeatListing: Redactable {
 }
 
 extension Redaction {
+    /// Redacts a dictionary, such as a task's keyword arguments.
     package func map(_ map: CeleryMap) -> CeleryMap { value(.map(map)).mapValue ?? [:] }
 
-    /// The value of an argument or a header of that name.
+    /// Redacts the value of an argument or a header with this name.
     package func value(_ value: CeleryValue, named name: String) -> CeleryValue {
         isSecret(name.utf8) ? .string(Self.mark) : self.value(value)
     }
 
-    /// A worker's reply. Only those that list tasks have arguments. In others, a key may be a task's name.
+    /// Redacts a worker's reply to a control command. Only replies that list tasks have arguments. In others, a key may
+    /// be a task's name.
     package func reply(_ reply: CeleryValue, to command: String) -> CeleryValue {
         ["active", "reserved", "scheduled", "query_task"].contains(command) ? value(reply) : reply
     }

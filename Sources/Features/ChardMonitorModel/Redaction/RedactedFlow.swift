@@ -12,7 +12,7 @@ package struct RedactedFlow: Sendable {
 
     package func pauses() async throws -> [Pause] { try await flow.pauses().redacted(redaction) }
 
-    /// - Parameter limit: For each queue.
+    /// - Parameter limit: The maximum number of lines for each queue.
     package func lines(limit: Int = 500) async throws -> [FlowControl.Line] {
         try await flow.lines(limit: limit).redacted(redaction)
     }

@@ -2,7 +2,8 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ProcessEngine
 
-/// Reads durable processes for display. A secret in its input, a result or a signal is also removed from its other values.
+/// Reads durable processes for display. A secret in a process's input, results or signals is also removed from its
+/// other values.
 package struct RedactedProcesses: Sendable {
     private let engine: ProcessEngine
     private let redaction: Redaction
@@ -12,7 +13,7 @@ package struct RedactedProcesses: Sendable {
         self.redaction = redaction
     }
 
-    /// Its state is built from the redacted events, so no part of it can be missed.
+    /// Reads one process. Its state is built from the redacted events, so no part of it can be missed.
     package func process(_ id: String) async throws -> ProcessDetails? {
         try await engine.process(id) { summary, changes in
             let values = changes.flatMap(\.events).compactMap(\.value)
@@ -22,6 +23,7 @@ package struct RedactedProcesses: Sendable {
         }
     }
 
+    /// Redacts the reasons in summaries, which can quote the values of their processes.
     package func summaries(_ summaries: [ProcessSummary]) async throws -> [ProcessSummary] {
         guard redaction.isEnabled else { return summaries }
         let values = try await engine.earlyValues(of: summaries.filter { $0.reason != nil }.map(\.id))
@@ -50,7 +52,7 @@ extension ProcessEvent: Redactable {
     package func redacted(_ redaction: Redaction) -> ProcessEvent {
         var shown = self
         shown.value = value.map(redaction.value)
-        // The text of these is a name, or a marker from which the state is built.
+        // The text of these events is a name, or a marker from which the state is built.
         let isName = [.started, .skipped, .retired, .released, .signalled, .received, .migrated].contains(kind)
         if !isName { shown.text = text.map(redaction.reason) }
         return shown
@@ -58,7 +60,8 @@ extension ProcessEvent: Redactable {
 }
 
 extension Redaction {
-    /// An error of a process. In `step refresh_token: timed out`, the step's name is not that of a secret.
+    /// Redacts an error of a process. Step names are skipped: in `step refresh_token: timed out`, the name would look
+    /// like that of a secret.
     func reason(_ reason: String) -> String {
         var shown = ""
         var start = reason.startIndex

@@ -1,9 +1,10 @@
 import ChardIO
 
-/// The keys of limits, unique tasks and pauses. A secret one gets a fingerprint, so that two can be told apart.
+/// Redacts the keys of limits, unique tasks and pauses. A secret key gets a fingerprint, so that two can be
+/// distinguished.
 extension Redaction {
-    /// - Parameter key: Such as `name=value,name=value`. A value can contain commas, so all is removed after the
-    ///   first secret name.
+    /// - Parameter key: A key such as `name=value,name=value`. A value can contain commas, so everything after the
+    ///   first secret name is removed.
     func key(_ key: String) -> String {
         let secret = key.matches(of: /[\w.-]+=?/).first {
             $0.output.last == "=" && isSecret(path: $0.output.dropLast())
@@ -19,12 +20,12 @@ extension Redaction {
         isSecret(path: name) ? Self.mark + fingerprint(value[...]) : key(value)
     }
 
-    /// Keyed, so that a reader cannot check a guess.
+    /// A short hash of a secret. It is keyed, so that a reader cannot check a guess.
     private func fingerprint(_ value: Substring) -> String {
         Digest.hex(Digest.hmac(Array(value.utf8), key: fingerprintKey).prefix(4))
     }
 
-    /// - Parameter path: Such as `account.token`.
+    /// Whether any part of a dotted path, such as `account.token`, is the name of a secret.
     private func isSecret(path: some StringProtocol) -> Bool {
         path.split(separator: ".").contains { isSecret($0.utf8) }
     }

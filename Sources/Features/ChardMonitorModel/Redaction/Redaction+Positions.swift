@@ -3,8 +3,10 @@ import OrderedCollections
 
 /// Redacts positional arguments by the names of their parameters.
 extension Redaction {
+    /// Looks up the names of a task's positional parameters, preferably as the given worker has reported them.
     package typealias Signatures = @Sendable (_ task: String, _ worker: String?) -> [String]
 
+    /// Returns a copy that takes the names of parameters from `signatures`.
     package func naming(_ signatures: @escaping Signatures) -> Redaction {
         var copy = self
         copy.signatures = signatures
@@ -13,6 +15,8 @@ extension Redaction {
 
     package func parameters(of task: String?) -> [String] { task.map { signatures($0, nil) } ?? [] }
 
+    /// The names of the positional parameters of a task.
+    ///
     /// - Parameter task: An event, a task in a worker's reply, or a signature.
     package func parameters(in task: CeleryMap) -> [String] {
         let worker = task["hostname"]?.stringValue
@@ -25,7 +29,7 @@ extension Redaction {
         value(hidingPositions(.array(args), parameters(of: task))).arrayValue ?? []
     }
 
-    /// - Parameter repr: Such as `('ann', 'x')`.
+    /// Redacts printed positional arguments, such as `('ann', 'x')`.
     package func arguments(repr: String?, of task: String?) -> String? {
         repr.map { text(split($0, parameters(of: task))?.shown ?? $0) }
     }
@@ -35,10 +39,12 @@ extension Redaction {
         guard let last = parameters.lastIndex(where: { isSecret($0.utf8) }) else { return split(repr) }
         let bytes = Array(repr.utf8)
         let (items, isComplete) = Self.items(in: bytes)
+
         var shown = [UInt8]()
         var removed = [ArraySlice<UInt8>]()
         var copied = 0
         for (index, range) in items.enumerated().prefix(last + 1) {
+            // In a truncated repr, the last item can contain later arguments.
             let mayHoldLaterOnes = !isComplete && index == items.count - 1
             let isBlank = ["None", "..."].contains { bytes[range].elementsEqual($0.utf8) }
             guard mayHoldLaterOnes || isSecret(parameters[index].utf8), !isBlank else { continue }
@@ -48,6 +54,7 @@ extension Redaction {
             copied = range.upperBound
         }
         guard !removed.isEmpty else { return split(repr) }
+
         let text = String(decoding: shown + bytes[copied...], as: UTF8.self)
         var secrets = SecretValues(printed: removed)
         guard let named = split(text) else { return (text, secrets) }
@@ -65,7 +72,8 @@ extension Redaction {
         return .array(items)
     }
 
-    /// The items of a tuple or a list. If it is truncated or ambiguous, the last item is all the remaining text.
+    /// The byte ranges of the items of a printed tuple or list. If the text is truncated or ambiguous, the last item is
+    /// all the remaining text.
     private static func items(in bytes: [UInt8]) -> (items: [Range<Int>], isComplete: Bool) {
         guard let first = bytes.first, "([".utf8.contains(first) else { return ([], true) }
         var items = [Range<Int>]()
@@ -89,7 +97,7 @@ extension Redaction {
                 depth += 1
             } else if depth > 0 {
                 if ")]}>".utf8.contains(byte) { depth -= 1 }
-            } else if byte == UInt8(ascii: ",") || index == bytes.count - 1 && ")]".utf8.contains(byte) {
+            } else if byte == UInt8(ascii: ",") || (index == bytes.count - 1 && ")]".utf8.contains(byte)) {
                 if start < index { items.append(start..<index) }
                 guard byte == UInt8(ascii: ",") else { return (items, true) }
                 start = index + 1

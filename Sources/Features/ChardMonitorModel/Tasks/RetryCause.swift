@@ -1,4 +1,4 @@
-/// The `exception` of a `task-retried` event.
+/// Reads the `exception` of a `task-retried` event.
 package enum RetryCause {
     private static let wrapper = "Retry(Retry(...), "
 

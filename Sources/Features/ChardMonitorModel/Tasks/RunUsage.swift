@@ -3,12 +3,13 @@ import OrderedCollections
 
 /// What one run of a task used, as its worker measured it. A nil field is unknown.
 package struct RunUsage: Sendable, Hashable {
-    /// Seconds.
+    /// The CPU time in seconds.
     package var cpuTime: Double?
     /// The resident bytes of the child process after the run, or when it died.
     package var memory: Int?
-    /// Negative if the child has shrunk.
+    /// The bytes by which the child process grew. It is negative if the child has shrunk.
     package var memoryGrowth: Int?
+    /// The highest resident bytes of the child process.
     package var memoryPeak: Int?
     /// The child's process ID.
     package var child: Int?
@@ -20,7 +21,7 @@ package struct RunUsage: Sendable, Hashable {
 
     package init() {}
 
-    /// Nil if the event has none of the fields.
+    /// Reads the usage from an event, or returns nil if the event has none of the fields.
     package init?(_ event: CeleryMap) {
         func integer(_ key: String, in range: ClosedRange<Int>) -> Int? {
             event[key]?.intValue.flatMap { range.contains($0) ? $0 : nil }

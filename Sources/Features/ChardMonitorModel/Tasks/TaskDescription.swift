@@ -23,13 +23,17 @@ package struct TaskDescription: Sendable, Hashable {
     package var options: CeleryMap = [:]
     /// `concurrency`, `unique` and `debounce`, in the long form of queues.yaml, with durations in seconds.
     package var flow: CeleryMap = [:]
-    /// The online workers that have registered it.
+    /// The online workers that have registered the task.
     package var workers: [String] = []
 
     package var allParameters: [String] { parameters + keywordOnly }
 
-    package init(name: String, parameters: [String] = []) { (self.name, self.parameters) = (name, parameters) }
+    package init(name: String, parameters: [String] = []) {
+        self.name = name
+        self.parameters = parameters
+    }
 
+    /// Reads one task's entry in a worker's reply. Names and lists are truncated, because a reply can have any size.
     package init(name: String, reply: CeleryMap) {
         func names(_ key: String) -> [String] {
             (reply[key]?.arrayValue ?? []).prefix(255).map { TaskEventReading.cut($0.stringValue ?? "", to: 255) }

@@ -5,8 +5,10 @@ package enum Traceback {
 
     private static let gap = "  [… omitted …]"
 
+    /// The lines that begin a traceback, and the two that join chained ones.
     static let headings: [Substring] = [
-        "Traceback (most recent call last):", "During handling of the above exception, another exception occurred:",
+        "Traceback (most recent call last):",
+        "During handling of the above exception, another exception occurred:",
         "The above exception was the direct cause of the following exception:",
     ]
 
@@ -15,45 +17,61 @@ package enum Traceback {
         String(text.prefix(100).prefix { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "." })
     }
 
-    /// `KeyError` of `KeyError('iban')`.
+    /// The type with which an exception begins, such as `KeyError` for `KeyError('iban')`.
+    ///
+    /// - Parameter end: The character that must follow the type. The end of the text counts as `:`.
     package static func type(of exception: some StringProtocol, before end: Character = "(") -> String? {
         let name = leadingName(of: exception)
-        return name.isEmpty || exception.dropFirst(name.count).first ?? ":" != end ? nil : name
+        let next = exception.dropFirst(name.count).first ?? ":"
+        return !name.isEmpty && next == end ? name : nil
     }
 
     /// The type of the exception that was being handled when the last one was raised.
     package static func context(in traceback: String) -> String? {
         let lines = traceback.split(separator: "\n")
         guard let end = lines.lastIndex(where: headings.dropFirst().contains) else { return nil }
-        let last = lines[(lines[..<end].lastIndex(of: headings[0]) ?? -1) + 1..<end].first { !$0.hasPrefix(" ") }
-        return last.flatMap { type(of: $0, before: ":") }?.split(separator: ".").last.map(String.init)
+        let start = lines[..<end].lastIndex(of: headings[0]).map { $0 + 1 } ?? 0
+        guard let message = lines[start..<end].first(where: { !$0.hasPrefix(" ") }) else { return nil }
+        return type(of: message, before: ":")?.split(separator: ".").last.map(String.init)
     }
 
-    /// - Parameter limit: Bytes.
+    /// Shortens a traceback to at most `limit` bytes.
     package static func shortened(_ text: String, to limit: Int) -> String {
         guard text.utf8.count > limit, limit >= 100 else { return TaskEventReading.cut(text, to: limit) }
         let lines = text.utf8.split(separator: 0x0A, omittingEmptySubsequences: false).map {
             TaskEventReading.cut(String(decoding: $0, as: UTF8.self), to: limit / 8)
         }
+
         // A long exception message must not displace the last frames.
-        let lastFrame = lines.lastIndex { $0.drop { $0 == " " || $0 == "|" }.hasPrefix("File \"") } ?? 0
+        let lastFrame = lines.lastIndex(where: isFrameLocation) ?? 0
         let message = keepingEnds(lines[lastFrame...], to: lastFrame == 0 ? limit : limit / 2, headShare: 2)
-        let room = limit - message.reduce(0) { $0 + $1.utf8.count + 1 }
-        return (keepingEnds(lines[..<lastFrame], to: room, headShare: 3) + message).joined(separator: "\n")
+        let frames = keepingEnds(lines[..<lastFrame], to: limit - size(of: message), headShare: 3)
+        return (frames + message).joined(separator: "\n")
     }
 
-    /// - Parameter headShare: The first lines get at most one part in so many.
+    /// Whether a line names a frame's file. In an exception group, such lines begin with `|`.
+    private static func isFrameLocation(_ line: String) -> Bool {
+        line.drop { $0 == " " || $0 == "|" }.hasPrefix("File \"")
+    }
+
+    /// The bytes of the lines, including their line breaks.
+    private static func size(of lines: some Sequence<String>) -> Int { lines.reduce(0) { $0 + $1.utf8.count + 1 } }
+
+    /// Omits lines in the middle, so that the rest fits into `limit` bytes.
+    ///
+    /// - Parameter headShare: The first lines get at most `1 / headShare` of the bytes.
     private static func keepingEnds(_ lines: ArraySlice<String>, to limit: Int, headShare: Int) -> [String] {
-        guard lines.reduce(0, { $0 + $1.utf8.count + 1 }) > limit else { return Array(lines) }
-        var room = limit - gap.utf8.count - 1
-        func fits(_ line: String, leaving rest: Int) -> Bool {
-            guard room - line.utf8.count - 1 >= rest else { return false }
-            room -= line.utf8.count + 1
+        guard size(of: lines) > limit else { return Array(lines) }
+
+        var remaining = limit - gap.utf8.count - 1
+        func take(_ line: String, leaving reserved: Int) -> Bool {
+            guard remaining - line.utf8.count - 1 >= reserved else { return false }
+            remaining -= line.utf8.count + 1
             return true
         }
-        let forTail = room - room / headShare
-        let head = lines.prefix { fits($0, leaving: forTail) }
-        let tail = lines.dropFirst(head.count).reversed().prefix { fits($0, leaving: 0) }
+        let tailSize = remaining - remaining / headShare
+        let head = lines.prefix { take($0, leaving: tailSize) }
+        let tail = lines.dropFirst(head.count).reversed().prefix { take($0, leaving: 0) }
         return Array(head) + [gap] + tail.reversed()
     }
 }

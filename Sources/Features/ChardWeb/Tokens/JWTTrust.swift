@@ -4,10 +4,14 @@ import Logging
 
 /// The issuer whose JSON Web Tokens a server accepts, and the keys that verify them.
 package struct JWTTrust: Sendable {
+    /// The shared secrets that verify tokens signed with an HMAC.
     package let secrets: [String]
+    /// The URL of the issuer's public keys (JWKS).
     package let keysURL: String?
     private let client: HTTPClientSettings
+    /// The required value of the `iss` claim.
     package let issuer: String
+    /// The `aud` claim must contain one of these values.
     package let audience: Set<String>
 
     /// Returns nil if the section is missing or invalid.
@@ -18,10 +22,12 @@ package struct JWTTrust: Sendable {
         client = reader.httpClient(keys.keysURL, url: keysURL)
         let issuer = reader.text(keys.issuer)?.text
         let audience = reader.values(keys.audience)?.map(\.text) ?? []
+
         guard !secrets.isEmpty || keysURL != nil else {
             if !reader.names.isEmpty { reader.problem("is missing; set either jwks_url or secrets", keys.keysURL) }
             return nil
         }
+
         if secrets.contains(where: { $0.utf8.count < 32 }) {
             reader.problem("must have at least 32 characters each", keys.secrets)
         }
@@ -37,7 +43,7 @@ package struct JWTTrust: Sendable {
         self.audience = Set(audience)
     }
 
-    /// Make one per process, because it caches the issuer's public keys.
+    /// Makes a verifier. Use one per process, because it caches the issuer's public keys.
     package func verifier(logger: Logger) -> TokenVerifier {
         TokenVerifier(secrets: secrets, keys: keysURL.map { KeySet(url: $0, client: client, logger: logger) })
     }

@@ -3,6 +3,7 @@ import Foundation
 
 /// A token in compact form (RFC 7515) whose signature has not been verified yet.
 struct SignedToken {
+    /// The JOSE header, with the member names of RFC 7515.
     struct Header: Decodable {
         var alg: String
         var kid: String?
@@ -14,13 +15,14 @@ struct SignedToken {
     let signature: [UInt8]
     private let text: String
 
-    /// Returns nil unless it has three parts in base64url and a JSON header, so that cjose sees nothing else.
+    /// Returns nil unless the text has three parts in base64url and a JSON header, so that cjose sees nothing else.
     init?(_ text: String) {
         let parts = text.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
-        guard parts.count == 3, parts.allSatisfy({ $0.allSatisfy(Self.alphabet.contains) }),
+        guard parts.count == 3, parts.joined().allSatisfy(Self.alphabet.contains),
             let json = Base64URL.decode(Substring(parts[0])),
             let header = try? JSONDecoder().decode(Header.self, from: json),
-            let payload = Base64URL.decode(Substring(parts[1])), let signature = Base64URL.decode(Substring(parts[2]))
+            let payload = Base64URL.decode(Substring(parts[1])),
+            let signature = Base64URL.decode(Substring(parts[2]))
         else { return nil }
         self.header = header
         self.payload = payload
@@ -35,7 +37,7 @@ struct SignedToken {
         Array(text.utf8.prefix(upTo: text.utf8.lastIndex(of: UInt8(ascii: ".")) ?? text.endIndex))
     }
 
-    /// Verifies it with cjose.
+    /// Verifies the signature with cjose.
     ///
     /// - Parameters:
     ///   - key: A JWK whose type fits `header.alg`.
