@@ -4,17 +4,18 @@ import ChardHistory
 
 /// An additional broker of the monitor (`monitor.brokers`).
 package struct MonitoredBroker: Sendable, Hashable {
-    /// Used in the menu, in URLs and in notifications.
+    /// The name in the menu, in URLs and in notifications.
     package var name: String
     /// One URL, or several separated by `;`.
     package var url: String
-    /// Nil if results are not read.
+    /// The URL of its result backend, or nil if results are not read.
     package var resultBackend: String?
-    /// Nil if only AMQP is used.
+    /// The URL of its management API, or nil if only AMQP is used.
     package var management: String?
-    /// Nil for the monitor's own.
+    /// The environment to show, or nil for the monitor's own.
     package var environment: String?
 
+    /// Reads the section `monitor.brokers`. Invalid entries are recorded as problems and left out.
     static func all(_ reader: SettingsReader) -> [MonitoredBroker] {
         let keys = ConfigKeys.MonitoredBroker.self
         return reader.names.compactMap { name in
@@ -64,7 +65,7 @@ extension MonitorSettings {
         return settings
     }
 
-    /// `monitor+eu.sqlite` beside `monitor.sqlite`.
+    /// The path of an additional broker's history, such as `monitor+eu.sqlite` beside `monitor.sqlite`.
     static func history(_ path: String, for name: String) -> String {
         guard path != ":memory:" else { return path }
         let file = path.split(separator: "/").last ?? ""

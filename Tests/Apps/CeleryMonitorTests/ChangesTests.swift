@@ -35,9 +35,8 @@ struct ChangesTests {
         func texts(of subject: String? = nil) async throws -> Set<String> {
             Set(try await history.annotations(from: now - 60, to: now, of: subject).map(\.text))
         }
-        let (pause, limit) = (
-            "anna: Queue shop is paused at 2 workers.", "anna: rate limit add to 10/m, at all workers"
-        )
+        let pause = "anna: Queue shop is paused at 2 workers."
+        let limit = "anna: rate limit add to 10/m, at all workers"
         #expect(try await texts() == ["came", pause, limit])
         #expect(try await texts(of: "a") == ["came", limit])
         #expect(try await texts(of: "shop") == [pause, limit])

@@ -118,7 +118,12 @@ struct DependencyTests {
 
     @Test(arguments: [1, 0]) func aSilentSoloWorkerIsBusyWhileItIsConnected(consumers: Int) {
         let situation = FindingsTests.situation {
-            $0.workers = [FindingsTests.worker("w@a") { ($0.isAlive, $0.lastHeard) = (false, Self.now - 11) }]
+            $0.workers = [
+                FindingsTests.worker("w@a") {
+                    $0.isAlive = false
+                    $0.lastHeard = Self.now - 11
+                }
+            ]
             $0.reports["w@a"]?.stats = ["pool": ["implementation": "celery.concurrency.solo:TaskPool"]]
             $0.broker.queues[0].consumers = consumers
         }
@@ -150,7 +155,12 @@ struct DependencyTests {
 
     @Test func aFrozenWorkerIsNotSaidToReply() {
         let situation = FindingsTests.situation {
-            $0.workers = [FindingsTests.worker("w@a") { ($0.isAlive, $0.lastHeard) = (false, Self.now - 11) }]
+            $0.workers = [
+                FindingsTests.worker("w@a") {
+                    $0.isAlive = false
+                    $0.lastHeard = Self.now - 11
+                }
+            ]
         }
         let found = FindingRules.findings(situation)
         #expect(found.map(\.text) == ["w@a has stopped sending heartbeats."])
@@ -199,8 +209,19 @@ struct DependencyTests {
         #expect(Self.standstill(queue: { $0.unacknowledged = 5 }) == 90)
         #expect(Self.standstill(queue: { _ in }) == 0, "idle")
         #expect(Self.standstill(queue: { $0.ready = 5 }, finished: 1) == 0)
-        #expect(Self.standstill(queue: { ($0.ready, $0.acknowledged) = (5, 1) }) == 0, "workers without events")
-        #expect(Self.standstill(queue: { ($0.ready, $0.isPaused) = (5, true) }) == 0)
+        #expect(
+            Self.standstill(queue: {
+                $0.ready = 5
+                $0.acknowledged = 1
+            }) == 0,
+            "workers without events"
+        )
+        #expect(
+            Self.standstill(queue: {
+                $0.ready = 5
+                $0.isPaused = true
+            }) == 0
+        )
         #expect(Self.standstill(software: "py-celery 5", queue: { $0.unacknowledged = 5 }) == 0, "tasks with an ETA")
     }
 

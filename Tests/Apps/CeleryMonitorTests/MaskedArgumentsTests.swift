@@ -20,7 +20,9 @@ import Testing
     }
 
     @Test func workersCompareTheTextWithTheBody() {
-        let real: ([CeleryValue], CeleryMap) = ([[1, 2.5]], ["a": "it's", "b": nil])
+        let args: [CeleryValue] = [[1, 2.5]]
+        let kwargs: CeleryMap = ["a": "it's", "b": nil]
+        let real = (args, kwargs)
         #expect(!MaskedArguments.differ(args: "[(1, 2.5)]", kwargs: #"{'b': None, 'a': 'it\'s'}"#, from: real))
         #expect(MaskedArguments.differ(args: "([1, 2.5],)", kwargs: "{'a': 'other', 'b': None}", from: real))
         #expect(MaskedArguments.differ(args: "([1, 2.5],)", kwargs: "{}", from: real))

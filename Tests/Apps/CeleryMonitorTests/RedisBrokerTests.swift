@@ -56,7 +56,13 @@ import Testing
 
     @Test func withoutReportsTheConsumersAreUnknown() {
         for surveyed in [0, Self.now - 10] {
-            let found = situation(server: { _ in }, { ($0.reports, $0.surveyed) = ([:], surveyed) })
+            let found = situation(
+                server: { _ in },
+                {
+                    $0.reports = [:]
+                    $0.surveyed = surveyed
+                }
+            )
             #expect(found.broker.queues[0].knownConsumers == nil)
             #expect(FindingRules.consumers(found).isEmpty)
             #expect(noConsumerAlerts(found) == 0)
@@ -80,7 +86,13 @@ import Testing
 
     @Test func aWorkerWithoutHeartbeatsCountsWhileItReplies() {
         #expect(situation(server: { _ in }, { $0.workers = [] }).broker.queues[0].consumers == 1)
-        let gone = situation(server: { $0.heldByOthers = 2 }, { ($0.workers, $0.surveyed) = ([], Self.now) })
+        let gone = situation(
+            server: { $0.heldByOthers = 2 },
+            {
+                $0.workers = []
+                $0.surveyed = Self.now
+            }
+        )
         #expect(gone.broker.queues[0].hasNoConsumer && !gone.broker.queues[0].knowsUnacknowledged)
         #expect(texts(gone).contains("Redis has 2 unacknowledged messages of Celery workers that are not online."))
     }
@@ -95,7 +107,11 @@ import Testing
     ])
     func memory(used: Int, policy: String, text: String) {
         let found = texts(
-            situation(server: { ($0.memoryUsed, $0.memoryLimit, $0.evictionPolicy) = (used, 100, policy) })
+            situation(server: {
+                $0.memoryUsed = used
+                $0.memoryLimit = 100
+                $0.evictionPolicy = policy
+            })
         )
         #expect(found.map { $0.contains(text) } == (text.isEmpty ? [] : [true]))
     }

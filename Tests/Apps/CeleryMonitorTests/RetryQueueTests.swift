@@ -25,9 +25,23 @@ import Testing
     }
 
     @Test func whatAnEventToldCounts() {
-        let told = Self.queue({ ($0.queue, $0.isQueueTold) = ("gone", true) }, route: "mail")
+        let told = Self.queue(
+            {
+                $0.queue = "gone"
+                $0.isQueueTold = true
+            },
+            route: "mail"
+        )
         #expect(told == .known("gone"))
-        #expect(Self.queue({ ($0.queue, $0.sent) = ("mail", 1) }, route: "reports") == .known("mail"))
+        #expect(
+            Self.queue(
+                {
+                    $0.queue = "mail"
+                    $0.sent = 1
+                },
+                route: "reports"
+            ) == .known("mail")
+        )
     }
 
     @Test func aStoredKeyNamesTheQueueThatItLeadsTo() {
@@ -58,7 +72,8 @@ import Testing
             let fields: CeleryMap = ["name": "n", "args": .string(args), "kwargs": "{}"]
             try await history.add([Fixture.event("received", id, fields)], now: Fixture.now)
         }
-        let (nul, whole) = (try #require(try await history.task("nul")), try #require(try await history.task("whole")))
+        let nul = try #require(try await history.task("nul"))
+        let whole = try #require(try await history.task("whole"))
         #expect(throws: PageError.self) { try TaskRepetition(nul, stored: nil) }
         #expect(try TaskRepetition(whole, stored: nil).args == ["ab"])
         let extended = ResultMeta.Extended(name: "n", args: [["\u{FFFD}"]], kwargs: [:])

@@ -48,7 +48,8 @@ import Testing
         let process = TaskID.make()
         var task = TaskRecord(id: TaskID.named("\(process).3"), timestamp: 1)
         task.rootID = process
-        var (unset, down) = (StepRetries(nil), StepRetries(nil) { _ in throw MonitorError("down") })
+        var unset = StepRetries(nil)
+        var down = StepRetries(nil) { _ in throw MonitorError("down") }
         for standing in [await unset.standing(of: task), await down.standing(of: task)] {
             if case .refused? = standing {} else { Issue.record("\(String(describing: standing))") }
         }

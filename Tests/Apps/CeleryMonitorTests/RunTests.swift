@@ -130,13 +130,13 @@ import Testing
         #expect(try await site.show(WorkflowsPage.self).text.contains("running"))
         try await site.monitor.history.loseSight(of: "celery@one", before: now + 1)
         #expect(try await site.show(WorkflowsPage.self).text.contains("unknown"), "it may use acks_late")
-        site.monitor.catalog.take(["tasks": ["part": [:]]], from: "w")
+        site.monitor.catalog.record(["tasks": ["part": [:]]], from: "w")
         if hasRun {
             try await site.hear([Fixture.event("succeeded", "body", at: now, ["name": "sum", "root_id": "a"])])
         }
         #expect(try await site.show(WorkflowsPage.self).text.contains(hasRun ? "unknown" : "blocked"))
         #expect(try await site.show(WorkflowPage.self, ["root": "g"]).text.contains("cannot finish") == !hasRun)
-        site.monitor.catalog.take(["tasks": ["part": ["options": ["acks_late": true]]]], from: "w")
+        site.monitor.catalog.record(["tasks": ["part": ["options": ["acks_late": true]]]], from: "w")
         #expect(try await !site.show(WorkflowsPage.self).text.contains("blocked"), "the broker delivers it again")
     }
 }

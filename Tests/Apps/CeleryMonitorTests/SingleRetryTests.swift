@@ -38,7 +38,7 @@ struct SingleRetryTests {
             },
             FindingsTests.queue("other") { $0.ready = 9 },
         ]
-        var retries = TaskRetries(site.monitor, picture: picture)
+        var retries = TaskRetries(site.monitor, snapshot: picture)
         let task = try #require(try await site.monitor.history.task("a"))
         let earlier = try await site.monitor.history.repetitions(of: ["a"])["a"] ?? []
         return await retries.plan(for: task, stored: nil, earlier: earlier)
@@ -89,7 +89,7 @@ struct SingleRetryTests {
             Issue.record("it cannot be retried")
             return
         }
-        #expect(warning == RetryPlan.vanished && unseen == [claim.newID])
+        #expect(warning == .retryVanished && unseen == [claim.newID])
     }
 
     /// Without a recorded queue, it may be in any.
@@ -104,7 +104,7 @@ struct SingleRetryTests {
     @Test func turningOnAcksLateDoesNotBringBackALostTask() async throws {
         let site = try await site(after: ["received", "started"])
         try await site.monitor.history.markLost(["a"], with: "celery@one", now: start + 10)
-        site.monitor.catalog.take(["n [acks_late=True]"], from: "celery@two")
+        site.monitor.catalog.record(["n [acks_late=True]"], from: "celery@two")
         #expect(try await plan(site, ready: 0).refusal == nil)
     }
 

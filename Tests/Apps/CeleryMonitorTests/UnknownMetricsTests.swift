@@ -25,7 +25,8 @@ struct UnknownMetricsTests {
     }
 
     private func heldSamples(_ held: HeldCounts?, _ depths: [String: Int]) -> [String] {
-        var (text, picture) = (PrometheusText(), picture(isPartial: true))
+        var text = PrometheusText()
+        var picture = picture(isPartial: true)
         picture.queues = depths.map { QueuePicture($0.key, QueueStatus(messages: $0.value, consumers: 0), known: nil) }
         Exposition.writeHeld(held, picture, configured: [], to: &text)
         let lines = String(decoding: text.bytes, as: UTF8.self).split(separator: "\n")

@@ -3,6 +3,7 @@ import ChardWeb
 
 /// Who may decide the approvals of each role (`monitor.access.approvers` in queues.yaml).
 struct Approvers: Sendable, Hashable {
+    /// The users and groups that have one role.
     struct Members: Sendable, Hashable {
         /// User names, token names and lowercase email addresses.
         var people: Set<String> = []
@@ -10,7 +11,7 @@ struct Approvers: Sendable, Hashable {
         var groups: Set<String> = []
     }
 
-    /// By role. If it is empty, every operator has all roles.
+    /// The members of each role. If there are no roles, every operator may decide every approval.
     var roles: [String: Members] = [:]
 
     init() {}
@@ -21,7 +22,7 @@ struct Approvers: Sendable, Hashable {
             let entry = reader.section(named: role, known: keys.all)
             let people = (entry.values(keys.people) ?? []).map(\.text)
             roles[role] = Members(
-                people: Set(people.map(Self.folded)),
+                people: Set(people.map(Self.normalized)),
                 groups: Set((entry.values(keys.groups) ?? []).map(\.text))
             )
         }
@@ -29,22 +30,22 @@ struct Approvers: Sendable, Hashable {
 
     /// The roles of a configured user or token.
     func roles(of name: String) -> Set<String> {
-        let name = Self.folded(name)
+        let name = Self.normalized(name)
         return Set(roles.filter { $0.value.people.contains(name) }.keys)
     }
 
     /// Email addresses are case-insensitive, but names are not.
-    private static func folded(_ name: String) -> String { name.contains("@") ? name.lowercased() : name }
+    private static func normalized(_ name: String) -> String { name.contains("@") ? name.lowercased() : name }
 
     /// The roles of a token's subject. An email address counts only if the issuer has verified it.
     func roles(_ claims: Claims, groups claim: String, trustsUnverified: Bool = false) -> Set<String> {
         let email = claims.email(trustsUnverified: trustsUnverified)
         let groups = claims.roles(claim)
-        return Set(
-            roles.filter { _, members in
-                !members.groups.isDisjoint(with: groups) || email.map(members.people.contains) ?? false
-            }.keys
-        )
+        let granted = roles.filter { _, members in
+            let isNamed = email.map(members.people.contains) ?? false
+            return isNamed || !members.groups.isDisjoint(with: groups)
+        }
+        return Set(granted.keys)
     }
 
     /// Why the user may not decide, or nil if they may.

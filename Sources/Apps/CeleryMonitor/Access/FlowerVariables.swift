@@ -10,28 +10,49 @@ import Logging
 ///
 /// `FLOWER_UNAUTHENTICATED_API` is read as one of Chard's own settings.
 struct FlowerVariables: Sendable {
+    /// The values of the variables, by name without the prefix.
     private let values: [String: String]
 
+    private static let prefix = "FLOWER_"
+
     /// Unsupported security variables, and what to use instead.
-    private static let refused = [
-        "AUTH": "monitor.access.oidc", "AUTH_PROVIDER": "monitor.access.oidc", "OAUTH2_KEY": "monitor.access.oidc",
-        "OAUTH2_SECRET": "monitor.access.oidc", "OAUTH2_REDIRECT_URI": "monitor.access.oidc",
-        "CA_CERTS": "monitor.tls.require_client_certificate", "UNIX_SOCKET": "monitor.address and monitor.access",
+    private static let unsupported = [
+        "AUTH": "monitor.access.oidc",
+        "AUTH_PROVIDER": "monitor.access.oidc",
+        "OAUTH2_KEY": "monitor.access.oidc",
+        "OAUTH2_SECRET": "monitor.access.oidc",
+        "OAUTH2_REDIRECT_URI": "monitor.access.oidc",
+        "CA_CERTS": "monitor.tls.require_client_certificate",
+        "UNIX_SOCKET": "monitor.address and monitor.access",
         "CONF": "the equivalent settings under monitor",
     ]
-    /// Other variables, and the setting that replaces each. Empty if there is none.
+    /// The other variables, and the setting that replaces each. The setting is empty if there is none.
     private static let ignored = [
-        "PORT": "monitor.port", "URL_PREFIX": "monitor.url_prefix", "BROKER_API": "management.url",
-        "MAX_TASKS": "monitor.max_tasks", "PERSISTENT": "monitor.history", "DB": "monitor.history",
-        "ENABLE_EVENTS": "monitor.enable_events", "PURGE_OFFLINE_WORKERS": "monitor.forget_workers_after",
-        "XHEADERS": "monitor.access.proxies", "MAX_WORKERS": "", "STATE_SAVE_INTERVAL": "", "INSPECT_TIMEOUT": "",
-        "AUTO_REFRESH": "", "FORMAT_TASK": "", "NATURAL_TIME": "", "TASKS_COLUMNS": "",
-        "TASK_RUNTIME_METRIC_BUCKETS": "", "DEBUG": "", "LOGGING": "",
+        "PORT": "monitor.port",
+        "URL_PREFIX": "monitor.url_prefix",
+        "BROKER_API": "management.url",
+        "MAX_TASKS": "monitor.max_tasks",
+        "PERSISTENT": "monitor.history",
+        "DB": "monitor.history",
+        "ENABLE_EVENTS": "monitor.enable_events",
+        "PURGE_OFFLINE_WORKERS": "monitor.forget_workers_after",
+        "XHEADERS": "monitor.access.proxies",
+        "MAX_WORKERS": "",
+        "STATE_SAVE_INTERVAL": "",
+        "INSPECT_TIMEOUT": "",
+        "AUTO_REFRESH": "",
+        "FORMAT_TASK": "",
+        "NATURAL_TIME": "",
+        "TASKS_COLUMNS": "",
+        "TASK_RUNTIME_METRIC_BUCKETS": "",
+        "DEBUG": "",
+        "LOGGING": "",
     ]
 
     init(_ environment: [String: String]) {
         values = environment.reduce(into: [:]) { values, variable in
-            if variable.key.hasPrefix("FLOWER_") { values[String(variable.key.dropFirst(7))] = variable.value }
+            guard variable.key.hasPrefix(Self.prefix) else { return }
+            values[String(variable.key.dropFirst(Self.prefix.count))] = variable.value
         }
     }
 
@@ -40,15 +61,16 @@ struct FlowerVariables: Sendable {
 
     /// Applies the supported variables. Explicit settings take precedence.
     ///
-    /// - Returns: Warnings.
+    /// - Returns: A warning for each variable that is ignored.
     /// - Throws: `MonitorError` for an unsupported security variable. The message contains no value.
     func apply(to settings: inout MonitorSettings) throws(MonitorError) -> [String] {
-        for (name, instead) in Self.refused.sorted(by: { $0.key < $1.key }) where value(name) != nil {
+        for (name, replacement) in Self.unsupported.sorted(by: { $0.key < $1.key }) where value(name) != nil {
             throw Self.problem(
                 name,
-                "secures Flower but is not supported by chard monitor; use \(instead) and unset it"
+                "secures Flower but is not supported by chard monitor; use \(replacement) and unset it"
             )
         }
+
         for user in try users() where !settings.access.users.contains(where: { $0.name == user.name }) {
             settings.access.users.append(user)
         }
@@ -56,6 +78,14 @@ struct FlowerVariables: Sendable {
             guard let flag = Self.flag(text) else { throw Self.problem("READ_ONLY", "must be true or false") }
             settings.isReadOnly = settings.isReadOnly || flag
         }
+        try applyTLS(to: &settings)
+        if let address = value("ADDRESS"), address != settings.address, !HostName.isLoopback(settings.address) {
+            throw Self.problem("ADDRESS", "differs from the monitor's listen address; set monitor.address and unset it")
+        }
+        return warnings(settings)
+    }
+
+    private func applyTLS(to settings: inout MonitorSettings) throws(MonitorError) {
         switch (value("CERTFILE"), value("KEYFILE")) {
         case (let certificate?, let key?):
             var tls = TLSSettings(certificatePath: certificate, keyPath: key)
@@ -65,10 +95,7 @@ struct FlowerVariables: Sendable {
         case (nil, _): throw Self.problem("KEYFILE", "requires FLOWER_CERTFILE")
         case (_, nil): throw Self.problem("CERTFILE", "requires FLOWER_KEYFILE")
         }
-        if let address = value("ADDRESS"), address != settings.address, !HostName.isLoopback(settings.address) {
-            throw Self.problem("ADDRESS", "differs from the monitor's listen address; set monitor.address and unset it")
-        }
-        return warnings(settings)
+
     }
 
     private func users() throws(MonitorError) -> [AccessSettings.User] {
@@ -85,11 +112,11 @@ struct FlowerVariables: Sendable {
     }
 
     private func warnings(_ settings: MonitorSettings) -> [String] {
-        var warnings = Self.ignored.sorted { $0.key < $1.key }.compactMap { name, instead -> String? in
+        var warnings = Self.ignored.sorted { $0.key < $1.key }.compactMap { name, replacement -> String? in
             // Kubernetes sets FLOWER_PORT=tcp://… for a service named flower.
             guard let value = value(name), !value.hasPrefix("tcp://") else { return nil }
             return "environment variable FLOWER_\(name) is ignored"
-                + (instead.isEmpty ? "" : "; use \(instead)")
+                + (replacement.isEmpty ? "" : "; use \(replacement)")
         }
         if let address = value("ADDRESS"), address != settings.address {
             warnings.append("environment variable FLOWER_ADDRESS is ignored; use monitor.address")

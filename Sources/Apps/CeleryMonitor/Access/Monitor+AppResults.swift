@@ -9,10 +9,13 @@ import ChardRedis
 /// pickle or compression, `-A` gives Chard's own keys another prefix.
 extension Monitor {
     private static let ownPrefix = "chard-own:"
-    /// Bytes of a running task's state that are read for a row of a list.
+    /// At most this many bytes of a running task's state are read for a row of a list.
     private static let maxProgressBytes = 16_384
+    /// The first byte of a pickle of protocol 2 or later.
+    private static let pickleMarker: UInt8 = 0x80
 
-    /// Nil if the app's keys are Chard's, or if it has stored nothing that the monitor can read.
+    /// Reads the result that the app has stored. Returns nil if the app's keys are Chard's, or if it has stored nothing
+    /// that the monitor can read.
     func appResult(_ id: String) async throws -> ResultMeta? {
         guard celery.configuration.resultBackend.keyPrefix.contains(Self.ownPrefix),
             let bytes = try await beginnings(of: [id], bytes: Self.mostBytes + 1).first, !bytes.isEmpty
@@ -25,7 +28,7 @@ extension Monitor {
     func formatProblem(ofResult id: String) async -> String? {
         let bytes = try? await ask(.redis) { try await beginnings(of: [id], bytes: 64) }.first
         guard let first = bytes?.first, first != UInt8(ascii: "{") else { return nil }
-        return first == 0x80
+        return first == Self.pickleMarker
             ? "The result is a pickle, which the monitor does not load. Read it with AsyncResult in your app."
             : "The result is in a format that the monitor cannot read. Read it with AsyncResult in your app."
     }
@@ -34,14 +37,16 @@ extension Monitor {
     func progress(of tasks: [TaskRecord]) async -> [String: TaskProgress] {
         let running = tasks.filter { $0.state == "STARTED" && !$0.isOrphaned }.map(\.id)
         guard !running.isEmpty else { return [:] }
-        var found = (try? await history.progress(of: running)) ?? [:]
-        let rest = running.filter { found[$0] == nil }
+
+        var progressByID = (try? await history.progress(of: running)) ?? [:]
+        let unreported = running.filter { progressByID[$0] == nil }
         if !dependencies.isDown(.redis) {
-            let stored = try? await ask(.redis) { try await beginnings(of: rest, bytes: Self.maxProgressBytes) }
-            for (id, bytes) in zip(rest, stored ?? []) { found[id] = Self.meta(bytes)?.progress }
+            let stored = try? await ask(.redis) { try await beginnings(of: unreported, bytes: Self.maxProgressBytes) }
+            for (id, bytes) in zip(unreported, stored ?? []) { progressByID[id] = Self.meta(bytes)?.progress }
         }
-        for id in found.keys { found[id]?.label = nil }
-        return found
+
+        for id in progressByID.keys { progressByID[id]?.label = nil }
+        return progressByID
     }
 
     private static func meta(_ bytes: [UInt8]) -> ResultMeta? {

@@ -7,20 +7,21 @@ import OrderedCollections
 import ProcessEngine
 
 extension WorkerConfiguration {
-    /// For commands, which redact as the monitor does.
+    /// The redaction for the command line, which redacts as the monitor does.
     package var redaction: Redaction { section(MonitorSettings.self).redaction(for: self) }
 }
 
 extension MonitorSettings {
     func redaction(for configuration: WorkerConfiguration) -> Redaction {
-        // The broker has the real values, so its password adds no way to learn them.
+        // Fingerprints are keyed with these passwords. Whoever has them can read the real values from the broker
+        // anyway.
         let passwords = [configuration.broker.urls.first?.password, configuration.resultBackend.url?.password]
         return Redaction(redactedFields, fingerprintKey: passwords.compactMap(\.self).joined(separator: " "))
     }
 }
 
 extension AuditEntry: Redactable {
-    /// Users type some of it, and errors repeat what they typed.
+    /// Users type parts of an entry, and error messages repeat what they typed.
     package func redacted(_ redaction: Redaction) -> AuditEntry {
         var shown = self
         shown.subject = redaction.text(subject)
@@ -33,11 +34,13 @@ extension AuditEntry: Redactable {
 extension Monitor {
     func redacted(_ engine: ProcessEngine) -> RedactedProcesses { RedactedProcesses(engine, redaction) }
 
-    /// For a stored result: also removes the values of its task's secret arguments, if they are known.
+    /// The redaction for a stored result, which also removes the values of its task's secret arguments if they are
+    /// known.
     func redaction(for meta: ResultMeta?) -> Redaction {
         guard let meta else { return redaction }
-        let known = redaction.hiding(secrets[meta.taskID])
-        return meta.extended.map { known.hidingSecrets(args: $0.args, kwargs: $0.kwargs, of: $0.name) } ?? known
+        let base = redaction.hiding(secrets[meta.taskID])
+        guard let extended = meta.extended else { return base }
+        return base.hidingSecrets(args: extended.args, kwargs: extended.kwargs, of: extended.name)
     }
 
     /// Celery copies a task's error to the rest of its chain, and to its chord's body. This removes that task's secrets
@@ -46,6 +49,7 @@ extension Monitor {
         guard redaction.isEnabled, meta.status == .failure, var exception = meta.exception,
             (try? await history.task(meta.taskID))?.started == nil
         else { return meta }
+
         let time = meta.doneAt?.secondsSince1970 ?? now
         let origins = (try? await history.possibleOrigins(of: exception, at: time)) ?? []
         var shown = meta

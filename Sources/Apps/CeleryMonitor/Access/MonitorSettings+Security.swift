@@ -10,36 +10,40 @@ extension MonitorSettings {
     package var securityFindings: [SecurityFinding] {
         let isLocal = HostName.isLoopback(address)
         guard !isLocal || access.isConfigured || access.isOpen else { return [] }
-        var transport = SecurityFinding.listener(
+        return [transportFinding(isLocal: isLocal), accessFinding(isLocal: isLocal)]
+    }
+
+    private func transportFinding(isLocal: Bool) -> SecurityFinding {
+        var finding = SecurityFinding.listener(
             "monitor",
             hasTLS: tls != nil,
             isLocal: isLocal,
             exposed: "passwords, tokens and task arguments"
         )
-        if transport.level == .problem, access.isSecure {
-            transport.level = .note
-            transport.text = "serves plain HTTP to the HTTPS proxy in front of it"
+        if finding.level == .problem, access.isSecure {
+            finding.level = .note
+            finding.text = "serves plain HTTP to the HTTPS proxy in front of it"
         }
-        if tls?.requiresClientCertificate == true {
-            return [transport, .ok("monitor.access", "requires a client certificate")]
-        }
+        return finding
+    }
+
+    private func accessFinding(isLocal: Bool) -> SecurityFinding {
+        if tls?.requiresClientCertificate == true { return .ok("monitor.access", "requires a client certificate") }
         guard access.isConfigured else {
-            let open = SecurityFinding(
+            return SecurityFinding(
                 isLocal ? .note : .problem,
                 "monitor.access",
                 "there is no login, so every visitor can read tasks and control workers",
                 fix: "configure users, tokens, jwt or oidc; see docs/operate/monitor-access.md"
             )
-            return [transport, open]
         }
-        guard access.openMetrics, !isLocal else { return [transport, .ok("monitor.access", "requires a login")] }
-        let metrics = SecurityFinding(
+        guard access.openMetrics, !isLocal else { return .ok("monitor.access", "requires a login") }
+        return SecurityFinding(
             .note,
             "monitor.access",
             "requires a login, except for /metrics, which shows the names of tasks, queues and workers",
             fix: "set monitor.access.open_metrics: false, and give Prometheus a token"
         )
-        return [transport, metrics]
     }
 
     /// - Throws: `MonitorError` if other machines could reach the monitor without a login, unless `access.open` is set.

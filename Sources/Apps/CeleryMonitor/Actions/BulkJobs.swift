@@ -8,21 +8,36 @@ final class BulkJobs: Sendable {
     /// Reports how many tasks are done, and returns whether to continue.
     typealias Advance = @Sendable (_ done: Int) -> Bool
 
+    /// A job that has ended is shown for this many seconds.
+    private static let retention = 600.0
+
     private let last = Mutex<JobRow?>(nil)
     private let running = Mutex<Task<Void, Never>?>(nil)
 
-    /// The running job, or one of the last ten minutes.
-    var current: JobRow? { last.withLock { $0 }.flatMap { $0.jobRuns || Format.now - $0.ended < 600 ? $0 : nil } }
+    /// The running job, or one that has ended recently.
+    var current: JobRow? {
+        guard let job = last.withLock({ $0 }), job.jobRuns || Format.now - job.ended < Self.retention else {
+            return nil
+        }
+        return job
+    }
 
+    /// Asks the running job to stop, which it notices when it next reports progress.
     func cancel() { last.withLock { $0?.canCancel = false } }
 
-    /// Waits for the tasks in progress and the audit log, because a retry is recorded before it is sent.
+    /// Cancels the job, and waits for its tasks in progress and for the audit log, because a retry is recorded before
+    /// it is sent.
     func stop() async {
         cancel()
         await running.withLock { $0 }?.value
     }
 
-    /// - Returns: The outcome of a small action, or else that the job has begun.
+    /// Runs a small action at once, and starts a large one as a job.
+    ///
+    /// - Parameters:
+    ///   - action: The action's name in the audit log.
+    ///   - verb: The first word of the job's title.
+    /// - Returns: The outcome of a small action, or a note that the job has begun.
     func run(
         _ action: String,
         _ verb: String,
@@ -36,6 +51,7 @@ final class BulkJobs: Sendable {
             let outcome = try await work { _ in !Task.isShuttingDownGracefully }
             return Task.isShuttingDownGracefully ? "Cancelled. \(outcome)" : outcome
         }
+
         let title = "\(verb) \(Format.number(ids.count, "task"))"
         try last.withLock { job in
             if job?.jobRuns == true {
@@ -47,22 +63,9 @@ final class BulkJobs: Sendable {
                 cancelPath: "/actions/\(CancelBulkJob.name)"
             )
         }
+
         let task = Task {
-            var outcome = ""
-            var isError = false
-            do {
-                outcome = try await work { done in
-                    self.last.withLock { job in
-                        job?.jobSeen = done
-                        job?.jobLine = "\(Format.count(done)) done"
-                        return job?.canCancel == true
-                    }
-                }
-                if current?.canCancel == false { outcome = "Cancelled. \(outcome)" }
-            } catch {
-                outcome = monitor.redaction.text("Stopped at \(current?.jobLine ?? ""): \(ActionRunner.text(error))")
-                isError = true
-            }
+            let (outcome, isError) = await perform(work, redaction: monitor.redaction)
             last.withLock { $0?.end(outcome, isError: isError) }
             await Audit(monitor: monitor).note(
                 nil,
@@ -76,8 +79,30 @@ final class BulkJobs: Sendable {
         running.withLock { $0 = task }
         return "Started a job: \(title). The Tasks page shows its progress."
     }
+
+    private func perform(
+        _ work: @Sendable (Advance) async throws -> String,
+        redaction: Redaction
+    ) async -> (outcome: String, isError: Bool) {
+        do {
+            let outcome = try await work { done in self.recordProgress(done) }
+            return (current?.canCancel == false ? "Cancelled. \(outcome)" : outcome, false)
+        } catch {
+            return (redaction.text("Stopped at \(current?.jobLine ?? ""): \(ActionRunner.text(error))"), true)
+        }
+    }
+
+    /// - Returns: Whether the job should continue.
+    private func recordProgress(_ done: Int) -> Bool {
+        last.withLock { job in
+            job?.jobSeen = done
+            job?.jobLine = "\(Format.count(done)) done"
+            return job?.canCancel == true
+        }
+    }
 }
 
+/// Cancels the running bulk job.
 struct CancelBulkJob: Action {
     static let name = "tasks-cancel"
     let subject = "bulk job"

@@ -19,9 +19,10 @@ struct DeleteAgentState: DocumentDeletion {
     let version: Int?
 }
 
+/// An action that deletes one stored document. Its `subject` is the document's ID.
 protocol DocumentDeletion: Action {
     static var kind: StoredKind { get }
-    /// Nil for any version.
+    /// The version that the document must still have, or nil to delete any version.
     var version: Int? { get }
 
     init(subject: String, version: Int?)

@@ -3,8 +3,9 @@ import ChardMonitorModel
 
 /// The lost tasks that a form on the Failures page names.
 struct LostSelection: Sendable {
-    /// Nil for all names.
+    /// The task name, or nil for all names.
     private let name: String?
+    /// The time of the newest loss that the page showed. Tasks that were lost later are not selected.
     private let until: Double
 
     init(_ form: ActionForm) throws(PageError) {

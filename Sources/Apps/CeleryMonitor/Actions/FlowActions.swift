@@ -4,21 +4,24 @@ import Foundation
 
 /// Why something is paused, and for how long.
 struct PauseDetails: Sendable {
+    /// Ten years.
+    private static let maxDuration = Duration.seconds(315_360_000)
+
     var reason: String
     var until: Timestamp?
 
     init(_ form: ActionForm) throws(PageError) {
         reason = String((form.value("reason") ?? "").prefix(500))
         guard let text = form.value("for")?.trimmingCharacters(in: .whitespaces), !text.isEmpty else { return }
-        guard let time = Duration(settingText: text), (.seconds(1) ... .seconds(315_360_000)).contains(time) else {
+        guard let duration = Duration(settingText: text), (.seconds(1)...Self.maxDuration).contains(duration) else {
             throw .badRequest(
                 "\"\(text)\" is not a valid duration; use 30m, 2h or 7d, or leave it empty to pause until resumed"
             )
         }
-        until = Timestamp.fromNow(time)
+        until = Timestamp.fromNow(duration)
     }
 
-    /// For the audit log.
+    /// The details for the audit log.
     var text: String {
         [until.map { "until \($0.iso)" }, reason.isEmpty ? nil : reason].compactMap { $0 }.joined(separator: "; ")
     }
@@ -35,14 +38,7 @@ struct PauseTasks: Action {
 
     init(_ form: ActionForm) throws(PageError) {
         note = try PauseDetails(form)
-        var arguments: [String: String] = [:]
-        for text in form.values("where").flatMap({ $0.split(whereSeparator: \.isNewline) }) {
-            let parts = text.split(separator: "=", maxSplits: 1).map { $0.trimmingCharacters(in: .whitespaces) }
-            guard parts.count == 2, !parts[0].isEmpty else {
-                throw .badRequest("\"\(text)\" is not a valid argument; use name=value, such as customer_id=42")
-            }
-            arguments[parts[0]] = parts[1]
-        }
+        let arguments = try Self.argumentConditions(in: form)
         let task = form.value("task")?.trimmingCharacters(in: .whitespaces)
         guard task != nil || !arguments.isEmpty else {
             throw .badRequest("enter a task name, such as mail.*, or an argument, such as customer_id=42")
@@ -54,6 +50,19 @@ struct PauseTasks: Action {
             reason: note.reason,
             until: note.until
         )
+    }
+
+    /// Parses the field `where`, which has one `name=value` per line.
+    private static func argumentConditions(in form: ActionForm) throws(PageError) -> [String: String] {
+        var arguments: [String: String] = [:]
+        for text in form.values("where").flatMap({ $0.split(whereSeparator: \.isNewline) }) {
+            let parts = text.split(separator: "=", maxSplits: 1).map { $0.trimmingCharacters(in: .whitespaces) }
+            guard parts.count == 2, !parts[0].isEmpty else {
+                throw .badRequest("\"\(text)\" is not a valid argument; use name=value, such as customer_id=42")
+            }
+            arguments[parts[0]] = parts[1]
+        }
+        return arguments
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
@@ -79,8 +88,8 @@ struct ResumeTasks: Action {
     }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        subject =
-            try await RedactedFlow(monitor.flow(), monitor.redaction).pauses().first { $0.id == id }?.subject ?? id
+        let pauses = try await RedactedFlow(monitor.flow(), monitor.redaction).pauses()
+        subject = pauses.first { $0.id == id }?.subject ?? id
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
@@ -130,8 +139,12 @@ struct ResetFlowRules: Action {
 }
 
 extension Monitor {
-    /// - Throws: `PageError` without Redis, which the workers coordinate through.
+    /// - Throws: `PageError` if there is no Redis, through which the workers coordinate.
     func flow() throws(PageError) -> FlowControl {
-        do { return try FlowControl(celery) } catch { throw .unavailable("\(error)") }
+        do {
+            return try FlowControl(celery)
+        } catch {
+            throw .unavailable("\(error)")
+        }
     }
 }

@@ -9,6 +9,7 @@ final class RecentRequests: Sendable {
         var ended: MonotonicTime?
     }
 
+    /// How long after its end a request still counts as just finished.
     static let window = Duration.seconds(3)
     static let repeatedNote = " The repeated request was ignored."
 
@@ -17,25 +18,29 @@ final class RecentRequests: Sendable {
 
     init(clock: any EngineClock = SystemClock()) { self.clock = clock }
 
-    /// The work continues if the client disconnects, as a browser does on the second click. A failure is forgotten.
+    /// Runs `body` unless it repeats the request with this key, in which case the response gets `repeatedNote`.
+    ///
+    /// The work continues if the client disconnects, as a browser does on the second click. A failure is not
+    /// remembered, so the request can be repeated at once.
     func once(_ key: [String], _ body: @escaping @Sendable () async throws -> String) async throws -> String {
         let (text, isRepeated) = try await shared(key, body)
         return isRepeated ? text + Self.repeatedNote : text
     }
 
-    /// As `once`, but the result is unchanged.
+    /// Like `once`, but reports a repetition separately, and leaves the response unchanged.
     func shared(
         _ key: [String],
         _ body: @escaping @Sendable () async throws -> String
     ) async throws -> (String, isRepeated: Bool) {
         let (work, isFirst) = entries.withLock { entries in
-            entries = entries.filter { $0.value.ended.map { clock.now < $0.advanced(by: Self.window) } ?? true }
+            entries = entries.filter { isRecent($0.value) }
             if let entry = entries[key] { return (entry.work, false) }
             let work = Task(operation: body)
             entries[key] = Entry(work: work)
             return (work, true)
         }
         guard isFirst else { return (try await work.value, true) }
+
         do {
             let text = try await work.value
             entries.withLock { $0[key]?.ended = clock.now }
@@ -44,5 +49,10 @@ final class RecentRequests: Sendable {
             entries.withLock { $0[key] = nil }
             throw error
         }
+    }
+
+    private func isRecent(_ entry: Entry) -> Bool {
+        guard let ended = entry.ended else { return true }
+        return clock.now < ended.advanced(by: Self.window)
     }
 }

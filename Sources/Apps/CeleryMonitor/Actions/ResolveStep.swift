@@ -8,39 +8,41 @@ struct ResolveStep: Action {
     static let name = "once-resolve"
 
     private let id: String
-    /// JSON. Nil if the step had no effect.
-    private let answer: [UInt8]?
+    /// The step's result as JSON, or nil if the step had no effect.
+    private let result: [UInt8]?
     private var step: DoubtfulStep?
     private(set) var subject: String
 
-    /// Without the result, which may contain secrets.
-    var details: String { answer == nil ? "not done" : "done" }
+    /// The details for the audit log. They omit the result, which may contain secrets.
+    var details: String { result == nil ? "not done" : "done" }
 
     init(_ form: ActionForm) throws(PageError) {
         id = try form.text("id")
         subject = id
         switch try form.text("outcome") {
-        case "not-done": answer = nil
+        case "not-done": result = nil
         case "done":
             let json = Array(try form.text("result").utf8)
-            do { _ = try JSONParser.parse(json) } catch {
+            do {
+                _ = try JSONParser.parse(json)
+            } catch {
                 throw .badRequest("the result must be JSON, with strings in double quotes; use null for no result")
             }
-            answer = json
+            result = json
         default: throw .badRequest("outcome must be done or not-done")
         }
     }
 
     mutating func prepare(_ monitor: Monitor) async throws {
-        step = try await monitor.doubts.look(monitor.celery).first { $0.id == id }
+        step = try await monitor.doubts.refresh(monitor.celery).first { $0.id == id }
         if let step { subject = monitor.redacted(step).title }
     }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        guard let step, try await monitor.celery.onceStore?.resolve(step, answer: answer) == true else {
+        guard let step, try await monitor.celery.onceStore?.resolve(step, answer: result) == true else {
             throw PageError.notFound("the step is no longer in doubt, and was not changed; reload the page")
         }
-        _ = try? await monitor.doubts.look(monitor.celery)
+        _ = try? await monitor.doubts.refresh(monitor.celery)
         return "Resolved the step \(subject) as \(details). If its task has failed, retry it."
     }
 }

@@ -5,25 +5,39 @@ import OrderedCollections
 
 /// What the workers say, just before a retry, about the tasks to retry.
 struct RetryCheck: Sendable {
+    /// A worker that has one of the tasks.
     struct Holder: Sendable {
         var worker: String
-        /// `active`, `reserved` or `scheduled`.
+        /// The task's state in that worker: `active`, `reserved` or `scheduled`.
         var state: String
     }
 
-    /// By task ID.
+    /// The workers that have each task, by task ID.
     var holders: [String: [Holder]] = [:]
+    /// The names of the workers that have replied.
     var replied: Set<String> = []
     /// Why the workers could not be asked.
     var problem: String?
 
     /// What the monitor knows about a task whose outcome no worker has reported.
     struct Doubt: Sendable {
+        /// The worker that last had the task.
         var worker: String
         /// The workers that are online, or silent but still connected to the broker.
         var connected: Set<String>
         /// Whether the operator has confirmed that `worker` has stopped.
         var isStopConfirmed: Bool
+    }
+
+    /// Adds a worker's reply to `query_task`.
+    fileprivate mutating func add(_ reply: CeleryValue, from worker: String) {
+        guard let tasks = Inspector.map(reply) else { return }
+        replied.insert(worker)
+        for (id, task) in tasks {
+            // In Celery, `ready` means that the task has ended.
+            guard let state = task.arrayValue?.first?.stringValue, state != "ready" else { continue }
+            holders[id, default: []].append(Holder(worker: worker, state: state))
+        }
     }
 
     /// Why a retry would run the task twice. Nil if nothing suggests that.
@@ -49,7 +63,7 @@ struct RetryCheck: Sendable {
 /// The tasks that workers have registered, from their replies to `registered("acks_late")`.
 struct RegisteredNames: Sendable {
     private(set) var names: Set<String> = []
-    /// Those that any worker acknowledges only after they have run.
+    /// The tasks that at least one worker acknowledges only after they have run.
     private(set) var acksLate: Set<String> = []
 
     init(_ replies: CeleryMap) {
@@ -62,38 +76,34 @@ struct RegisteredNames: Sendable {
 }
 
 extension Monitor {
+    /// Asks the workers whether they have any of these tasks.
+    ///
     /// - Parameter asksAll: Whether to wait for workers that the monitor does not know to be online.
     func checkRetries(of ids: [String], asksAll: Bool) async -> RetryCheck {
         let online = fleet.workers.filter(\.isAlive).map(\.name)
         var check = RetryCheck(problem: inspector.refusal)
         guard check.problem == nil, asksAll || !online.isEmpty, !ids.isEmpty else { return check }
         do {
-            // Not `inspect`, which keeps one reply of workers that share a name.
+            // This avoids `inspect`, which would keep only one reply from workers that share a name.
             let replies = try await celery.control.broadcast(
                 "query_task",
                 arguments: ["ids": .array(ids.map { .string($0) })],
                 ControlClient.Options(timeout: Inspector.patience, limit: asksAll ? nil : online.count)
             )
-            for reply in replies {
-                guard let tasks = Inspector.map(reply.value) else { continue }
-                check.replied.insert(reply.node)
-                for (id, task) in tasks {
-                    // Celery's `ready` is a task that has ended.
-                    guard let state = task.arrayValue?.first?.stringValue, state != "ready" else { continue }
-                    check.holders[id, default: []].append(RetryCheck.Holder(worker: reply.node, state: state))
-                }
-            }
+            for reply in replies { check.add(reply.value, from: reply.node) }
         } catch {
             check.problem = "\(error)"
         }
         return check
     }
 
+    /// Asks the workers for their registered tasks. The result is empty if they cannot be asked.
     func registeredNames() async -> RegisteredNames {
         let inspect = celery.inspect(timeout: Inspector.patience)
         return RegisteredNames((try? await inspect.registered("acks_late", builtins: true)) ?? [:])
     }
 
+    /// The workers that are online, or silent but still connected to the broker.
     var connectedWorkers: Set<String> {
         let workers = fleet.workers
         let silent = SilentWorkers(workers: workers, reports: inspector.known, broker: broker.picture)

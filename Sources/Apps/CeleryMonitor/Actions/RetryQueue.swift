@@ -6,7 +6,7 @@ import ChardMonitorModel
 /// The queue for a retried task: its original one, which is not always known.
 enum RetryQueue: Sendable, Hashable {
     case known(String)
-    /// The operator must choose. Holds the routed queue, if a worker consumes it, and all candidates.
+    /// The operator must choose among `choices`. `guess` is the queue of the task's route, if a worker consumes it.
     case unknown(guess: String?, choices: [String])
 
     /// A queue in a worker's `active_queues` reply.
@@ -21,10 +21,12 @@ enum RetryQueue: Sendable, Hashable {
         }
     }
 
+    /// Infers the original queue of a task.
+    ///
     /// - Parameters:
     ///   - storedKey: The routing key in the stored result.
     ///   - route: The queue that the monitor's settings route the task to.
-    ///   - consumed: By worker.
+    ///   - consumed: The queues that each worker consumes.
     ///   - queues: The broker's task queues.
     init(
         _ task: TaskRecord,
@@ -37,6 +39,8 @@ enum RetryQueue: Sendable, Hashable {
             self = .known(name)
             return
         }
+
+        // Otherwise only a routing key may be known, which is usually the name of a queue.
         let all = consumed.sorted { $0.key < $1.key }.flatMap(\.value)
         let keys = [storedKey, task.knowsQueue ? task.queue : nil].compactMap { $0 }
         for key in keys {
@@ -49,6 +53,8 @@ enum RetryQueue: Sendable, Hashable {
                 return
             }
         }
+
+        // The task came from one of the queues that its worker consumes.
         let own = task.worker.flatMap { consumed[$0] } ?? []
         let served = Set((own.isEmpty ? all : own).map(\.name))
         if served.count == 1, let only = served.first {
@@ -65,13 +71,15 @@ enum RetryQueue: Sendable, Hashable {
         case routes
         case named(String)
 
-        /// - Parameter field: The form field. Nil if nothing was chosen.
+        /// - Parameter field: The value of the form field, or nil if nothing was chosen.
         init?(_ field: String?) {
             guard let field else { return nil }
             self = field == "*" ? .routes : .named(field)
         }
     }
 
+    /// The name of the queue to send to.
+    ///
     /// - Throws: `PageError.badRequest` if a choice is required but missing.
     func name(_ choice: Choice?) throws(PageError) -> String {
         guard case .unknown(let guess, let choices) = self else { return known ?? "" }
@@ -88,6 +96,7 @@ enum RetryQueue: Sendable, Hashable {
         }
     }
 
+    /// The name of the queue, or nil if the operator must choose.
     var known: String? { if case .known(let name) = self { name } else { nil } }
 }
 

@@ -11,7 +11,7 @@ struct PauseSchedule: Action {
     init(_ form: ActionForm) throws(PageError) { entry = try form.text("entry") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        try await monitor.steer(.change, entry) { control in
+        try await monitor.controlBeat(.change, entry) { control in
             try await control.pause(entry, BeatPause(reason: "by \(identity.name)"))
             return "\(entry) is paused. Its runs are skipped until you resume it."
         }
@@ -28,7 +28,7 @@ struct ResumeSchedule: Action {
     init(_ form: ActionForm) throws(PageError) { entry = try form.text("entry") }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
-        try await monitor.steer(.change, entry) { control in
+        try await monitor.controlBeat(.change, entry) { control in
             try await control.resume(entry)
             return "\(entry) is resumed and will run at its next scheduled time."
         }
@@ -46,7 +46,10 @@ struct TriggerSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
-            try await monitor.steer(.send, entry) { "\(entry) was sent as \(try await $0.trigger(entry))." }
+            try await monitor.controlBeat(.send, entry) { control in
+                let id = try await control.trigger(entry)
+                return "\(entry) was sent as \(id)."
+            }
         }
     }
 }
@@ -66,8 +69,9 @@ struct SetSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
-            try await monitor.steer(.change, entry, mayBeNew: true) { control in
-                "Saved \(entry): \(ScheduleWords.text(try await control.set(entry, to: definition).schedule))."
+            try await monitor.controlBeat(.change, entry, mayBeNew: true) { control in
+                let saved = try await control.set(entry, to: definition)
+                return "Saved \(entry): \(ScheduleWords.text(saved.schedule))."
             }
         }
     }
@@ -84,18 +88,20 @@ struct DeleteSchedule: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         try await tellingRefusals {
-            try await monitor.steer(.change, entry) { control in
-                try await control.delete(entry)
-                    ? "\(entry) is reset to its definition in queues.yaml." : "\(entry) is deleted."
+            try await monitor.controlBeat(.change, entry) { control in
+                let isStillDefined = try await control.delete(entry)
+                return isStillDefined ? "\(entry) is reset to its definition in queues.yaml." : "\(entry) is deleted."
             }
         }
     }
 }
 
 extension Monitor {
-    /// - Parameter work: Returns the line for the operator.
+    /// Runs an operator's request on a periodic task, if the running beat would obey it.
+    ///
+    /// - Parameter work: Carries out the request, and returns the outcome for the operator.
     /// - Throws: `PageError` if the request cannot take effect or the entry does not exist.
-    fileprivate func steer(
+    fileprivate func controlBeat(
         _ request: ScheduleOwnership.Request,
         _ entry: String,
         mayBeNew: Bool = false,
@@ -108,8 +114,9 @@ extension Monitor {
         guard mayBeNew || listing.rows.contains(where: { $0.entry.name == entry }) else {
             throw PageError.notFound("there is no periodic task \(entry)")
         }
-        let line = try await work(try BeatControl(celery))
-        guard request == .change, let caveat = listing.ownership.owner(of: entry).caveat else { return line }
-        return "\(line) \(caveat)"
+
+        let outcome = try await work(try BeatControl(celery))
+        guard request == .change, let caveat = listing.ownership.owner(of: entry).caveat else { return outcome }
+        return "\(outcome) \(caveat)"
     }
 }

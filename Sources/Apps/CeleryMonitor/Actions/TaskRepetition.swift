@@ -59,7 +59,7 @@ struct TaskRepetition: Sendable {
         } catch {
             throw Self.refusal("its arguments cannot be read from its event, because \(error.reason)")
         }
-        if let text = Placeholder.first(in: .array(self.args + [.map(self.kwargs)])) {
+        if let text = ArgumentMask.first(in: .array(self.args + [.map(self.kwargs)])) {
             throw Self.refusal("the argument \"\(Format.short(text, 40))\" looks like a placeholder for a hidden value")
         }
         isFromEvent = true

@@ -8,8 +8,8 @@ import ProcessEngine
 
 /// Queries the durable processes for the alert rules. If a query fails, no alert fires or resolves.
 struct ProcessGatherer: Sendable {
-    /// Only the newest are read.
-    private static let most = 100
+    /// Each query reads at most this many processes.
+    private static let maxProcesses = 100
 
     let engine: ProcessEngine
     let dependencies: DependencyWatch
@@ -20,27 +20,28 @@ struct ProcessGatherer: Sendable {
     func stuck() async -> [AlertInputs.ProcessAtIssue]? {
         var filter = ProcessFilter()
         filter.statuses = [.stuck]
-        return await ask { [filter] in try await shown.processes(filter, limit: Self.most) }?.map(atIssue)
+        return await ask { [filter] in try await shown.processes(filter, limit: Self.maxProcesses) }?.map(atIssue)
     }
 
     func decisions() async -> [AlertInputs.Decision]? {
-        await ask { try await engine.approvals(limit: Self.most) }?.map {
-            .init(
-                process: $0.process.displayID,
-                title: "\($0.process.name) \($0.process.version)",
-                step: $0.step,
-                role: $0.role ?? "anybody",
-                since: $0.since.secondsSince1970,
-                topic: Self.topic($0.process)
+        await ask { try await engine.approvals(limit: Self.maxProcesses) }?.map { approval in
+            AlertInputs.Decision(
+                process: approval.process.displayID,
+                title: "\(approval.process.name) \(approval.process.version)",
+                step: approval.step,
+                role: approval.role ?? "anybody",
+                since: approval.since.secondsSince1970,
+                topic: Self.topic(approval.process)
             )
         }
     }
 
-    /// One query per audience, so that no audience crowds out another. Processes that ended before the retention of
-    /// notifications are ignored.
+    /// The processes that have ended with this status, within the time for which notifications are kept.
+    ///
+    /// Each audience has its own query, so that none crowds out another.
     func ended(_ status: ProcessState.Status, for audiences: [AlertAudience]) async -> [AlertInputs.ProcessAtIssue]? {
         let since = Timestamp(microsecondsSince1970: Int64((now - AlertPost.maxAge) * 1e6))
-        var found: OrderedDictionary<String, AlertInputs.ProcessAtIssue> = [:]
+        var processesByID: OrderedDictionary<String, AlertInputs.ProcessAtIssue> = [:]
         for audience in Set(audiences) {
             let processes = await ask {
                 let ended = try await engine.ended(
@@ -48,17 +49,17 @@ struct ProcessGatherer: Sendable {
                     since: since,
                     names: audience.processes.map(\.text),
                     projects: audience.projects,
-                    limit: Self.most
+                    limit: Self.maxProcesses
                 )
                 return try await shown.summaries(ended)
             }
             guard let processes else { return nil }
-            for process in processes { found[process.id] = atIssue(process) }
+            for process in processes { processesByID[process.id] = atIssue(process) }
         }
-        return Array(found.values)
+        return Array(processesByID.values)
     }
 
-    private func ask<Answer: Sendable>(_ body: @escaping @Sendable () async throws -> Answer) async -> Answer? {
+    private func ask<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) async -> Value? {
         try? await dependencies.ask(.processes, body)
     }
 

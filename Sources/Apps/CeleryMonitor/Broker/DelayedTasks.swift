@@ -13,23 +13,24 @@ import Synchronization
 /// A search fetches and requeues messages, which counts against a quorum queue's delivery limit. So a hit is cached
 /// until the task is due, and a miss for a short time.
 final class DelayedTasks: Sendable {
-    private struct Answer: Sendable {
+    /// The result of one search. `task` is nil if the message was not found.
+    private struct CacheEntry: Sendable {
         var task: TaskRecord?
-        /// Seconds since 1970.
+        /// When the entry expires, in seconds since 1970.
         var until: Double
     }
 
-    private static let mostAnswers = 1000
-    /// Seconds.
-    private static let vainAge = 30.0
+    private static let maxCacheEntries = 1000
+    /// The seconds for which a search without a result is cached.
+    private static let missLifetime = 30.0
     /// The limits of one search, in messages and in time.
-    private static let most = 5000
-    private static let patience = Duration.seconds(2)
+    private static let maxMessages = 5000
+    private static let searchTimeout = Duration.seconds(2)
 
     private let reader: any BrokerClient
     private let broker: BrokerWatch
     private let redaction: Redaction
-    private let answers = Mutex<[String: Answer]>([:])
+    private let cache = Mutex<[String: CacheEntry]>([:])
 
     /// - Parameter reader: A connection without consumers.
     init(reader: any BrokerClient, broker: BrokerWatch, redaction: Redaction) {
@@ -41,16 +42,18 @@ final class DelayedTasks: Sendable {
     /// The task from its message. Nil if it is not found or the broker is unavailable.
     func find(_ id: String) async -> TaskRecord? {
         let now = WallClock.seconds
-        if let known = answers.withLock({ $0[id] }), known.until > now { return known.task }
+        if let cached = cache.withLock({ $0[id] }), cached.until > now { return cached.task }
+
         let queues = broker.picture.queues.filter { $0.waitingForTime > 0 }.map(\.name)
         guard !queues.isEmpty else { return nil }
         let letter = try? await search(id, in: queues)
         let task = letter.map { TaskRecord(delayed: $0, id: id, redaction, now: now) }
+
         let eta = task?.eta.flatMap(Timestamp.init(iso:))?.secondsSince1970
-        answers.withLock { answers in
-            if answers.count >= Self.mostAnswers { answers = answers.filter { $0.value.until > now } }
-            guard answers.count < Self.mostAnswers else { return }
-            answers[id] = Answer(task: task, until: task == nil ? now + Self.vainAge : eta ?? now + Self.vainAge)
+        cache.withLock { cache in
+            if cache.count >= Self.maxCacheEntries { cache = cache.filter { $0.value.until > now } }
+            guard cache.count < Self.maxCacheEntries else { return }
+            cache[id] = CacheEntry(task: task, until: eta ?? (now + Self.missLifetime))
         }
         return task
     }
@@ -58,25 +61,31 @@ final class DelayedTasks: Sendable {
     private func search(_ id: String, in queues: [String]) async throws(BrokerError) -> DeadMessage? {
         guard let redis = broker.redis else {
             return try await reader.perform { (access) throws(BrokerError) in
-                try Self.look(for: Array(id.utf8), in: queues, access)
+                try Self.scan(for: Array(id.utf8), in: queues, access)
             }
         }
-        return try await redis.findDelayed(containing: id, in: queues, limit: Self.most, timeout: Self.patience) {
-            let message = DeadMessage($0, $0.deliveries[0], queue: $1)
+        return try await redis.findDelayed(
+            containing: id,
+            in: queues,
+            limit: Self.maxMessages,
+            timeout: Self.searchTimeout
+        ) { batch, queue in
+            let message = DeadMessage(batch, batch.deliveries[0], queue: queue)
             return message.taskID == id ? message : nil
         }
     }
 
-    private static func look(
+    /// Fetches messages from RabbitMQ until one has the ID in its properties, and then requeues them all.
+    private static func scan(
         for id: [UInt8],
         in queues: [String],
         _ access: any QueueAccess
     ) throws(BrokerError) -> DeadMessage? {
-        let end = MonotonicTime.now.advanced(by: patience)
+        let deadline = MonotonicTime.now.advanced(by: searchTimeout)
         var seen = 0
         defer { access.returnDelayed() }
         for queue in queues {
-            while seen < most, MonotonicTime.now < end, let batch = try access.take(from: queue) {
+            while seen < maxMessages, MonotonicTime.now < deadline, let batch = try access.take(from: queue) {
                 seen += 1
                 guard let delivery = batch.deliveries.first, batch.bytes[delivery.properties].contains(id) else {
                     continue

@@ -10,25 +10,30 @@ import Synchronization
 final class DoubtWatch: Sendable {
     private static let timeout = Duration.seconds(5)
 
+    /// The last listing, and when it began.
     private let state = Mutex<(steps: [DoubtfulStep], time: Double)>(([], 0))
 
-    /// Not redacted. While Redis is unavailable, these are the last known steps.
+    /// The steps in doubt, without redaction. While Redis is unavailable, these are the last known ones.
     var current: [DoubtfulStep] { state.withLock { $0.steps } }
 
     func run(_ monitor: Monitor) async {
         while !Task.isCancelled {
-            // The check of Redis reports an outage.
-            _ = try? await withTimeout(Self.timeout, "listing steps in doubt") { try await self.look(monitor.celery) }
+            // Errors are ignored, because the dependency check of Redis reports an outage.
+            _ = try? await withTimeout(Self.timeout, "listing steps in doubt") {
+                try await self.refresh(monitor.celery)
+            }
             try? await Task.sleep(for: monitor.settings.brokerInterval)
         }
     }
 
-    /// Asks Redis now.
-    func look(_ celery: Celery) async throws -> [DoubtfulStep] {
+    /// Lists the steps in Redis now, and updates `current`.
+    func refresh(_ celery: Celery) async throws -> [DoubtfulStep] {
         let began = WallClock.seconds
         let steps = try await celery.onceStore?.stepsInDoubt() ?? []
-        // A slower look that began earlier must not bring back a step that has just been resolved.
-        state.withLock { if began >= $0.time { $0 = (steps, began) } }
+        // A slower listing that began earlier must not bring back a step that has just been resolved.
+        state.withLock { state in
+            if began >= state.time { state = (steps: steps, time: began) }
+        }
         return steps
     }
 }
@@ -50,7 +55,7 @@ extension FindingRules {
 }
 
 extension Monitor {
-    /// A step's name is often made from its task's arguments.
+    /// Redacts a step. Its name is often made from its task's arguments, so their secret values are removed too.
     func redacted(_ step: DoubtfulStep) -> DoubtfulStep {
         step.redacted(redaction.hiding(step.taskID.flatMap { secrets[$0] }))
     }

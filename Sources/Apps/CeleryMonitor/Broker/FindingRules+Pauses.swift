@@ -13,48 +13,58 @@ extension FindingRules {
         broker: BrokerPicture,
         ignoring: (Pause) -> IgnoredPause? = { _ in nil }
     ) -> [Finding] {
-        let ofQueues = queues.map { paused in
-            pause(
-                "queue \(paused.queue)",
-                holding: [paused.queue: broker.queue(paused.queue)?.ready ?? 0],
-                details: (paused.who, paused.reason ?? "", paused.since, paused.until),
-                link: "/queues/\(Format.path(paused.queue))",
-                fix: .init(
-                    fixTitle: "Resume",
-                    fixPath: "/actions/\(ResumeQueue.name)",
-                    fixField: "queue",
-                    fixValue: paused.queue
-                )
-            )
-        }
+        let ofQueues = queues.map { queuePause($0, broker: broker) }
         let ofTasks = held.pauses.filter { !$0.pause.isOfWholeQueue }.map { paused in
-            let one = paused.pause
-            let subject = one.task == nil ? "tasks \(one.subject)" : String(one.subject.trimmingPrefix("tasks "))
-            var finding = pause(
-                subject,
-                holding: paused.queues,
-                details: (one.who, one.reason, one.since.secondsSince1970, one.until?.secondsSince1970),
-                link: Section.flow.path,
-                fix: .init(
-                    fixTitle: "Resume",
-                    fixPath: "/actions/\(ResumeTasks.name)",
-                    fixField: "pause",
-                    fixValue: one.id
-                )
-            )
-            guard let ignored = ignoring(one) else { return finding }
-            guard ignored.isCertain else {
-                finding.advice += " \(ignored.text)"
-                return finding
-            }
-            finding.severity = .warning
-            finding.text = "The pause of \(Format.short(subject, 200)) does not stop \(list(ignored.workers))."
-            finding.advice = "Celery workers ignore a pause of tasks. Pause the whole queue instead. \(finding.advice)"
-            return finding
+            taskPause(paused.pause, holding: paused.queues, ignored: ignoring(paused.pause))
         }
         return (ofQueues + ofTasks).sorted { ($1.messages, $0.text) < ($0.messages, $1.text) }
     }
 
+    private static func queuePause(_ paused: PausedQueue, broker: BrokerPicture) -> Finding {
+        pause(
+            "queue \(paused.queue)",
+            holding: [paused.queue: broker.queue(paused.queue)?.ready ?? 0],
+            details: (who: paused.who, reason: paused.reason ?? "", since: paused.since, until: paused.until),
+            link: "/queues/\(Format.path(paused.queue))",
+            fix: .init(
+                fixTitle: "Resume",
+                fixPath: "/actions/\(ResumeQueue.name)",
+                fixField: "queue",
+                fixValue: paused.queue
+            )
+        )
+    }
+
+    private static func taskPause(_ paused: Pause, holding: [String: Int], ignored: IgnoredPause?) -> Finding {
+        let subject = paused.task == nil ? "tasks \(paused.subject)" : String(paused.subject.trimmingPrefix("tasks "))
+        var finding = pause(
+            subject,
+            holding: holding,
+            details: (
+                who: paused.who, reason: paused.reason, since: paused.since.secondsSince1970,
+                until: paused.until?.secondsSince1970
+            ),
+            link: Section.flow.path,
+            fix: .init(
+                fixTitle: "Resume",
+                fixPath: "/actions/\(ResumeTasks.name)",
+                fixField: "pause",
+                fixValue: paused.id
+            )
+        )
+        guard let ignored else { return finding }
+
+        if ignored.isCertain {
+            finding.severity = .warning
+            finding.text = "The pause of \(Format.short(subject, 200)) does not stop \(list(ignored.workers))."
+            finding.advice = "Celery workers ignore a pause of tasks. Pause the whole queue instead. \(finding.advice)"
+        } else {
+            finding.advice += " \(ignored.text)"
+        }
+        return finding
+    }
+
+    /// - Parameter holding: The number of tasks that the pause holds, by queue.
     private static func pause(
         _ subject: String,
         holding: [String: Int],
@@ -62,7 +72,8 @@ extension FindingRules {
         link: String,
         fix: Finding.Fix
     ) -> Finding {
-        let (count, subject) = (holding.values.reduce(0, &+), Format.short(subject, 200))
+        let count = holding.values.reduce(0, &+)
+        let subject = Format.short(subject, 200)
         let who = details.who.isEmpty ? "Paused" : "Paused by \(details.who)"
         let reason = details.reason.isEmpty ? "" : ": \(Format.short(details.reason, 200))"
         let end = details.until.map { "It ends \(Format.ago(Format.now - $0))." } ?? "It lasts until you resume it."
@@ -82,7 +93,7 @@ extension FindingRules {
 }
 
 extension Monitor {
-    /// Never cached, so that the page after Resume no longer shows the pause.
+    /// The findings about pauses. They are never cached, so that the page after Resume no longer shows the pause.
     var pauseFindings: [Finding] {
         FindingRules.pauses(
             queues: Array(broker.paused.all.values),
@@ -92,15 +103,23 @@ extension Monitor {
         )
     }
 
-    /// Nil if no Celery worker is online that may receive the paused tasks. A pause of a whole queue reaches them too.
+    /// The online Celery workers that may run tasks despite a pause, or nil if there are none. A pause of a whole queue
+    /// stops them too.
     func ignoring(_ pause: Pause) -> IgnoredPause? {
         guard !pause.isOfWholeQueue else { return nil }
         let reports = inspector.known
         let online = fleet.workers.filter { worker in
-            worker.isAlive && pause.queue.flatMap { reports[worker.name]?.queueNames?.contains($0) } ?? true
+            guard worker.isAlive else { return false }
+            guard let queue = pause.queue, let consumed = reports[worker.name]?.queueNames else { return true }
+            return consumed.contains(queue)
         }
-        let celery = online.filter { $0.isCelery || reports[$0.name].map { $0.stats != nil && !$0.isChard } ?? false }
+        let celery = online.filter { worker in
+            if worker.isCelery { return true }
+            guard let report = reports[worker.name] else { return false }
+            return report.stats != nil && !report.isChard
+        }
         guard !celery.isEmpty else { return nil }
+
         let pattern = GlobPattern(pause.task ?? "*")
         let running = work.workers(running: pattern.matches).intersection(celery.map(\.name))
         return IgnoredPause(
@@ -113,7 +132,7 @@ extension Monitor {
 /// The Celery workers that run paused tasks, because they do not read Chard's pauses.
 struct IgnoredPause: Sendable {
     var workers: [String]
-    /// False if they may never receive such a task.
+    /// Whether the workers are known to run such tasks. If not, they may never receive one.
     var isCertain: Bool
 
     var text: String { "Celery workers ignore this pause: \(FindingRules.list(workers))." }

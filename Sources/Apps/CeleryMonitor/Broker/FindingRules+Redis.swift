@@ -19,46 +19,57 @@ extension FindingRules {
                 explains: Finding.symptoms
             )
         }
-        let policy = server.evictionPolicy ?? "noeviction"
-        if !server.isFull, server.memoryShare ?? 0 >= nearlyFull, let memory = server.memoryText {
-            let effect =
-                server.mayEvictQueues
-                ? "deletes keys, including queues"
-                : policy == "noeviction" ? "rejects new tasks" : "deletes keys that have an expiry, such as results"
-            findings.append(
-                Finding(
-                    severity: .warning,
-                    text: "The broker is nearly full: Redis uses \(memory).",
-                    advice: "At the limit it \(effect). Raise maxmemory, add workers, or let results expire sooner.",
-                    link: BrokerPage.path
-                )
-            )
-        }
-        if server.mayEvictQueues {
-            let evicted = server.evictedKeys ?? 0
-            findings.append(
-                Finding(
-                    severity: evicted > 0 ? .critical : .warning,
-                    text: evicted > 0
-                        ? "Redis has evicted \(Format.number(evicted, "key")), so tasks may have been lost."
-                        : "Redis may delete queues when it is full.",
-                    advice: "Its maxmemory-policy is \(policy). Set it to noeviction.",
-                    link: BrokerPage.path
-                )
-            )
-        }
-        return findings
-            + situation.broker.queues.filter { $0.state == QueuePicture.wrongType }.map { queue in
-                Finding(
-                    severity: .critical,
-                    text: "Queue \(queue.name) cannot hold messages: its key in Redis is not a list.",
-                    advice: "Another program uses the key. Rename the queue, or delete the key.",
-                    link: link(queue.name)
-                )
-            }
+        if let finding = redisMemory(server) { findings.append(finding) }
+        if let finding = redisEviction(server) { findings.append(finding) }
+        return findings + situation.broker.queues.filter { $0.state == QueuePicture.wrongType }.map(wrongKeyType)
     }
 
-    /// Only for the Broker page, because many installations accept this.
+    /// Warns before the server is full. After that, an alarm reports it.
+    private static func redisMemory(_ server: RedisServerState) -> Finding? {
+        guard !server.isFull, (server.memoryShare ?? 0) >= nearlyFull, let memory = server.memoryText else {
+            return nil
+        }
+        let effect =
+            if server.mayEvictQueues {
+                "deletes keys, including queues"
+            } else if evictionPolicy(of: server) == "noeviction" {
+                "rejects new tasks"
+            } else {
+                "deletes keys that have an expiry, such as results"
+            }
+        return Finding(
+            severity: .warning,
+            text: "The broker is nearly full: Redis uses \(memory).",
+            advice: "At the limit it \(effect). Raise maxmemory, add workers, or let results expire sooner.",
+            link: BrokerPage.path
+        )
+    }
+
+    private static func redisEviction(_ server: RedisServerState) -> Finding? {
+        guard server.mayEvictQueues else { return nil }
+        let evicted = server.evictedKeys ?? 0
+        return Finding(
+            severity: evicted > 0 ? .critical : .warning,
+            text: evicted > 0
+                ? "Redis has evicted \(Format.number(evicted, "key")), so tasks may have been lost."
+                : "Redis may delete queues when it is full.",
+            advice: "Its maxmemory-policy is \(evictionPolicy(of: server)). Set it to noeviction.",
+            link: BrokerPage.path
+        )
+    }
+
+    private static func evictionPolicy(of server: RedisServerState) -> String { server.evictionPolicy ?? "noeviction" }
+
+    private static func wrongKeyType(_ queue: QueuePicture) -> Finding {
+        Finding(
+            severity: .critical,
+            text: "Queue \(queue.name) cannot hold messages: its key in Redis is not a list.",
+            advice: "Another program uses the key. Rename the queue, or delete the key.",
+            link: link(queue.name)
+        )
+    }
+
+    /// Notes a missing append-only file. Only the Broker page shows this, because many installations accept the risk.
     static func redisPersistence(_ situation: Situation) -> [Finding] {
         guard situation.broker.redis?.hasAppendOnlyFile == false else { return [] }
         return [
@@ -71,6 +82,7 @@ extension FindingRules {
         ]
     }
 
+    /// Notes about Celery's workers: queues that they share with Chard's, and messages of those that are offline.
     static func celeryWorkers(_ situation: Situation) -> [Finding] {
         let queues = situation.broker.queues
         var findings = [sharing(queues)].compactMap(\.self)

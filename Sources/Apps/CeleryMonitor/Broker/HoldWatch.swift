@@ -27,10 +27,10 @@ final class HoldWatch: Sendable {
         self.changes = changes
     }
 
-    /// Redacted. While Redis is unavailable, these are the last known counts.
+    /// The redacted counts. While Redis is unavailable, these are the last known ones.
     var current: HeldCounts { state.withLock { $0 } }
 
-    /// False without Redis, where nothing can be paused, and only rate limits park tasks.
+    /// Whether there is a Redis for flow control. Without one, nothing can be paused, and only rate limits park tasks.
     var hasStore: Bool { flow != nil }
 
     func run() async {
@@ -40,17 +40,20 @@ final class HoldWatch: Sendable {
         }
     }
 
-    /// Counts now. Actions call it, so that the next page shows what they did.
+    /// Counts the held tasks now. Actions call this, so that the next page shows their effect.
     ///
-    /// - Parameter age: In seconds. Counts that are newer than this are kept.
+    /// - Parameter age: Counts that are newer than this many seconds are kept.
     func look(unlessNewerThan age: Double = 0) async {
         let began = WallClock.seconds
-        guard hasStore || broker.picture.queue(BrokerLineIndex.name) != nil, age == 0 || began - current.time >= age
-        else { return }
+        guard hasStore || broker.picture.queue(BrokerLineIndex.name) != nil else { return }
+        guard age == 0 || began - current.time >= age else { return }
+
         do {
-            let new = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count() }
-            // A slower look that began earlier must not bring back a pause that has just ended.
-            state.withLock { if began >= $0.time { $0 = new.redacted(redaction).following($0, at: began) } }
+            let counts = try await withTimeout(Self.timeout, "counting held tasks") { try await self.count() }
+            // A slower count that began earlier must not bring back a pause that has just ended.
+            state.withLock { state in
+                if began >= state.time { state = counts.redacted(redaction).following(state, at: began) }
+            }
             broker.held.withLock { $0 = current.queues }
         } catch {
             guard !Task.isCancelled else { return }
@@ -63,16 +66,19 @@ final class HoldWatch: Sendable {
         let pauses = try await flow?.pauses() ?? []
         let lines =
             if let flow { try await flow.lines(limit: HeldCounts.mostLines) } else { try await index.allLines() }
-        let picture = broker.picture
-        let depths = Dictionary(picture.queues.map { ($0.name, $0.knownReady) }) { first, _ in first }
-        // Without the management API, the picture has no holding queues.
-        let asksBroker = picture.isPartial || picture.time == 0
+
+        let snapshot = broker.picture
+        let depths = Dictionary(snapshot.queues.map { ($0.name, $0.knownReady) }) { first, _ in first }
+        // Without the management API, the snapshot has no holding queues.
+        let asksBroker = snapshot.isPartial || snapshot.time == 0
         let wereOccupied = occupied.withLock { $0 }
         func depth(of name: String) async throws -> Int {
             // A new queue's first statistics may be older than its first task, so the broker confirms a fall to zero.
             if let depth = depths[name] ?? nil, depth > 0 || !wereOccupied.contains(name) { return depth }
-            return asksBroker || depths.keys.contains(name) ? try await broker.status(name)?.messages ?? 0 : 0
+            guard asksBroker || depths.keys.contains(name) else { return 0 }
+            return try await broker.status(name)?.messages ?? 0
         }
+
         var areOccupied: Set<String> = []
         let counts = try await HeldCounts(pauses: pauses, lines: lines) { name in
             let count = try await depth(of: name)
@@ -85,7 +91,7 @@ final class HoldWatch: Sendable {
 }
 
 extension HeldCounts {
-    /// Carries over since when each pause has held tasks.
+    /// Stamps new counts with their time, and takes from the earlier ones since when each pause has held tasks.
     func following(_ earlier: HeldCounts, at now: Double) -> HeldCounts {
         var held = self
         held.time = now

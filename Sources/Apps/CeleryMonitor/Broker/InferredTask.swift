@@ -8,16 +8,19 @@ import OrderedCollections
 /// A task without events, reconstructed from a worker, the broker, its chord or the result backend.
 struct InferredTask: Sendable {
     var record: TaskRecord
-    /// The source, for display.
+    /// Where the information came from, for display.
     var origin: String
-    /// It is the body of a chord whose members have not all ended.
+    /// Whether the task is the body of a chord whose members have not all ended.
     var isBody = false
 
+    /// Returns nil if no source knows the task.
+    ///
     /// - Parameters:
-    ///   - held: The workers' replies, `{id: [state, info]}`.
-    ///   - meta: Its stored result.
+    ///   - held: What each worker that has the task has replied, by worker.
+    ///   - meta: The task's stored result.
     init?(_ id: String, held: [String: Inspector.Held], meta: ResultMeta?, _ monitor: Monitor, now: Double) async {
         let redaction = monitor.redaction(for: meta)
+        // In alphabetical order, `active` comes before `reserved` and `scheduled`.
         if let (worker, held) = held.min(by: { ($0.value.state, $0.key) < ($1.value.state, $1.key) }) {
             record = TaskRecord(held: held, by: worker, id: id, redaction, now: now)
             origin = worker
@@ -26,6 +29,7 @@ struct InferredTask: Sendable {
             }
             return
         }
+
         let members = (try? await monitor.history.members(ofChord: id, limit: 1)) ?? []
         if let meta {
             record = TaskRecord(stored: meta, id: id, redaction, now: now)
@@ -34,13 +38,14 @@ struct InferredTask: Sendable {
             if let member = members.first { record.join(member) }
             return
         }
+
         if let member = members.first {
             record = TaskRecord(id: id, timestamp: now)
             origin = "the members of its chord"
             record.join(member)
             isBody = true
-        } else if let found = try? await monitor.ask(.broker, { await monitor.delays.find(id) }) {
-            record = found
+        } else if let delayed = try? await monitor.ask(.broker, { await monitor.delays.find(id) }) {
+            record = delayed
             origin = "the broker"
         } else {
             return nil
@@ -56,19 +61,20 @@ extension TaskRecord {
         workflow = member.workflowID
     }
 
-    /// From `request.info()` of Celery's worker (`celery/worker/request.py`).
+    /// Reads a worker's reply, which is `request.info()` of `celery/worker/request.py`.
     init(held: Inspector.Held, by worker: String, id: String, _ redaction: Redaction, now: Double) {
         self.init(id: id, timestamp: now)
         state = held.state == "active" ? "STARTED" : "RECEIVED"
         self.worker = worker
         let info = redaction.value(held.info)
         name = info["name"]?.stringValue.map { TaskEventReading.cut($0, to: 255) }
-        args = info["args"].flatMap { $0.arrayValue.map { PythonRepr.arguments($0) } ?? $0.stringValue }
-        kwargs = info["kwargs"].flatMap { $0.mapValue.map { PythonRepr.keywords($0) } ?? $0.stringValue }
+        args = info["args"].flatMap { value in value.arrayValue.map { PythonRepr.arguments($0) } ?? value.stringValue }
+        kwargs = info["kwargs"].flatMap { value in value.mapValue.map { PythonRepr.keywords($0) } ?? value.stringValue }
         started = held.state == "active" ? min(now, TaskEventReading.time(info["time_start"], now: now)) : nil
         queue = info["delivery_info"]?["routing_key"]?.stringValue.map { TaskEventReading.cut($0, to: 255) }
     }
 
+    /// Reads a stored result.
     init(stored meta: ResultMeta, id: String, _ redaction: Redaction, now: Double) {
         let done = meta.doneAt?.secondsSince1970
         self.init(id: id, timestamp: done ?? now)
@@ -77,12 +83,14 @@ extension TaskRecord {
         worker = meta.extended?.worker
         parentID = meta.parentID
         groupID = meta.groupID
+
         switch state {
         case "SUCCESS": succeeded = done
         case "FAILURE": failed = done
         case "REVOKED": revoked = done
         default: break
         }
+
         if meta.exception != nil {
             exception = ExceptionRecord(redaction.value(meta.result))?.pythonRepr
             traceback = redaction.text(meta.traceback)

@@ -3,9 +3,10 @@ import ChardMonitorModel
 
 /// Every dependency that this module knows. A new kind is a line here.
 enum Dependencies {
-    /// Causes come before their effects. nil: not configured.
+    /// The configured dependencies, with causes before their effects.
     ///
-    /// - Parameter further: nil for an additional broker, which has no stores and no schedule.
+    /// - Parameter further: The checks that other modules add. It is nil for an additional broker, which has no stores
+    ///   and no schedule.
     static func all(of monitor: Monitor, further: [Dependency]?) -> [Dependency] {
         let servers: [Dependency?] = [
             .broker(monitor),
@@ -20,14 +21,17 @@ enum Dependencies {
             .progress(monitor),
         ]
         let all = servers.compactMap(\.self) + (further ?? []) + services.compactMap(\.self)
-        return all.map { dependency in
-            var completed = dependency
-            completed.check = {
-                var condition = try await dependency.check()
-                if !condition.advice.isEmpty { condition.advice = monitor.commands.completing(condition.advice) }
-                return condition
-            }
-            return completed
+        return all.map { completingAdvice(of: $0, monitor) }
+    }
+
+    /// Wraps a dependency's check, so that the commands in its advice name the monitored app.
+    private static func completingAdvice(of dependency: Dependency, _ monitor: Monitor) -> Dependency {
+        var completed = dependency
+        completed.check = {
+            var condition = try await dependency.check()
+            if !condition.advice.isEmpty { condition.advice = monitor.commands.completing(condition.advice) }
+            return condition
         }
+        return completed
     }
 }

@@ -7,7 +7,8 @@ import Synchronization
 final class DependencyWatch: Sendable {
     /// A check that takes longer has failed.
     static let timeout = Duration.seconds(3)
-    /// For the calls of a check. It is shorter, so that the reason shown is the client's own.
+    /// The timeout of each call within a check. It is shorter than `timeout`, so that the reason shown is the client's
+    /// own.
     static let callTimeout = Duration.milliseconds(2500)
 
     private let dependencies: [Dependency]
@@ -34,17 +35,17 @@ final class DependencyWatch: Sendable {
         )
     }
 
-    /// Causes come before their effects.
+    /// The status of each dependency in use, with causes before their effects.
     var all: [DependencyStatus] { DependencyStatus.shown(state.withLock { $0 }, now: clock.seconds) }
 
-    /// Whether it is known not to respond.
+    /// Whether the dependency is known not to respond.
     func isDown(_ id: Dependency.ID) -> Bool {
         state.withLock { $0.contains { $0.dependency.id == id && $0.condition.state == .unreachable } }
     }
 
     func server(_ id: Dependency.ID) -> Dependency.Server? { dependencies.first { $0.id == id }?.server }
 
-    /// Checks it now.
+    /// Checks a dependency now, and returns whether it responded in time.
     func responds(_ id: Dependency.ID, within limit: Duration) async -> Bool {
         guard let index = dependencies.firstIndex(where: { $0.id == id }) else { return false }
         return (try? await within(limit) { await self.check(index).state != .unreachable }) ?? false
@@ -58,14 +59,15 @@ final class DependencyWatch: Sendable {
                     while !Task.isCancelled {
                         // A shutdown must not wait for a server that hangs.
                         _ = try? await within(Self.timeout * 2) { await self.check(index) }
-                        try? await self.clock.sleep(for: self.pause(index))
+                        try? await self.clock.sleep(for: self.delayAfterCheck(at: index))
                     }
                 }
             }
         }
     }
 
-    private func pause(_ index: Int) -> Duration {
+    /// A dependency with a problem is checked sooner, to confirm the problem or to notice its end.
+    private func delayAfterCheck(at index: Int) -> Duration {
         let status = state.withLock { $0[index] }
         if status.isInDoubt || status.dependency.isLocal { return .seconds(1) }
         return [.ok, .unused].contains(status.condition.state) ? .seconds(5) : .seconds(2)

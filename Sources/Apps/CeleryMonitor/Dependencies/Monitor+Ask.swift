@@ -4,7 +4,7 @@ import Synchronization
 /// A call was skipped or abandoned, because its dependency does not respond.
 struct DependencyUnavailable: Error, Hashable, CustomStringConvertible {
     var id: Dependency.ID
-    /// A sentence without its full stop.
+    /// A sentence without its full stop, such as "The broker is not responding".
     var description: String
 }
 
@@ -30,32 +30,37 @@ final class FailFastScope: Sendable {
     var missing: [DependencyUnavailable] { failures.withLock { $0 } }
 
     fileprivate func note(_ failure: DependencyUnavailable) {
-        failures.withLock { if !$0.contains(failure) { $0.append(failure) } }
+        failures.withLock { failures in
+            if !failures.contains(failure) { failures.append(failure) }
+        }
     }
 }
 
 extension Monitor {
     /// Calls a dependency. Within a `FailFastScope`, it throws `DependencyUnavailable` rather than wait for a failing
     /// one.
-    func ask<Answer: Sendable>(
+    func ask<Value: Sendable>(
         _ id: Dependency.ID,
-        _ body: @escaping @Sendable () async throws -> Answer
-    ) async throws -> Answer {
+        _ body: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
         try await dependencies.ask(id, body)
     }
 }
 
 extension DependencyWatch {
-    func ask<Answer: Sendable>(
+    /// Runs `body`. Within a `FailFastScope`, the call is skipped if the dependency is down, and abandoned if it goes
+    /// down meanwhile.
+    func ask<Value: Sendable>(
         _ id: Dependency.ID,
-        _ body: @escaping @Sendable () async throws -> Answer
-    ) async throws -> Answer {
+        _ body: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
         guard let scope = FailFastScope.current else { return try await body() }
         let server = server(id)
         let failure = DependencyUnavailable(
             id: id,
             description: server.map { "\($0.subject) is not responding" } ?? "Not all \(id.text) have replied"
         )
+
         do {
             if isDown(id) || scope.missing.contains(failure) { throw failure }
             return try await race(body) {

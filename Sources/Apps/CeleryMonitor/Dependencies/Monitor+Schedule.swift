@@ -8,6 +8,7 @@ extension Monitor {
         try await withEvidence(try await ask(.redis) { try await BeatListing(self.celery) })
     }
 
+    /// Compares a listing with the arrivals of its tasks, and notes in it if another beat is sending them.
     func withEvidence(_ listing: BeatListing) async throws -> (listing: BeatListing, evidence: BeatEvidence) {
         // Paused entries count too, because only another beat would send them.
         let entries = listing.rows.filter(\.entry.isEnabled).prefix(500).map(\.entry)

@@ -1,6 +1,7 @@
 import ChardIO
 import ChardMonitorModel
 
+/// The error of `within(_:_:)` when its limit has passed.
 struct NoResponse: Error, CustomStringConvertible {
     var limit: Duration
 
@@ -16,10 +17,18 @@ func race<Value: Sendable>(
 ) async throws -> Value {
     let (results, continuation) = AsyncThrowingStream.makeStream(of: Value.self)
     let work = Task {
-        do { continuation.yield(try await body()) } catch { continuation.finish(throwing: error) }
+        do {
+            continuation.yield(try await body())
+        } catch {
+            continuation.finish(throwing: error)
+        }
     }
     let watch = Task {
-        do { try await abort() } catch { continuation.finish(throwing: error) }
+        do {
+            try await abort()
+        } catch {
+            continuation.finish(throwing: error)
+        }
     }
     defer {
         work.cancel()
@@ -29,6 +38,8 @@ func race<Value: Sendable>(
     throw CancellationError()
 }
 
+/// Runs `body` with a timeout that holds even if `body` ignores cancellation.
+///
 /// - Throws: `NoResponse` after `limit`.
 package func within<Value: Sendable>(
     _ limit: Duration,

@@ -3,6 +3,7 @@ import ChardAlerts
 import ChardIO
 
 extension Exposition {
+    /// Writes the state of each dependency, and the age of its last check.
     func writeDependencies(to text: inout PrometheusText) {
         let all = monitor.dependencies.all
         text.family("chard_dependency_state", .gauge, "1 for the current state of a dependency, 0 for the others")

@@ -4,6 +4,7 @@ import ChardIO
 import ChardMonitorModel
 
 extension Exposition {
+    /// Writes the numbers of paused and parked tasks, and of active pauses.
     func writeHeld(to text: inout PrometheusText) {
         let held = monitor.holds.current
         let isKnown = held.time > 0 && held.problem == nil
@@ -17,25 +18,28 @@ extension Exposition {
         if isKnown { text.sample([], Double(held.pauses.count)) }
     }
 
-    /// - Parameter held: Nil if it is unknown.
+    /// - Parameter held: The counts, or nil if they are unknown.
     static func writeHeld(
         _ held: HeldCounts?,
-        _ picture: BrokerPicture,
+        _ snapshot: BrokerPicture,
         configured: [String],
         to text: inout PrometheusText
     ) {
         text.family("chard_queue_held_tasks", .gauge, "Tasks of a queue that are paused, parked or just released")
-        guard let held, picture.isCurrent else { return }
-        // No line is recorded for these, for example after Redis has lost its data. The next worker releases them.
+        guard let held, snapshot.isCurrent else { return }
+
+        // A holding queue can have tasks without a recorded line, for example after Redis has lost its data. The next
+        // worker releases them.
         var unlisted: [String: Int] = [:]
-        for queue in picture.queues where !held.counted.contains(queue.name) {
+        for queue in snapshot.queues where !held.counted.contains(queue.name) {
             if let owner = owner(of: queue.name) { unlisted[owner, default: 0] &+= queue.knownReady ?? 0 }
         }
+
         // Queues that hold nothing have samples too, so that a sum has a value and an alert resolves.
-        let first = Set(configured).union(held.queues.keys).union(unlisted.keys)
-        let others = picture.queues.filter { !$0.isExclusive }.map(\.name)
-            .filter { !first.contains($0) && !QueueNaming.isInternal($0) && !QueueNaming.isDeadLetter($0) }
-        for queue in (first.sorted() + others.sorted()).prefix(maxQueues) {
+        let preferred = Set(configured).union(held.queues.keys).union(unlisted.keys)
+        let others = snapshot.queues.filter { !$0.isExclusive }.map(\.name)
+            .filter { !preferred.contains($0) && !QueueNaming.isInternal($0) && !QueueNaming.isDeadLetter($0) }
+        for queue in (preferred.sorted() + others.sorted()).prefix(maxQueues) {
             let released = held[queue].released &+ unlisted[queue, default: 0]
             text.sample([("queue", queue), ("reason", "paused")], Double(held[queue].paused))
             text.sample([("queue", queue), ("reason", "slot")], Double(held[queue].waitingForSlot))

@@ -10,7 +10,7 @@ struct AuditLogFeed: Sendable {
     func run() async {
         while !Task.isCancelled {
             do {
-                for log in AuditRecord.Log.allCases { try await take(log) }
+                for log in AuditRecord.Log.allCases { try await copyNewRecords(log) }
             } catch {
                 monitor.logger.debug("monitor: cannot read command-line actions for the audit log: \(error)")
             }
@@ -18,27 +18,33 @@ struct AuditLogFeed: Sendable {
         }
     }
 
-    private func take(_ log: AuditRecord.Log) async throws {
-        while case let deeds = try await monitor.celery.auditRecords(
-            in: log,
-            after: try await monitor.history.deedPlace(in: log)
-        ),
-            !deeds.isEmpty
-        {
-            for (place, deed) in deeds {
-                let entry = AuditEntry(
-                    time: deed.time,
-                    who: Audit.line(deed.who, 200),
-                    address: Audit.line(deed.address ?? "command line", 100),
-                    action: Audit.line(deed.action, 100),
-                    subject: Audit.line(deed.subject, 500),
-                    details: Audit.line(deed.details, 1000),
-                    outcome: Audit.line(deed.outcome, 1000),
-                    isError: deed.isError
+    private func copyNewRecords(_ log: AuditRecord.Log) async throws {
+        while true {
+            let lastPosition = try await monitor.history.deedPlace(in: log)
+            let records = try await monitor.celery.auditRecords(in: log, after: lastPosition)
+            guard !records.isEmpty else { return }
+
+            for (position, record) in records {
+                try await monitor.history.add(
+                    Self.entry(for: record).redacted(monitor.redaction),
+                    from: position,
+                    in: log
                 )
-                try await monitor.history.add(entry.redacted(monitor.redaction), from: place, in: log)
             }
             monitor.changes.announce(.audit)
         }
+    }
+
+    private static func entry(for record: AuditRecord) -> AuditEntry {
+        AuditEntry(
+            time: record.time,
+            who: Audit.line(record.who, 200),
+            address: Audit.line(record.address ?? "command line", 100),
+            action: Audit.line(record.action, 100),
+            subject: Audit.line(record.subject, 500),
+            details: Audit.line(record.details, 1000),
+            outcome: Audit.line(record.outcome, 1000),
+            isError: record.isError
+        )
     }
 }

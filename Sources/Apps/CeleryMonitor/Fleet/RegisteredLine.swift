@@ -2,20 +2,24 @@
 struct RegisteredLine {
     let name: String
     private(set) var options: [Substring: Substring] = [:]
-    /// `Declined` of `throws=(<class 'shop.Declined'>,)`.
+    /// The names of the classes in the line, such as `Declined` for `throws=(<class 'shop.Declined'>,)`.
     let classes: [String]
 
-    /// Nil if the worker has not reported it.
+    /// The task's `acks_late`, or nil if the worker has not reported it.
     var acksLate: Bool? { options["acks_late"].map { $0 == "True" } }
 
     init?(_ text: String) {
         let parts = text.split(separator: " [", maxSplits: 1)
         guard let name = parts.first else { return nil }
         self.name = String(name)
-        classes = text.split(separator: "<class '").dropFirst().compactMap {
-            $0.prefix { $0 != "'" }.split(separator: ".").last.map(String.init)
+
+        classes = text.split(separator: "<class '").dropFirst().compactMap { rest in
+            let qualifiedName = rest.prefix { $0 != "'" }
+            return qualifiedName.split(separator: ".").last.map(String.init)
         }
-        for item in (parts.count > 1 ? parts[1].dropLast() : "").split(separator: " ") {
+
+        let optionText = parts.count > 1 ? parts[1].dropLast() : ""
+        for item in optionText.split(separator: " ") {
             let pair = item.split(separator: "=", maxSplits: 1)
             if pair.count == 2 { options[pair[0]] = pair[1] }
         }

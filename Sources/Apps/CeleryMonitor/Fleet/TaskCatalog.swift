@@ -7,17 +7,26 @@ import Synchronization
 
 /// The tasks that workers have registered. Chard's workers describe them, and Celery's only name them.
 ///
-/// A worker is asked when it appears or its code changes, and again when a page shows limits, which commands can change.
+/// A worker is asked when it appears or its code changes, and again when a page shows limits, which commands can
+/// change.
 final class TaskCatalog: Sendable {
-    /// A worker's tasks. The value is nil for a task that it has only named.
+    /// A worker's tasks by name. The value is nil for a task that the worker has only named.
     typealias Tasks = [String: TaskDescription?]
 
     private struct Reply {
         /// The worker's process and app version when it was asked.
         var code: String
         var asked: Double
-        /// Nil until it has replied.
+        /// The worker's tasks, or nil until it has replied.
         var tasks: Tasks?
+    }
+
+    /// The contents of one reply to `registered`.
+    private struct Registration {
+        var tasks: Tasks = [:]
+        /// The exception types in each task's `throws`.
+        var expected: [String: [String]] = [:]
+        var acksLate: [String: Bool] = [:]
     }
 
     private struct State {
@@ -54,41 +63,56 @@ final class TaskCatalog: Sendable {
         self.init(workers: { fleet.workers }, ask: { try await inspector.registered(on: $0) })
     }
 
-    /// Nil if no Chard worker has described it. Its `workers` is empty; see `workers(of:)`.
+    /// The description of a task, or nil if no Chard worker has described it. Its `workers` is empty; see
+    /// `workers(of:)`.
     ///
-    /// - Parameter worker: Its description is preferred, because workers may run different versions.
+    /// - Parameter worker: The worker whose description is preferred, because workers may run different versions.
     func description(of name: String, on worker: String? = nil) -> TaskDescription? {
-        state.withLock { state in worker.flatMap { state.replies[$0]?.tasks?[name] ?? nil } ?? state.newest[name] }
+        state.withLock { state in
+            if let worker, let own = state.replies[worker]?.tasks?[name] ?? nil { return own }
+            return state.newest[name]
+        }
     }
 
+    /// Whether the exception type is in the task's `throws`.
     func isExpected(_ exception: String?, of name: String) -> Bool {
         state.withLock { $0.expected[name]?.contains(exception ?? "") ?? false }
     }
 
-    /// Whether the broker delivers it again if its worker dies. Nil if no worker has reported that.
+    /// Whether the broker delivers the task again if its worker dies. Nil if no worker has reported that.
     func acksLate(_ name: String) -> Bool? { state.withLock { $0.acksLate[name] } }
 
     var namesWithExpectedErrors: [String] { state.withLock { Array($0.expected.keys) } }
 
-    /// The online workers that have registered it.
+    /// The online workers that have registered the task.
     func workers(of name: String) -> [String] {
-        state.withLock { $0.replies.filter { $0.value.tasks?.index(forKey: name) != nil }.keys.sorted() }
+        state.withLock { state in
+            state.replies.filter { _, reply in reply.tasks?.index(forKey: name) != nil }.keys.sorted()
+        }
     }
 
-    /// Nil if the worker has not replied.
+    /// Whether a worker has registered the task, or nil if it has not replied.
     func isRegistered(_ name: String, on worker: String) -> Bool? {
-        state.withLock { $0.replies[worker]?.tasks.map { $0.index(forKey: name) != nil } }
+        state.withLock { state in
+            guard let tasks = state.replies[worker]?.tasks else { return nil }
+            return tasks.index(forKey: name) != nil
+        }
     }
 
     /// The tasks of all online workers, Celery's included.
     var names: [String] {
-        state.withLock { $0.replies.values.reduce(into: Set()) { $0.formUnion(($1.tasks ?? [:]).keys) } }.sorted()
+        var names: Set<String> = []
+        state.withLock { state in
+            for tasks in state.replies.values.compactMap(\.tasks) { names.formUnion(tasks.keys) }
+        }
+        return names.sorted()
     }
 
-    /// Every description so far, without asking.
-    var known: [TaskDescription] { state.withLock { Array($0.newest.values) } }
+    /// Every description so far. Unlike `all`, this asks no worker.
+    var descriptions: [TaskDescription] { state.withLock { Array($0.newest.values) } }
 
-    /// The descriptions of the online workers' tasks, by name. It waits for replies if they are older than a few seconds.
+    /// The descriptions of the online workers' tasks, by name. It waits for replies if they are older than a few
+    /// seconds.
     func all() async -> [TaskDescription] {
         try? await refreshes.value(age: .seconds(5)) { await self.update(askingAgain: true) }
         var workers: [String: [String]] = [:]
@@ -109,38 +133,47 @@ final class TaskCatalog: Sendable {
         }
     }
 
+    /// Asks the workers that are new, have changed their code, or have not replied yet.
+    ///
+    /// - Parameter askingAgain: Whether to ask those that have already replied as well.
     /// - Returns: Whether any worker has replied.
     @discardableResult
     func update(askingAgain: Bool, now: Double = WallClock.seconds) async -> Bool {
         let online = workers().filter(\.isAlive).map { (name: $0.name, code: "\($0.pid ?? 0) \($0.appVersion ?? "")") }
         let due = state.withLock { state in
+            // Forget the replies of workers that are gone or run other code.
             let old = state.replies
             state.replies = [:]
             for (name, code) in online {
-                state.replies[name] = old[name].flatMap { $0.code == code ? $0 : nil } ?? Reply(code: code, asked: 0)
+                state.replies[name] = old[name]?.code == code ? old[name] : Reply(code: code, asked: 0)
             }
-            let due = state.replies.filter { $1.tasks == nil ? now - $1.asked >= Self.retryDelay : askingAgain }
-                .sorted { $0.value.asked < $1.value.asked }.prefix(Self.maxWorkersAtOnce).map(\.key)
+
+            let candidates = state.replies.filter { _, reply in
+                reply.tasks == nil ? now - reply.asked >= Self.retryDelay : askingAgain
+            }
+            let due = candidates.sorted { $0.value.asked < $1.value.asked }.prefix(Self.maxWorkersAtOnce).map(\.key)
             for name in due { state.replies[name]?.asked = now }
             return due
         }
+
         guard !due.isEmpty, let replies = try? await ask(due) else { return false }
-        for (worker, reply) in replies { take(reply, from: worker) }
+        for (worker, reply) in replies { record(reply, from: worker) }
         return !replies.isEmpty
     }
 
     /// Records a reply to `registered`.
-    func take(_ reply: CeleryValue, from worker: String) {
-        var expected: [String: [String]] = [:]
-        var acksLate: [String: Bool] = [:]
-        guard let tasks = Self.tasks(in: reply, &expected, &acksLate) else { return }
+    func record(_ reply: CeleryValue, from worker: String) {
+        guard let registration = Self.registration(in: reply) else { return }
+        let tasks = registration.tasks
         state.withLock { state in
-            for (name, isLate) in acksLate where state.acksLate.count < Self.maxNames || state.acksLate[name] != nil {
+            for (name, isLate) in registration.acksLate
+            where state.acksLate.count < Self.maxNames || state.acksLate[name] != nil {
                 state.acksLate[name] = isLate
             }
-            for (name, types) in expected where state.expected.count < Self.maxNames {
+            for (name, types) in registration.expected where state.expected.count < Self.maxNames {
                 state.expected[name] = types.isEmpty ? nil : Set(types.prefix(5000))
             }
+
             // Workers with the same tasks share one copy.
             let same = state.replies.values.lazy.compactMap(\.tasks).first { $0 == tasks }
             state.replies[worker, default: Reply(code: "", asked: 0)].tasks = same ?? tasks
@@ -150,27 +183,25 @@ final class TaskCatalog: Sendable {
         }
     }
 
-    private static func tasks(
-        in reply: CeleryValue,
-        _ expected: inout [String: [String]],
-        _ acksLate: inout [String: Bool]
-    ) -> Tasks? {
-        var tasks: Tasks = [:]
+    /// Reads the descriptions from a Chard worker, or the lines from a Celery worker. Returns nil for any other reply.
+    private static func registration(in reply: CeleryValue) -> Registration? {
+        var registration = Registration()
         if let described = reply["tasks"]?.mapValue {
             for (name, task) in described.prefix(maxNames) where name.utf8.count <= 255 {
-                tasks.updateValue(task.mapValue.map { TaskDescription(name: name, reply: $0) }, forKey: name)
-                expected[name] = task["throws"]?.arrayValue?.compactMap(\.stringValue)
-                acksLate[name] = task["options"]?["acks_late"]?.boolValue
+                let description = task.mapValue.map { TaskDescription(name: name, reply: $0) }
+                registration.tasks.updateValue(description, forKey: name)
+                registration.expected[name] = task["throws"]?.arrayValue?.compactMap(\.stringValue)
+                registration.acksLate[name] = task["options"]?["acks_late"]?.boolValue
             }
         } else {
-            guard let lines = reply.arrayValue else { return nil }
-            for line in lines.prefix(maxNames).compactMap(\.stringValue).compactMap(RegisteredLine.init)
-            where line.name.utf8.count <= 255 {
-                tasks.updateValue(nil, forKey: line.name)
-                expected[line.name] = line.classes
-                acksLate[line.name] = line.acksLate
+            guard let entries = reply.arrayValue else { return nil }
+            let lines = entries.prefix(maxNames).compactMap(\.stringValue).compactMap(RegisteredLine.init)
+            for line in lines where line.name.utf8.count <= 255 {
+                registration.tasks.updateValue(nil, forKey: line.name)
+                registration.expected[line.name] = line.classes
+                registration.acksLate[line.name] = line.acksLate
             }
         }
-        return tasks
+        return registration
     }
 }

@@ -4,7 +4,9 @@ import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 
-/// Gives redaction the names of positional parameters. Redaction exists before the catalog, which depends on it.
+/// Looks up the names of positional parameters for `Redaction`.
+///
+/// The catalog depends on the redaction, and so is made after it. This object closes that cycle with a weak reference.
 final class TaskSignatures: Sendable {
     private struct Source {
         weak var catalog: TaskCatalog?
@@ -34,6 +36,7 @@ extension TaskCatalog {
             else { continue }
             workers[name] = worker
         }
+
         let deadline = clock.seconds + Self.signatureWait
         for (name, worker) in workers where description(of: name) == nil {
             let end = min(deadline, (fleet.worker(worker)?.firstHeard ?? 0) + Self.signatureWait)

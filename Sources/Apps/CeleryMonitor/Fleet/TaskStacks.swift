@@ -4,7 +4,7 @@ import ChardMonitorModel
 import OrderedCollections
 import Synchronization
 
-/// Asks workers for the stacks of running tasks. All who look at a task within a few seconds share one request.
+/// Asks workers for the stacks of running tasks. All readers of a task within a few seconds share one request.
 final class TaskStacks: Sendable {
     /// Sends the command `stack` for a task. Returns nil if the worker does not reply.
     typealias Ask = @Sendable (_ taskID: String, _ worker: String) async throws -> CeleryValue?
@@ -16,10 +16,12 @@ final class TaskStacks: Sendable {
 
     private struct State {
         var stacks: OrderedDictionary<Key, Remembered<TaskStack>> = [:]
-        /// A worker logs each command that it rejects, so that process is not asked again.
+        /// The workers that have rejected the command. A worker logs each rejection, so the same process is not asked
+        /// again.
         var refusals: [String: (firstHeard: Double, stack: TaskStack)] = [:]
     }
 
+    /// How long a stack is cached.
     private static let age = Duration.seconds(4)
     private static let maxEntries = 200
 
@@ -46,13 +48,13 @@ final class TaskStacks: Sendable {
         }
     }
 
-    /// The redacted stack of a task that is running on this worker. Nil if there is none to be had.
+    /// The redacted stack of a task that is running on this worker, or nil if it is not available.
     func of(_ taskID: String, on worker: String) async -> TaskStack? {
         let stack = await explained(taskID, on: worker)
         return stack.frames.isEmpty ? nil : stack
     }
 
-    /// As `of`, but a stack without frames has the reason in its note.
+    /// Like `of(_:on:)`, but a stack that is not available has no frames, and a note with the reason.
     func explained(_ taskID: String, on worker: String) async -> TaskStack {
         guard let status = fleet.worker(worker), status.isAlive else {
             return TaskStack(note: "\(worker) is not online, so it cannot be asked for the stack.")
@@ -63,15 +65,16 @@ final class TaskStacks: Sendable {
         guard status.isChard else {
             return TaskStack(note: "\(worker) is a Celery worker. Only Chard's workers report stacks.")
         }
+
         let key = Key(taskID: taskID, worker: worker)
-        let (refusal, remembered) = state.withLock { state in
-            let remembered = state.stacks[key] ?? Remembered()
-            state.stacks[key] = remembered
+        let (refusal, cache) = state.withLock { state in
+            let cache = state.stacks[key] ?? Remembered()
+            state.stacks[key] = cache
             if state.stacks.count > Self.maxEntries { state.stacks.removeFirst() }
-            return (state.refusals[worker], remembered)
+            return (state.refusals[worker], cache)
         }
         if let refusal, refusal.firstHeard == status.firstHeard { return refusal.stack }
-        let stack = try? await remembered.value(age: Self.age) { await self.fetch(taskID, from: status) }
+        let stack = try? await cache.value(age: Self.age) { await self.fetch(taskID, from: status) }
         return stack ?? TaskStack()
     }
 
@@ -83,16 +86,19 @@ final class TaskStacks: Sendable {
             let reason: String = redaction.text("\(error)")
             return TaskStack(note: "Cannot ask \(worker.name) for the stack: \(reason)")
         }
+
         guard let reply else { return TaskStack(note: "\(worker.name) has not replied to the request for the stack.") }
         if let error = reply["error"]?.stringValue { return refused(by: worker, error) }
         guard let entry = reply.arrayValue?.first(where: { $0["id"]?.stringValue == taskID }) else {
             return TaskStack(note: "\(worker.name) is not running this task now.")
         }
+
         var stack = TaskStack(reply: entry)
         for index in stack.frames.indices { stack.frames[index].code = redaction.text(stack.frames[index].code) }
         return stack
     }
 
+    /// Remembers that a worker has rejected the command, and returns the note about it.
     private func refused(by worker: WorkerStatus, _ error: String) -> TaskStack {
         let note =
             error.hasPrefix("KeyError")

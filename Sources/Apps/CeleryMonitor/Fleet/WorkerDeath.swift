@@ -1,10 +1,10 @@
 /// The end of a worker's process, after which it can finish no task.
 struct WorkerDeath: Sendable, Hashable {
-    /// When the tasks that it was still running can have started, by its own clock.
+    /// The period in which the tasks that the process was still running can have started, by its own clock.
     var starts: ClosedRange<Double>
-    /// When it was last heard, by the monitor's clock.
+    /// When the process was last heard from, by the monitor's clock.
     var lastHeard: Double
-    /// The process that would disprove the death by a heartbeat. Nil if it is certain.
+    /// The process whose heartbeat would disprove the death, or nil if the death is certain.
     var pid: Int?
     /// Whether missing heartbeats are the only sign.
     var isSilence = false

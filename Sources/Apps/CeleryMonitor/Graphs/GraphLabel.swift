@@ -1,8 +1,8 @@
-/// A whole name in a node of a graph. SVG does not wrap text, so this breaks it where monitor/names.js would.
+/// The untruncated name in a node of a graph. SVG does not wrap text, so this breaks it where monitor/names.js would.
 struct GraphLabel {
     static let lineHeight = 15.0
-    /// In characters.
-    private static let longestLine = 40
+    /// The maximum number of characters in a line.
+    private static let maxLineLength = 40
     /// A generous average for the graph's font, because the server cannot measure text.
     private static let characterWidth = 7.0
 
@@ -11,10 +11,10 @@ struct GraphLabel {
     init(_ name: String) {
         var lines: [Substring] = []
         var rest = name[...]
-        while rest.count > Self.longestLine {
-            let room = rest.prefix(Self.longestLine)
-            let separator = room.lastIndex(of: ".") ?? room.lastIndex { "_-@:/ ".contains($0) }
-            let line = separator.map { room[...$0] } ?? room
+        while rest.count > Self.maxLineLength {
+            let longest = rest.prefix(Self.maxLineLength)
+            let separator = longest.lastIndex(of: ".") ?? longest.lastIndex { "_-@:/ ".contains($0) }
+            let line = separator.map { longest[...$0] } ?? longest
             lines.append(line)
             rest = rest[line.endIndex...]
         }
@@ -29,7 +29,9 @@ struct GraphLabel {
     /// A size that fits every label. `width` and `height` are the smallest.
     static func nodeSize(for labels: [GraphLabel], width: Double, height: Double) -> (width: Double, height: Double) {
         let padding = 22.0
-        return (max(width, (labels.map(\.width).max() ?? 0) + padding), height + (labels.map(\.extraHeight).max() ?? 0))
+        let labelWidth = labels.map(\.width).max() ?? 0
+        let extraHeight = labels.map(\.extraHeight).max() ?? 0
+        return (max(width, labelWidth + padding), height + extraHeight)
     }
 
     /// - Parameter y: The baseline of the first line.

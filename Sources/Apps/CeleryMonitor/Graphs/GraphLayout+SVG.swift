@@ -2,7 +2,7 @@ import Foundation
 
 /// SVG that all graphs share.
 extension GraphLayout {
-    /// Around the graph.
+    /// The space around a graph.
     static let margin = 14.0
 
     /// The head of an edge, for `marker-end`.
@@ -14,17 +14,19 @@ extension GraphLayout {
     /// The edges as paths.
     var paths: String { edges.map { Self.path($0.points) }.joined() }
 
+    /// Draws a spline from Graphviz: a starting point, and three points for each cubic Bézier curve.
     private static func path(_ points: [Point]) -> String {
         guard let first = points.first else { return "" }
-        var d = "M\(place(first))"
+        var commands = "M\(coordinates(first))"
         for start in stride(from: 1, to: points.count - 2, by: 3) {
-            d += "C\(place(points[start])) \(place(points[start + 1])) \(place(points[start + 2]))"
+            commands +=
+                "C\(coordinates(points[start])) \(coordinates(points[start + 1])) \(coordinates(points[start + 2]))"
         }
-        return "<path class=\"edge\" d=\"\(d)\" marker-end=\"url(#arrow)\"/>"
+        return "<path class=\"edge\" d=\"\(commands)\" marker-end=\"url(#arrow)\"/>"
     }
 
-    private static func place(_ point: Point) -> String { "\(text(point.x + margin)) \(text(point.y + margin))" }
+    private static func coordinates(_ point: Point) -> String { "\(text(point.x + margin)) \(text(point.y + margin))" }
 
-    /// A length with one decimal.
+    /// Formats a length with one decimal.
     static func text(_ value: Double) -> String { "\((value * 10).rounded() / 10)" }
 }

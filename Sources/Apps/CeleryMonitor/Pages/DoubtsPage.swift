@@ -18,10 +18,10 @@ struct DoubtsPage: Page {
 
     struct Model: Sendable {
         var steps: [Row] = []
-        /// How many more there are, such as "3 newer steps".
+        /// How many steps are not shown, such as "3 newer steps".
         var more: String?
         var isConfigured: Bool
-        /// False while it is unknown.
+        /// Whether it is certain that no step is in doubt. It is false if the steps could not be listed.
         var hasNone = false
         var canOperate: Bool
         var problem: String?
@@ -30,7 +30,7 @@ struct DoubtsPage: Page {
     static let path = "/doubts"
     static let template = "doubts"
     static let section: Section? = .doubts
-    private static let mostRows = 100
+    private static let maxRows = 100
 
     private let canOperate: Bool
 
@@ -41,11 +41,12 @@ struct DoubtsPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         var model = Model(isConfigured: monitor.celery.onceStore != nil, canOperate: canOperate)
         guard model.isConfigured else { return model }
+
         do {
-            let steps = try await monitor.ask(.redis) { try await monitor.doubts.look(monitor.celery) }
-            model.steps = steps.prefix(Self.mostRows).map { Self.row(monitor.redacted($0)) }
+            let steps = try await monitor.ask(.redis) { try await monitor.doubts.refresh(monitor.celery) }
+            model.steps = steps.prefix(Self.maxRows).map { Self.row(monitor.redacted($0)) }
             model.hasNone = steps.isEmpty
-            if steps.count > Self.mostRows { model.more = Format.number(steps.count - Self.mostRows, "newer step") }
+            if steps.count > Self.maxRows { model.more = Format.number(steps.count - Self.maxRows, "newer step") }
         } catch is DependencyUnavailable {
             // The page gets a note about the dependency.
         } catch {

@@ -1,14 +1,16 @@
 import ChardHistory
 import ChardMonitorModel
 
-/// Lost tasks, and failed tasks and retried attempts, grouped by name and exception.
+/// The page of lost tasks, and of failed tasks and retried attempts grouped by name and exception.
 struct FailuresPage: Page {
     struct Model: Sendable {
         var lost: LostTasks?
+        /// The choices of the time range.
         var spans: [TasksPage.Chip]
         var rows: [FailureRow]
         var summary: String
         var canOperate: Bool
+        /// The queues to which the operator can send retries.
         var queueChoices: [String]
     }
 
@@ -31,12 +33,12 @@ struct FailuresPage: Page {
         let groups = try await monitor.history.failures(of: span, now: now)
         return Model(
             lost: try await LostTasks(monitor, now: now),
-            spans: TimeRange.allCases.map {
+            spans: TimeRange.allCases.map { range in
                 TasksPage.Chip(
-                    chipText: $0.words,
+                    chipText: range.words,
                     chipClass: "",
-                    chipQuery: Format.query([("since", $0.rawValue)]),
-                    isCurrent: $0 == span
+                    chipQuery: Format.query([("since", range.rawValue)]),
+                    isCurrent: range == span
                 )
             },
             rows: groups.map { FailureRow($0, span: span.rawValue, now: now) },

@@ -10,7 +10,7 @@ struct FlowPage: Page {
     struct PauseRow: Sendable {
         var pauseID: String
         var subject: String
-        /// Resuming a queue also restores it on Celery workers.
+        /// The queue, if the pause covers all of it. Resuming a queue also restores it on Celery workers.
         var wholeQueue: String?
         var reason: String
         var who: String
@@ -18,9 +18,11 @@ struct FlowPage: Page {
         var untilText: String
         var until: FormattedTime?
         var waiting: String
+        /// A warning that Celery workers ignore the pause.
         var ignoredText: String?
     }
 
+    /// A rule that was set at runtime.
     struct RuleRow: Sendable {
         var taskName: String
         var definition: String
@@ -33,10 +35,11 @@ struct FlowPage: Page {
         var limits: String
     }
 
+    /// The parked tasks that wait for the same limit and key.
     struct LineRow: Sendable {
         var lineKey: String
         var taskName: String
-        /// Nil for a line with tasks of any name.
+        /// The link to the task's page, or nil for a line with tasks of any name.
         var tasksPath: String?
         var key: String
         var reason: String
@@ -59,7 +62,7 @@ struct FlowPage: Page {
     static let path = "/flow"
     static let template = "flow"
     static let section: Section? = .flow
-    private static let mostLines = 200
+    private static let maxLines = 200
 
     private let canOperate: Bool
 
@@ -81,65 +84,56 @@ struct FlowPage: Page {
                 "Cannot read pauses from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
+
         let tasks = try? await monitor.ask(.workers) { await monitor.catalog.all() }
         let held = monitor.holds.current
         return Model(
             pauses: held.pauses.map { PauseRow($0.pause, count: $0.count, monitor) },
             rules: rules.map { RuleRow(taskName: $0.task, definition: $0.definition) },
             declared: (tasks ?? []).compactMap { DeclaredRow($0) },
-            lines: held.lines.prefix(Self.mostLines).map { line in
-                LineRow(
-                    lineKey: "\(line.queue) \(line.task) \(line.key)" + (line.reason == .slot ? "" : " \(line.reason)"),
-                    taskName: line.task,
-                    tasksPath: line.task.isEmpty ? nil : TaskNamePage.link(line.task),
-                    key: line.key.isEmpty ? "(all)" : line.key == "due" ? "(due)" : line.key,
-                    reason: line.reasonText,
-                    queueName: line.queue,
-                    queuePath: "/queues/\(Format.path(line.queue))",
-                    running: line.reason == .slot ? Format.count(line.running) : "–",
-                    waiting: Format.count(line.count)
-                )
-            },
-            linesNote: held.lines.count > Self.mostLines
-                ? "Showing the \(Self.mostLines) longest of \(Format.count(held.lines.count))." : nil,
+            lines: held.lines.prefix(Self.maxLines).map { LineRow($0) },
+            linesNote: held.lines.count > Self.maxLines
+                ? "Showing the \(Self.maxLines) longest of \(Format.count(held.lines.count))." : nil,
             isEmpty: held.isEmpty && rules.isEmpty,
             canOperate: canOperate
         )
     }
 }
 
+extension FlowPage.LineRow {
+    fileprivate init(_ line: HeldCounts.Line) {
+        let key =
+            switch line.key {
+            case "": "(all)"
+            case "due": "(due)"
+            default: line.key
+            }
+        self.init(
+            lineKey: "\(line.queue) \(line.task) \(line.key)" + (line.reason == .slot ? "" : " \(line.reason)"),
+            taskName: line.task,
+            tasksPath: line.task.isEmpty ? nil : TaskNamePage.link(line.task),
+            key: key,
+            reason: line.reasonText,
+            queueName: line.queue,
+            queuePath: "/queues/\(Format.path(line.queue))",
+            running: line.reason == .slot ? Format.count(line.running) : "–",
+            waiting: Format.count(line.count)
+        )
+    }
+}
+
 extension FlowPage.DeclaredRow {
-    /// Nil for a task without limits.
+    /// Returns nil for a task without limits.
     init?(_ task: TaskDescription) {
-        func key(_ rule: CeleryValue, _ word: String) -> String {
-            let names = rule["key"]?.arrayValue?.compactMap(\.stringValue) ?? []
-            return names.isEmpty ? "" : " \(word) \(names.joined(separator: ", "))"
-        }
-        func time(_ value: CeleryValue?) -> String? { Format.duration(value?.doubleValue) }
-        func name(_ rule: CeleryValue) -> String { rule["name"]?.stringValue.map { ", shared as \($0)" } ?? "" }
-        var parts: [String] = []
-        if let rule = task.flow["concurrency"], let limit = rule["limit"]?.intValue {
-            parts.append("concurrency \(Format.count(limit))\(key(rule, "per"))\(name(rule))")
-        }
-        if let rule = task.flow["throttle"] {
-            let rates = (rule["rate"]?.arrayValue ?? []).compactMap(\.stringValue).joined(separator: " and ")
-            let cost = rule["cost"]?.stringValue ?? rule["cost"]?.intValue.flatMap { $0 == 1 ? nil : Format.count($0) }
-            let words = ["throttle", rates].filter { !$0.isEmpty }.joined(separator: " ")
-            parts.append("\(words)\(key(rule, "per"))\(cost.map { ", cost \($0)" } ?? "")\(name(rule))")
-        }
-        if let rule = task.flow["fair"] { parts.append("fair\(key(rule, "by"))") }
-        if let rule = task.flow["unique"] {
-            let stage = rule["while"]?.stringValue ?? ""
-            let span =
-                stage == "period" ? time(rule["for"]).map { " for \($0)" } : stage.isEmpty ? nil : " while \(stage)"
-            parts.append("unique\(key(rule, "by"))\(span ?? "")")
-        }
-        if let rule = task.flow["debounce"], let wait = time(rule["wait"]) {
-            parts.append(
-                "debounce \(wait)\(key(rule, "per"))" + (time(rule["at_most"]).map { ", at most \($0)" } ?? "")
-            )
-        }
-        if let rate = task.options["rate_limit"]?.stringValue { parts.append("rate limit \(rate)") }
+        let descriptions: [String?] = [
+            task.flow["concurrency"].flatMap(Self.concurrencyText),
+            task.flow["throttle"].map(Self.throttleText),
+            task.flow["fair"].map { "fair\(Self.keyText($0, preposition: "by"))" },
+            task.flow["unique"].map(Self.uniqueText),
+            task.flow["debounce"].flatMap(Self.debounceText),
+            task.options["rate_limit"]?.stringValue.map { "rate limit \($0)" },
+        ]
+        let parts = descriptions.compactMap(\.self)
         guard !parts.isEmpty else { return nil }
         self.init(
             taskName: task.name,
@@ -147,6 +141,50 @@ extension FlowPage.DeclaredRow {
             limits: Format.short(parts.joined(separator: " · "), 500)
         )
     }
+
+    private static func concurrencyText(_ rule: CeleryValue) -> String? {
+        guard let limit = rule["limit"]?.intValue else { return nil }
+        return "concurrency \(Format.count(limit))\(keyText(rule, preposition: "per"))\(sharedNameText(rule))"
+    }
+
+    private static func throttleText(_ rule: CeleryValue) -> String {
+        let rates = (rule["rate"]?.arrayValue ?? []).compactMap(\.stringValue).joined(separator: " and ")
+        var text = rates.isEmpty ? "throttle" : "throttle \(rates)"
+        text += keyText(rule, preposition: "per")
+        if let argument = rule["cost"]?.stringValue {
+            text += ", cost \(argument)"
+        } else if let cost = rule["cost"]?.intValue, cost != 1 {
+            text += ", cost \(Format.count(cost))"
+        }
+        return text + sharedNameText(rule)
+    }
+
+    private static func uniqueText(_ rule: CeleryValue) -> String {
+        let text = "unique\(keyText(rule, preposition: "by"))"
+        switch rule["while"]?.stringValue ?? "" {
+        case "": return text
+        case "period": return text + (durationText(rule["for"]).map { " for \($0)" } ?? "")
+        case let stage: return "\(text) while \(stage)"
+        }
+    }
+
+    private static func debounceText(_ rule: CeleryValue) -> String? {
+        guard let wait = durationText(rule["wait"]) else { return nil }
+        let limit = durationText(rule["at_most"]).map { ", at most \($0)" } ?? ""
+        return "debounce \(wait)\(keyText(rule, preposition: "per"))\(limit)"
+    }
+
+    /// The rule's key with a leading space, such as ` per customer_id`. It is empty for a rule without a key.
+    private static func keyText(_ rule: CeleryValue, preposition: String) -> String {
+        let names = rule["key"]?.arrayValue?.compactMap(\.stringValue) ?? []
+        return names.isEmpty ? "" : " \(preposition) \(names.joined(separator: ", "))"
+    }
+
+    private static func sharedNameText(_ rule: CeleryValue) -> String {
+        rule["name"]?.stringValue.map { ", shared as \($0)" } ?? ""
+    }
+
+    private static func durationText(_ seconds: CeleryValue?) -> String? { Format.duration(seconds?.doubleValue) }
 }
 
 extension FlowPage.PauseRow {

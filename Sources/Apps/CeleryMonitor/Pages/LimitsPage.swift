@@ -8,10 +8,11 @@ struct LimitsPage: Page {
     struct Model: Sendable {
         var limits: [LimitRow]
         var summary: String
+        /// The text of the search field.
         var words: String
         var problem: String?
         var canOperate: Bool
-        /// The worker to query, for the partial.
+        /// How the partial `limits.html` names the workers that a change applies to.
         var worker = "all workers"
         var isForAll = true
     }
@@ -20,8 +21,9 @@ struct LimitsPage: Page {
     static let template = "limits"
     static let section: Section? = .workers
 
-    private static let most = 500
+    private static let maxRows = 500
 
+    /// Only tasks whose name contains this text are shown.
     private let words: String
     private let canOperate: Bool
 
@@ -36,10 +38,10 @@ struct LimitsPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         let workers = monitor.fleet.workers.filter(\.isAlive).map(\.name)
-        var found: [LimitRow] = []
+        var rows: [LimitRow] = []
         var problem: String? = nil
         do {
-            found = try await monitor.ask(.workers) {
+            rows = try await monitor.ask(.workers) {
                 LimitRow.all(workers.isEmpty ? [] : try await monitor.inspector.limits(of: workers))
             }
         } catch is DependencyUnavailable {
@@ -47,9 +49,10 @@ struct LimitsPage: Page {
         } catch {
             problem = "Cannot inspect the workers: \(error)"
         }
-        let shown = found.filter { words.isEmpty || $0.taskName.lowercased().contains(words.lowercased()) }
+
+        let shown = rows.filter { words.isEmpty || $0.taskName.lowercased().contains(words.lowercased()) }
         return Model(
-            limits: Array(shown.prefix(Self.most)),
+            limits: Array(shown.prefix(Self.maxRows)),
             summary: "\(Format.number(shown.count, "task")) on \(Format.number(workers.count, "worker"))",
             words: words,
             problem: problem,

@@ -17,16 +17,17 @@ struct SchedulePage: Page {
 
     struct Model: Sendable {
         var entryName: String
+        /// The schedule in words.
         var words: String
         var isLive: Bool
         var isInFile: Bool
         var canOperate: Bool
-        /// Without arguments, which may be secret.
+        /// The entry as text for the form. It omits the arguments, which may be secret.
         var definition: String
         var facts: FactGroup
         var arguments: KeyValues?
         var runs: [Run]
-        /// Who sends it and where to change it, unless it is Chard's.
+        /// Who sends the task and where to change it, unless Chard's beat does.
         var explanation: String?
         var alternative: String?
     }
@@ -50,7 +51,7 @@ struct SchedulePage: Page {
     func title(_ model: Model) -> String { name }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        // Nil without Redis, which an app with another scheduler may not have.
+        // There is no control without Redis, which an app with another scheduler may not have.
         let control = try? BeatControl(monitor.celery)
         let listing: BeatListing
         var runs: [BeatRun] = []
@@ -64,12 +65,14 @@ struct SchedulePage: Page {
                 "Cannot read the runs from Redis: \(error). Start Redis, or check result_backend.url."
             )
         }
+
         guard let row = listing.rows.first(where: { $0.entry.name == name }) else {
             throw PageError.notFound(
                 listing.ownership.rejection(of: .look, for: name)
                     ?? "There is no periodic task \(name); it may have been deleted."
             )
         }
+
         let entry = row.entry
         let now = Format.now
         return Model(
@@ -89,18 +92,17 @@ struct SchedulePage: Page {
 
     private static func facts(_ row: BeatListing.Row, _ monitor: Monitor) -> FactGroup {
         let entry = row.entry
-        let isChards = row.owner.takesChanges
+        let isSentByChard = row.owner.takesChanges
+        let queue = entry.options.queue ?? monitor.celery.configuration.catalogue.queue(forTask: entry.task).name
         return FactGroup(
             "Details",
             [
                 ("Task", entry.task),
-                (
-                    "Queue",
-                    entry.options.queue ?? monitor.celery.configuration.catalogue.queue(forTask: entry.task).name
-                ),
-                ("Schedule", "\(entry.schedule)"), ("Time zone", entry.zone.identifier),
-                ("Missed runs", isChards ? entry.catchUp.rawValue : nil),
-                ("Overlapping runs", isChards ? entry.overlap.rawValue : nil),
+                ("Queue", queue),
+                ("Schedule", "\(entry.schedule)"),
+                ("Time zone", entry.zone.identifier),
+                ("Missed runs", isSentByChard ? entry.catchUp.rawValue : nil),
+                ("Overlapping runs", isSentByChard ? entry.overlap.rawValue : nil),
                 ("Blocked by", row.blocker.map { "\($0)" }),
                 ("Start time", entry.startTime.map { BeatListing.text($0, in: entry.zone) }),
                 ("End time", entry.endTime.map { BeatListing.text($0, in: entry.zone) }),

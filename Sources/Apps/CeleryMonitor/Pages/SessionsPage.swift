@@ -7,6 +7,7 @@ import Foundation
 
 /// Looks up one session or agent state, and shows how many sessions each worker holds.
 struct SessionsPage: Page {
+    /// The session or agent state that was looked up.
     struct Document: Sendable {
         var documentFacts: [FactGroup.Fact]
         var ownerName: String?
@@ -43,7 +44,7 @@ struct SessionsPage: Page {
         canOperate = !request.isReadOnly
     }
 
-    /// A document can be large, so not every heartbeat reads it again.
+    /// A document can be large, so its page is not updated on every heartbeat.
     var topics: Set<Topic> { id.isEmpty ? [.workers, .every(seconds: 5)] : [.every(seconds: 5)] }
 
     func model(_ monitor: Monitor) async throws -> Model {
@@ -61,6 +62,7 @@ struct SessionsPage: Page {
             )
         )
         guard model.isConfigured, !id.isEmpty else { return model }
+
         do {
             model.document = try await document(monitor)
             model.isMissing = model.document == nil
@@ -78,6 +80,7 @@ struct SessionsPage: Page {
             (try await store.read(id, as: CeleryValue.self), try await store.timeToLive(id))
         }
         guard let stored else { return nil }
+
         let partitions = monitor.celery.configuration.catalogue.partitions
         let owner = await owner(monitor)
         let facts = [
@@ -101,9 +104,9 @@ struct SessionsPage: Page {
         guard let partitions = configuration.catalogue.partitions, let client = monitor.celery.resultClient else {
             return nil
         }
-        let view = try? await monitor.ask(.redis) { try await PartitionTable(client, configuration).read() }
-        return view?.assignment.owners[partitions.partition(of: id)].flatMap {
-            view?.members.contains($0) == true ? $0 : nil
-        }
+        guard let table = try? await monitor.ask(.redis, { try await PartitionTable(client, configuration).read() }),
+            let owner = table.assignment.owners[partitions.partition(of: id)]
+        else { return nil }
+        return table.members.contains(owner) ? owner : nil
     }
 }

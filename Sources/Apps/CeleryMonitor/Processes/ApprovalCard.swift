@@ -11,7 +11,7 @@ struct ApprovalCard: Sendable {
     var processName: String
     var stepName: String
     var role: String
-    /// The users with that role, if they are configured.
+    /// The users who have the role, if approvers are configured.
     var people: String?
     /// Whether the reader can decide.
     var isMine: Bool

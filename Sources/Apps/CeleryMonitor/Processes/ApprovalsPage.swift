@@ -25,7 +25,7 @@ struct ApprovalsPage: Page {
     func model(_ monitor: Monitor) async throws -> Model {
         guard monitor.processes != nil else { return Model() }
         do {
-            return try await monitor.asking { try await read($0, monitor) }
+            return try await monitor.withProcessEngine { try await read($0, monitor) }
         } catch PageError.notFound {
             return Model()
         }
@@ -38,12 +38,14 @@ struct ApprovalsPage: Page {
         let forRoles = hasRoles ? try await engine.approvals(for: identity.approves, limit: Self.maxCards + 1) : all
         let mine = forRoles.filter { monitor.mayDecide(identity, for: $0.role) }
         let others = all.filter { !monitor.mayDecide(identity, for: $0.role) }
+
         let inputs = try await monitor.redacted(engine).inputs(of: (mine + others).map(\.process.id))
         func cards(_ approvals: [WaitingApproval]) -> [ApprovalCard] {
             approvals.prefix(Self.maxCards).map {
                 ApprovalCard($0, input: inputs[$0.process.id] ?? [:], for: identity, monitor)
             }
         }
+
         return Model(mine: cards(mine), others: cards(others), hasMore: all.count > Self.maxCards, isEmpty: all.isEmpty)
     }
 }

@@ -3,7 +3,7 @@ import HTTPTypes
 import Hummingbird
 
 extension Monitor {
-    /// Whether a user may approve for a role. nil: the step names no role.
+    /// Whether a user may approve for a role. The role is nil if the step names none.
     func mayDecide(_ identity: Identity, for role: String?) -> Bool {
         !settings.isReadOnly && settings.access.approvers.denial(of: identity, for: role) == nil
     }

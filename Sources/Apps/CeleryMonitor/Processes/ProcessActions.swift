@@ -6,25 +6,29 @@ import ProcessEngine
 
 /// An operator's command to one process, and possibly to one of its steps.
 protocol ProcessCommandAction: Action {
+    /// The ID of the process.
     var process: String { get }
     var step: String? { get }
-    /// Whether it can replace an approval, and therefore requires the approver's role.
+    /// Whether the command can replace an approval, and therefore requires the approver's role.
     static var decides: Bool { get }
 
+    /// The command for the process engine, on behalf of the user `who`.
     func command(by who: String) throws(PageError) -> ProcessCommand
-    func answer(_ status: ProcessState.Status) -> String
+    /// The message for the operator after the command has left the process with this status.
+    func confirmation(_ status: ProcessState.Status) -> String
 }
 
 extension ProcessCommandAction {
     static var decides: Bool { false }
 
-    var subject: String { ([process] + (step.map { [$0] } ?? [])).joined(separator: " ") }
+    var subject: String { step.map { "\(process) \($0)" } ?? process }
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         let command = try command(by: identity.name)
         if Self.decides, let step { try await monitor.expectApprover(identity, of: step, in: process) }
         do {
-            return answer(try await monitor.asking { try await $0.perform(command, on: process) })
+            let status = try await monitor.withProcessEngine { try await $0.perform(command, on: process) }
+            return confirmation(status)
         } catch let refusal as ProcessRefusal {
             throw PageError.badRequest("\(refusal)")
         }
@@ -36,7 +40,7 @@ struct DecideProcess: ProcessCommandAction {
     static let name = "process-decide"
     static let decides = true
 
-    /// Also for viewers whom the settings name as approvers.
+    /// Unlike other actions, this one is also open to viewers whom the settings name as approvers.
     static func isFor(_ identity: Identity) -> Bool { identity.role >= .operator_ || !identity.approves.isEmpty }
 
     let process: String
@@ -48,9 +52,11 @@ struct DecideProcess: ProcessCommandAction {
     init(_ form: ActionForm) throws(PageError) {
         process = try form.text("process")
         step = try form.text("step")
-        let decision = try form.text("decision")
-        guard ["approve", "reject"].contains(decision) else { throw .badRequest("decision must be approve or reject") }
-        isApproved = decision == "approve"
+        switch try form.text("decision") {
+        case "approve": isApproved = true
+        case "reject": isApproved = false
+        default: throw .badRequest("decision must be approve or reject")
+        }
         comment = form.value("comment").map { Format.short($0, 500) }
     }
 
@@ -60,7 +66,7 @@ struct DecideProcess: ProcessCommandAction {
             ? .approve(step: step, by: who, comment: comment) : .reject(step: step, by: who, comment: comment)
     }
 
-    func answer(_ status: ProcessState.Status) -> String {
+    func confirmation(_ status: ProcessState.Status) -> String {
         "Your \(isApproved ? "approval" : "rejection") was recorded."
     }
 }
@@ -81,18 +87,19 @@ struct CancelProcess: ProcessCommandAction {
 
     func command(by who: String) -> ProcessCommand { .cancel(by: who, reason: reason) }
 
-    func answer(_ status: ProcessState.Status) -> String {
+    func confirmation(_ status: ProcessState.Status) -> String {
         status == .cancelled ? "Cancelled." : "Cancelling. The finished steps are being compensated."
     }
 }
 
-/// Retries the failed steps, or a compensation now.
+/// Retries the failed steps of a process, or runs a waiting compensation now.
 struct RetryProcess: ProcessCommandAction {
     static let name = "process-retry"
     static let runsTasks = true
 
     let process: String
     let step: String?
+    /// The corrected input, if the operator has entered one.
     private let input: CeleryMap?
 
     init(_ form: ActionForm) throws(PageError) {
@@ -110,7 +117,7 @@ struct RetryProcess: ProcessCommandAction {
 
     func command(by who: String) -> ProcessCommand { .retry(step: step, input: input, by: who) }
 
-    func answer(_ status: ProcessState.Status) -> String { "Retrying. The status is \(status.rawValue)." }
+    func confirmation(_ status: ProcessState.Status) -> String { "Retrying. The status is \(status.rawValue)." }
 }
 
 /// Continues without a step or its compensation.
@@ -121,11 +128,16 @@ struct SkipProcessStep: ProcessCommandAction {
     let process: String
     let step: String?
 
-    init(_ form: ActionForm) throws(PageError) { (process, step) = (try form.text("process"), try form.text("step")) }
+    init(_ form: ActionForm) throws(PageError) {
+        process = try form.text("process")
+        step = try form.text("step")
+    }
 
     func command(by who: String) -> ProcessCommand { .skip(step: step ?? "", by: who) }
 
-    func answer(_ status: ProcessState.Status) -> String { "Skipped \(step ?? ""). The status is \(status.rawValue)." }
+    func confirmation(_ status: ProcessState.Status) -> String {
+        "Skipped \(step ?? ""). The status is \(status.rawValue)."
+    }
 }
 
 /// Compensates the extra success of a step that succeeded twice.
@@ -135,11 +147,14 @@ struct UndoProcessStep: ProcessCommandAction {
     let process: String
     let step: String?
 
-    init(_ form: ActionForm) throws(PageError) { (process, step) = (try form.text("process"), try form.text("step")) }
+    init(_ form: ActionForm) throws(PageError) {
+        process = try form.text("process")
+        step = try form.text("step")
+    }
 
     func command(by who: String) -> ProcessCommand { .compensate(step: step ?? "", by: who) }
 
-    func answer(_ status: ProcessState.Status) -> String { "Compensating the extra success of \(step ?? "")." }
+    func confirmation(_ status: ProcessState.Status) -> String { "Compensating the extra success of \(step ?? "")." }
 }
 
 /// Sends a signal.
@@ -167,7 +182,7 @@ struct SignalProcess: ProcessCommandAction {
 
     func command(by who: String) -> ProcessCommand { .signal(signal, value) }
 
-    func answer(_ status: ProcessState.Status) -> String { "Sent the signal \(signal)." }
+    func confirmation(_ status: ProcessState.Status) -> String { "Sent the signal \(signal)." }
 }
 
 /// Blocks or allows new starts of a version.
@@ -192,7 +207,7 @@ struct RetireProcessVersion: Action {
 
     func run(_ monitor: Monitor, as identity: Identity) async throws -> String {
         do {
-            try await monitor.asking { try await $0.retire(process, version, isRetired: isRetired) }
+            try await monitor.withProcessEngine { try await $0.retire(process, version, isRetired: isRetired) }
         } catch let refusal as ProcessRefusal {
             throw PageError.badRequest("\(refusal)")
         }

@@ -34,11 +34,12 @@ enum ProcessFormat {
         }
     }
 
-    /// Not redacted.
+    /// The error of a step, with its type unless a compensation has failed. This function does not redact it.
     static func error(of step: StepReport) -> String? {
         step.error.map { ProcessText.error($0, type: step.undoError == nil ? step.state.job.errorType : nil) }
     }
 
+    /// The ID for a table: the start of a generated ID, or most of one that the caller chose.
     static func shortID(_ process: ProcessSummary) -> String {
         process.displayID == process.id ? String(process.id.prefix(8)) : Format.short(process.displayID, 40)
     }
@@ -57,7 +58,7 @@ enum ProcessFormat {
 
     /// The address of a process's page.
     static func path(_ process: ProcessSummary) -> String {
-        // Browsers resolve these two as folders, even when they are escaped.
+        // Browsers resolve `.` and `..` as folders, even when they are escaped.
         "/processes/" + Format.path([".", ".."].contains(process.displayID) ? process.id : process.displayID)
     }
 }

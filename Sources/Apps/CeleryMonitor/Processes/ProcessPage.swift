@@ -6,7 +6,7 @@ import ChardMonitorModel
 import OrderedCollections
 import ProcessEngine
 
-/// The run of one durable process.
+/// The page of one durable process.
 struct ProcessPage: Page {
     struct Event: Sendable {
         var eventKey: String
@@ -20,7 +20,9 @@ struct ProcessPage: Page {
         var reason: String?
         var approvals: [ApprovalCard]
         var actions: [StepActions]
+        /// The names of the signals that can be sent.
         var signals: [String]
+        /// The latest events, the newest first.
         var newest: [Event]
         var eventsNote: String?
         var canOperate: Bool
@@ -53,26 +55,17 @@ struct ProcessPage: Page {
     func title(_ model: Model) -> String { "\(model.run.runName) \(Format.shortID(model.run.runID))" }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        let (details, parent, children) = try await monitor.asking { engine in
-            guard let details = try await monitor.redacted(engine).process(id) else { throw ProcessMissing(id: id) }
-            let parent =
-                if let id = details.summary.parent { try await engine.summary(of: id) } else { ProcessSummary?.none }
-            var filter = ProcessFilter()
-            filter.parent = details.summary.id
-            let hasChildren = details.definition.steps.contains { $0.kind == "process" }
-            return (details, parent, hasChildren ? try await engine.processes(filter, limit: Self.maxSubprocesses) : [])
-        }
+        let (details, parent, children) = try await monitor.withProcessEngine { try await read(from: $0, monitor) }
         let state = details.state
-        let status = details.summary.status
         let reports = details.steps
-        let events = details.changes.reduce(0) { $0 + $1.events.count }
-        let command =
-            "\(monitor.commands.chard) process show \(ProcessText.shellWord(details.summary.displayID)) --events"
         let signals = details.definition.steps.filter { $0.kind == "signal" }.compactMap(\.target)
-        let isOver = status.isOver || state.reopenedFrom != nil
+        let isOver = details.summary.status.isOver || state.reopenedFrom != nil
+        let eventsNote = Self.eventsNote(details, commands: monitor.commands)
+
         var run = try await run(details, reports, monitor)
-        run.crumbs += parent.map { [RunLink($0.name, ProcessFormat.path($0))] } ?? []
+        if let parent { run.crumbs.append(RunLink(parent.name, ProcessFormat.path(parent))) }
         run.related = try await related(details.summary, parent, children, monitor)
+
         return Model(
             run: run,
             reason: details.summary.reason,
@@ -80,14 +73,42 @@ struct ProcessPage: Page {
             actions: canOperate ? reports.compactMap { StepActions($0, details) } : [],
             signals: isOver ? [] : Array(OrderedSet(signals)),
             newest: Self.events(details),
-            eventsNote: events > Self.maxEvents
-                ? "Showing the last \(Self.maxEvents) of \(Format.count(events)) events. To see all, run \(command)"
-                : nil,
+            eventsNote: eventsNote,
             canOperate: canOperate,
             canCancel: canOperate && !isOver && state.outcome == nil && state.ending == nil,
-            canRetry: canOperate && [.stuck, .undoing, .failed, .cancelled].contains(status)
-                && !reports.contains(where: \.hasExtraSuccess) && !(status.isOver && state.parent != nil)
+            canRetry: canOperate && Self.isRetryable(details, reports)
         )
+    }
+
+    /// Reads the process with its parent and its first subprocesses.
+    private func read(
+        from engine: ProcessEngine,
+        _ monitor: Monitor
+    ) async throws -> (details: ProcessDetails, parent: ProcessSummary?, children: [ProcessSummary]) {
+        guard let details = try await monitor.redacted(engine).process(id) else { throw ProcessMissing(id: id) }
+
+        var parent: ProcessSummary?
+        if let parentID = details.summary.parent { parent = try await engine.summary(of: parentID) }
+        guard details.definition.steps.contains(where: { $0.kind == "process" }) else { return (details, parent, []) }
+
+        var filter = ProcessFilter()
+        filter.parent = details.summary.id
+        return (details, parent, try await engine.processes(filter, limit: Self.maxSubprocesses))
+    }
+
+    private static func isRetryable(_ details: ProcessDetails, _ reports: [StepReport]) -> Bool {
+        let status = details.summary.status
+        guard [.stuck, .undoing, .failed, .cancelled].contains(status) else { return false }
+        let isEndedSubprocess = status.isOver && details.state.parent != nil
+        return !isEndedSubprocess && !reports.contains(where: \.hasExtraSuccess)
+    }
+
+    /// A note on how to see all events, or nil if the page shows them all.
+    private static func eventsNote(_ details: ProcessDetails, commands: AppCommands) -> String? {
+        let count = details.changes.reduce(0) { $0 + $1.events.count }
+        guard count > maxEvents else { return nil }
+        let command = "\(commands.chard) process show \(ProcessText.shellWord(details.summary.displayID)) --events"
+        return "Showing the last \(maxEvents) of \(Format.count(count)) events. To see all, run \(command)"
     }
 
     private func run(_ details: ProcessDetails, _ reports: [StepReport], _ monitor: Monitor) async throws -> Run {
@@ -98,11 +119,13 @@ struct ProcessPage: Page {
             monitor.state(of: $0, now: now)
         }
         let steps = reports.map(rows.step)
+
         var view = view
         // A task's page links here by its ID, and a step with one attempt has no row for it.
         if let step = steps.first(where: { $0.children.isEmpty && $0.target != nil && $0.target?.id == view.step }) {
             view.step = step.key
         }
+
         let input = KeyValues(value: .map(details.state.input))
         let panels = [
             RunPanel("Input", input, otherwise: "No input."),
@@ -120,6 +143,7 @@ struct ProcessPage: Page {
             selection: try await Self.selection(view, steps, reports, monitor),
             panels: panels.compactMap { $0 }
         )
+
         if (2...Self.maxDrawnSteps).contains(steps.count) {
             let drawing = ProcessDrawing(details, now: now)
             run.graph = await RunGraph(dot: drawing.dot, svg: drawing.svg)
@@ -127,6 +151,7 @@ struct ProcessPage: Page {
         return run
     }
 
+    /// The details of the step or attempt that the reader has selected, if any.
     private static func selection(
         _ view: RunView,
         _ steps: [RunStep],
@@ -137,8 +162,8 @@ struct ProcessPage: Page {
         for (step, report) in zip(steps, reports) {
             guard let row = step.key == key ? step : step.children.first(where: { $0.key == key }) else { continue }
             let attempt = report.runs.first { $0.id == key }
-            let found = if let id = row.target?.id { try await monitor.history.task(id) } else { TaskRecord?.none }
-            let task = found?.standsForProcess == true ? nil : found
+            let recorded = if let id = row.target?.id { try await monitor.history.task(id) } else { TaskRecord?.none }
+            let task = recorded?.standsForProcess == true ? nil : recorded
             let error = attempt == nil ? ProcessFormat.error(of: report) : attempt?.error
             let result = attempt?.result ?? report.state.result
             return RunSelection(
@@ -160,6 +185,7 @@ struct ProcessPage: Page {
         return nil
     }
 
+    /// Links to the parent process or the workflow that started this one, and to its subprocesses.
     private func related(
         _ process: ProcessSummary,
         _ parent: ProcessSummary?,
@@ -176,6 +202,7 @@ struct ProcessPage: Page {
                 relativeState: ProcessFormat.state(other.status)
             )
         }
+
         var related = parent.map { [relative("parent", $0, query: "?step=\(process.id)")] } ?? []
         if parent == nil, let start = try await monitor.history.task(process.displayID),
             start.workflowID != start.id || start.parentID != nil
@@ -189,10 +216,10 @@ struct ProcessPage: Page {
     private static func facts(_ details: ProcessDetails, _ now: Double) -> [RunFact] {
         let summary = details.summary
         let done = details.state.steps.values.count { [.done, .skipped].contains($0.job.status) }
-        let took = max(0, (summary.ended?.secondsSince1970 ?? now) - summary.started.secondsSince1970)
+        let duration = max(0, (summary.ended?.secondsSince1970 ?? now) - summary.started.secondsSince1970)
         return [
             RunFact("Started", time: summary.started.secondsSince1970),
-            RunFact(summary.status.isOver ? "Took" : "Age", Format.duration(took)),
+            RunFact(summary.status.isOver ? "Took" : "Age", Format.duration(duration)),
             RunFact("Steps done", "\(Format.count(done)) of \(Format.count(details.definition.steps.count))"),
             RunFact("Version", summary.version, path: ProcessVersionsPage.path(summary.name, summary.version)),
             RunFact("Project", summary.project, path: summary.project.map { "/processes?project=\(Format.query($0))" }),
@@ -201,11 +228,11 @@ struct ProcessPage: Page {
 
     private static func events(_ details: ProcessDetails) -> [Event] {
         let all = details.changes.suffix(maxEvents).flatMap { change in change.events.indices.map { (change, $0) } }
-        return all.suffix(maxEvents).reversed().map { change, place in
-            let event = change.events[place]
+        return all.suffix(maxEvents).reversed().map { change, index in
+            let event = change.events[index]
             let time = Int(change.time.microsecondsSince1970 / 1000)
             return Event(
-                eventKey: "\(change.number).\(place)",
+                eventKey: "\(change.number).\(index)",
                 time: Format.time(change.time.secondsSince1970),
                 stepName: event.job?.description ?? "",
                 what: Format.short(ProcessText.text(event, in: details.definition, at: time), 500)

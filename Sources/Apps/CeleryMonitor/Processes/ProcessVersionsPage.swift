@@ -5,19 +5,22 @@ import ProcessEngine
 
 /// The published definitions, and two versions side by side.
 struct ProcessVersionsPage: Page {
+    /// One published version.
     struct Row: Sendable {
         var key: String
         var processName: String
         var versionText: String
         var versionPath: String
-        /// Compares it with the previous version.
+        /// The link that compares this version with the previous one.
         var comparePath: String?
         var published: FormattedTime
         var publisher: String
+        /// The number of processes of this version that have not ended.
         var open: String
         var isRetired: Bool
     }
 
+    /// One row of the comparison.
     struct Line: Sendable {
         var left: String
         var right: String
@@ -27,9 +30,11 @@ struct ProcessVersionsPage: Page {
 
     struct Model: Sendable {
         var rows: [Row]
+        /// The name and the version whose definition is shown, if any.
         var compared: String?
         var leftTitle: String
         var rightTitle: String
+        /// Whether two versions are shown side by side.
         var isSide: Bool
         var lines: [Line]
         var canOperate: Bool
@@ -41,6 +46,7 @@ struct ProcessVersionsPage: Page {
 
     private let name: String?
     private let version: String?
+    /// The version that `version` is compared with.
     private let beside: String?
     private let canOperate: Bool
 
@@ -63,28 +69,14 @@ struct ProcessVersionsPage: Page {
         let now = Format.now
         let all: [PublishedDefinition]
         do {
-            all = try await monitor.asking { try await $0.definitions() }
+            all = try await monitor.withProcessEngine { try await $0.definitions() }
         } catch PageError.notFound {
             all = []
         }
         let left = try await source(beside, monitor)
         let right = try await source(version, monitor)
         return Model(
-            rows: all.enumerated().map { place, one in
-                let before = all.dropFirst(place + 1).first { $0.name == one.name }
-                let text = one.version.description
-                return Row(
-                    key: "\(one.name) \(text)",
-                    processName: one.name,
-                    versionText: text,
-                    versionPath: Self.path(one.name, text),
-                    comparePath: before.map { Self.path(one.name, text, beside: $0.version.description) },
-                    published: Format.time(one.published.secondsSince1970, now: now),
-                    publisher: one.publisher,
-                    open: Format.count(one.open),
-                    isRetired: one.retired != nil
-                )
-            },
+            rows: all.indices.map { Self.row(at: $0, in: all, now: now) },
             compared: right == nil ? nil : [name, version].compactMap(\.self).joined(separator: " "),
             leftTitle: beside ?? "",
             rightTitle: version ?? "",
@@ -94,15 +86,33 @@ struct ProcessVersionsPage: Page {
         )
     }
 
-    /// The text of a version. Nil if none was requested.
+    /// - Parameter definitions: All published definitions. The versions of one name are sorted, the newest first.
+    private static func row(at index: Int, in definitions: [PublishedDefinition], now: Double) -> Row {
+        let definition = definitions[index]
+        let previous = definitions.dropFirst(index + 1).first { $0.name == definition.name }
+        let version = definition.version.description
+        return Row(
+            key: "\(definition.name) \(version)",
+            processName: definition.name,
+            versionText: version,
+            versionPath: path(definition.name, version),
+            comparePath: previous.map { path(definition.name, version, beside: $0.version.description) },
+            published: Format.time(definition.published.secondsSince1970, now: now),
+            publisher: definition.publisher,
+            open: Format.count(definition.open),
+            isRetired: definition.retired != nil
+        )
+    }
+
+    /// The lines of a version's YAML, or nil if no version was requested.
     private func source(_ version: String?, _ monitor: Monitor) async throws -> [String]? {
         guard let name, let version else { return nil }
         guard let number = SemanticVersion(version),
-            let found = try await monitor.asking({ try await $0.definition(name, number) })
+            let published = try await monitor.withProcessEngine({ try await $0.definition(name, number) })
         else {
             throw PageError.notFound("\(Format.short(name, 60)) \(Format.short(version, 40)) is not published.")
         }
-        return found.yaml.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+        return published.yaml.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }
 
     /// A line diff, with removals on the left and additions on the right.
@@ -113,30 +123,35 @@ struct ProcessVersionsPage: Page {
         var inserted = Set<Int>()
         for change in difference {
             switch change {
-            case .remove(let place, _, _): removed.insert(place)
-            case .insert(let place, _, _): inserted.insert(place)
+            case .remove(let offset, _, _): removed.insert(offset)
+            case .insert(let offset, _, _): inserted.insert(offset)
             }
         }
+
         var lines = [Line]()
-        var l = 0
-        var r = 0
-        while l < left.count || r < right.count {
-            let isGone = removed.contains(l)
-            let isNew = inserted.contains(r)
-            if isGone && isNew {
-                lines.append(Line(left: left[l], right: right[r], leftClass: "gone", rightClass: "new"))
-                (l, r) = (l + 1, r + 1)
-            } else if isGone {
-                lines.append(Line(left: left[l], right: "", leftClass: "gone", rightClass: ""))
-                l += 1
-            } else if isNew {
-                lines.append(Line(left: "", right: right[r], leftClass: "", rightClass: "new"))
-                r += 1
-            } else {
-                guard l < left.count, r < right.count else { break }
-                lines.append(Line(left: left[l], right: right[r], leftClass: "", rightClass: ""))
-                (l, r) = (l + 1, r + 1)
+        var leftIndex = 0
+        var rightIndex = 0
+        while leftIndex < left.count || rightIndex < right.count {
+            let isRemoved = removed.contains(leftIndex)
+            let isInserted = inserted.contains(rightIndex)
+            let isUnchanged = !isRemoved && !isInserted
+            if isUnchanged, leftIndex >= left.count || rightIndex >= right.count { break }
+
+            var line = Line(
+                left: "",
+                right: "",
+                leftClass: isRemoved ? "gone" : "",
+                rightClass: isInserted ? "new" : ""
+            )
+            if isRemoved || isUnchanged {
+                line.left = left[leftIndex]
+                leftIndex += 1
             }
+            if isInserted || isUnchanged {
+                line.right = right[rightIndex]
+                rightIndex += 1
+            }
+            lines.append(line)
         }
         return lines
     }

@@ -4,7 +4,7 @@ import ChardMonitorModel
 import Foundation
 import ProcessEngine
 
-/// The list of processes.
+/// The list of durable processes, with filters and pages.
 struct ProcessesPage: Page {
     struct Row: Sendable {
         var id: String
@@ -25,6 +25,7 @@ struct ProcessesPage: Page {
         /// How many approvals are pending, if any.
         var approvalsText: String?
         var rows: [Row]
+        /// The names of all definitions, for the filter.
         var names: [String]
         var nameWords: String
         var projectWords: String
@@ -35,8 +36,19 @@ struct ProcessesPage: Page {
         var summary: String
         var newerQuery: String?
         var olderQuery: String?
+        /// Whether any filter is set.
         var isSearch: Bool
+        /// Whether no process database is configured.
         var isUnset: Bool
+    }
+
+    /// What the page reads from the process database.
+    private struct Listing: Sendable {
+        /// The processes of this page, and one more if there is another page.
+        var processes: [ProcessSummary] = []
+        var approvals: [WaitingApproval] = []
+        var counts: [ProcessState.Status: Int] = [:]
+        var names: [String] = []
     }
 
     static let path = "/processes"
@@ -47,7 +59,7 @@ struct ProcessesPage: Page {
 
     private let name: String
     private let project: String
-    /// As in `order_id=7`.
+    /// A condition on the input, such as `order_id=7`.
     private let input: String
     private let status: ProcessState.Status?
     /// The last process of each previous page.
@@ -64,57 +76,57 @@ struct ProcessesPage: Page {
     var topics: Set<Topic> { [.every(seconds: 3)] }
 
     func model(_ monitor: Monitor) async throws -> Model {
-        guard monitor.processes != nil else { return model(monitor, [], [], [:], [], isUnset: true) }
+        guard monitor.processes != nil else { return model(of: Listing(), isUnset: true) }
+        do {
+            return model(of: try await monitor.withProcessEngine { try await read(from: $0, monitor) })
+        } catch PageError.notFound {
+            return model(of: Listing())
+        }
+    }
+
+    private var filter: ProcessFilter {
         var filter = ProcessFilter()
         if !name.isEmpty { filter.name = name }
         if !project.isEmpty { filter.project = project }
         if let condition = InputCondition(input) { filter.inputs = [condition] }
         if let status { filter.statuses = [status] }
-        do {
-            return try await monitor.asking { [filter] engine in
-                let last = if let id = trail.last { try await engine.summary(of: id) } else { ProcessSummary?.none }
-                let found = try await monitor.redacted(engine).processes(filter, after: last, limit: Self.perPage + 1)
-                return model(
-                    monitor,
-                    try await engine.withApprovals(found),
-                    try await engine.approvals(limit: Self.maxApprovals + 1),
-                    try await engine.counts(),
-                    try await engine.names()
-                )
-            }
-        } catch PageError.notFound {
-            return model(monitor, [], [], [:], [])
-        }
+        return filter
     }
 
-    private func model(
-        _ monitor: Monitor,
-        _ found: [ProcessSummary],
-        _ approvals: [WaitingApproval],
-        _ counts: [ProcessState.Status: Int],
-        _ names: [String],
-        isUnset: Bool = false
-    ) -> Model {
+    private func read(from engine: ProcessEngine, _ monitor: Monitor) async throws -> Listing {
+        var last: ProcessSummary?
+        if let id = trail.last { last = try await engine.summary(of: id) }
+        let processes = try await monitor.redacted(engine).processes(filter, after: last, limit: Self.perPage + 1)
+        return Listing(
+            processes: try await engine.withApprovals(processes),
+            approvals: try await engine.approvals(limit: Self.maxApprovals + 1),
+            counts: try await engine.counts(),
+            names: try await engine.names()
+        )
+    }
+
+    private func model(of listing: Listing, isUnset: Bool = false) -> Model {
         let now = Format.now
-        let rows = found.prefix(Self.perPage)
+        let rows = listing.processes.prefix(Self.perPage)
+        let approvals = listing.approvals
         let pending =
             approvals.count > Self.maxApprovals
             ? "More than \(Self.maxApprovals) approvals are"
             : Format.number(approvals.count, "approval is", "approvals are")
         return Model(
-            chips: chips(counts),
+            chips: chips(listing.counts),
             approvalsText: approvals.isEmpty ? nil : "\(pending) pending.",
             rows: rows.map { Self.row($0, now) },
-            names: names,
+            names: listing.names,
             nameWords: name,
             projectWords: project,
             inputWords: input,
             inputProblem: input.isEmpty || InputCondition(input) != nil
                 ? nil : "Search for an input by its name and value, as in order_id=7.",
             stateWord: status?.rawValue,
-            summary: found.isEmpty ? "" : "Page \(trail.count + 1), newest first",
+            summary: listing.processes.isEmpty ? "" : "Page \(trail.count + 1), newest first",
             newerQuery: trail.isEmpty ? nil : link(status, trail.dropLast()),
-            olderQuery: found.count > rows.count ? rows.last.map { link(status, trail + [$0.id]) } : nil,
+            olderQuery: listing.processes.count > rows.count ? rows.last.map { link(status, trail + [$0.id]) } : nil,
             isSearch: status != nil || !name.isEmpty || !project.isEmpty || !input.isEmpty,
             isUnset: isUnset
         )
@@ -146,16 +158,18 @@ struct ProcessesPage: Page {
         return fields.isEmpty ? "?" : Format.query(fields)
     }
 
+    /// One chip for all processes, and one for each status.
     private func chips(_ counts: [ProcessState.Status: Int]) -> [TasksPage.Chip] {
-        [.init(chipText: "All", chipClass: "", chipQuery: link(nil), isCurrent: status == nil)]
-            + ProcessState.Status.allCases.map { one in
-                .init(
-                    chipText: one.rawValue,
-                    chipClass: "",
-                    chipCount: one == .completed ? nil : Format.count(counts[one] ?? 0),
-                    chipQuery: link(one),
-                    isCurrent: status == one
-                )
-            }
+        let all = TasksPage.Chip(chipText: "All", chipClass: "", chipQuery: link(nil), isCurrent: status == nil)
+        let byStatus = ProcessState.Status.allCases.map { choice in
+            TasksPage.Chip(
+                chipText: choice.rawValue,
+                chipClass: "",
+                chipCount: choice == .completed ? nil : Format.count(counts[choice] ?? 0),
+                chipQuery: link(choice),
+                isCurrent: status == choice
+            )
+        }
+        return [all] + byStatus
     }
 }

@@ -13,7 +13,8 @@ struct ProcessSteps {
     private let now: Double
     private let state: (TaskRecord) -> RunState
 
-    /// Finding a step's role in branches examines all other steps.
+    /// Larger definitions are shown without the roles of their steps, because finding one role examines all other
+    /// steps.
     private static let maxStepsWithRoles = 200
 
     init(
@@ -26,9 +27,10 @@ struct ProcessSteps {
         self.outline = outline
         self.now = now
         self.state = state
-        tasks = Dictionary(outline.tasks.map { ($0.id, $0) }) { $1 }
+        tasks = Dictionary(outline.tasks.map { ($0.id, $0) }) { _, last in last }
     }
 
+    /// The row of one step. Its attempts are child rows if there are several.
     func step(_ report: StepReport) -> RunStep {
         let job = report.state.job
         let runs = rows(report)
@@ -46,42 +48,74 @@ struct ProcessSteps {
         )
         if runs.count > 1 || step.isParallel { step.children = runs }
         guard !step.isParallel else { return step }
+
         step.target = report.runs.lastIndex { !$0.isCompensation }.flatMap { runs[$0].target }
         if job.status == .running, let last = runs.last { step.state = last.state }
-        // The delays between the attempts, and before the next one.
-        let ends = runs.compactMap { $0.spans.last?.to }
-        let starts = runs.dropFirst().compactMap(\.start) + (job.status == .resting ? [now] : [])
-        for (place, (end, start)) in zip(ends, starts).enumerated() where report.runs[place].outcome != .succeeded {
-            if start > end { step.spans.append(RunSpan(.waiting, end, start)) }
-        }
+        step.spans += delays(between: runs, of: report)
         return step
     }
 
+    /// The delays after the attempts that did not succeed, until the next attempt or until now.
+    private func delays(between runs: [RunStep], of report: StepReport) -> [RunSpan] {
+        let ends = runs.compactMap { $0.spans.last?.to }
+        let starts = runs.dropFirst().compactMap(\.start) + (report.state.job.status == .resting ? [now] : [])
+        var delays: [RunSpan] = []
+        for (index, (end, start)) in zip(ends, starts).enumerated() where report.runs[index].outcome != .succeeded {
+            if start > end { delays.append(RunSpan(.waiting, end, start)) }
+        }
+        return delays
+    }
+
+    /// One row for each attempt and each compensation of a step.
     private func rows(_ report: StepReport) -> [RunStep] {
+        // Attempts are numbered separately for each item of a step that maps over a list.
         var totals: [Int?: Int] = [:]
         for run in report.runs where !run.isCompensation { totals[run.job.item, default: 0] += 1 }
+
         var numbers: [Int?: Int] = [:]
         return report.runs.map { run in
             if !run.isCompensation { numbers[run.job.item, default: 0] += 1 }
-            let number = numbers[run.job.item] ?? 0
-            let total = totals[run.job.item] ?? 0
-            let isRetried = !run.isCompensation && number < total && run.outcome == .failed
-            let label =
-                run.isCompensation ? "compensation" : total > 1 || run.job.item == nil ? "attempt \(number)" : nil
-            // The task that starts a subprocess has its ID, but not its times.
-            let task = tasks[run.id].flatMap { $0.standsForProcess ? nil : $0 }
-            let isTask =
-                run.isCompensation ? report.definition.undo != nil : ["task", "map"].contains(report.definition.kind)
-            let isProcess = !run.isCompensation && report.definition.kind == "process"
-            return RunStep(
-                key: run.id,
-                name: [run.job.item.map { "\(report.name)[\($0)]" }, label].compactMap { $0 }.joined(separator: ", "),
-                detail: run.error.map { Format.short($0, 300) } ?? "",
-                state: state(run, task, report.definition, isRetried: isRetried),
-                spans: spans(run, task, isWork: isTask || isProcess || run.isCompensation, isTask, isRetried),
-                target: isTask ? ("/tasks/", run.id) : isProcess ? ("/processes/", run.id) : nil
-            )
+            return row(run, of: report, number: numbers[run.job.item] ?? 0, total: totals[run.job.item] ?? 0)
         }
+    }
+
+    private func row(_ run: StepReport.Attempt, of report: StepReport, number: Int, total: Int) -> RunStep {
+        let isRetried = !run.isCompensation && number < total && run.outcome == .failed
+        let label: String? =
+            if run.isCompensation {
+                "compensation"
+            } else if total > 1 || run.job.item == nil {
+                "attempt \(number)"
+            } else {
+                nil
+            }
+        let item = run.job.item.map { "\(report.name)[\($0)]" }
+
+        // The task that starts a subprocess has its ID, but not its times.
+        let task = tasks[run.id].flatMap { $0.standsForProcess ? nil : $0 }
+        let isTask =
+            run.isCompensation ? report.definition.undo != nil : ["task", "map"].contains(report.definition.kind)
+        let isProcess = !run.isCompensation && report.definition.kind == "process"
+
+        var row = RunStep(
+            key: run.id,
+            name: [item, label].compactMap { $0 }.joined(separator: ", "),
+            detail: run.error.map { Format.short($0, 300) } ?? "",
+            state: state(run, task, report.definition, isRetried: isRetried),
+            spans: spans(
+                run,
+                task,
+                isWork: isTask || isProcess || run.isCompensation,
+                isTask: isTask,
+                isRetried: isRetried
+            )
+        )
+        if isTask {
+            row.target = (folder: "/tasks/", id: run.id)
+        } else if isProcess {
+            row.target = (folder: "/processes/", id: run.id)
+        }
+        return row
     }
 
     private func state(
@@ -89,9 +123,7 @@ struct ProcessSteps {
         _ task: TaskRecord?,
         _ step: StepDefinition,
         isRetried: Bool
-    )
-        -> RunState
-    {
+    ) -> RunState {
         switch run.outcome {
         case .succeeded where run.isCompensated: return RunState("compensated", "revoked", .finished)
         case .succeeded: return RunState(run.text, "succeeded", .finished)
@@ -102,24 +134,26 @@ struct ProcessSteps {
         case .running where run.ended != nil: return RunState("not awaited", "off", .finished)
         case .running: break
         }
+
         if let task, !task.isEnded { return state(task) }
         guard task == nil, !run.isCompensation else { return RunState("running", "running", .unfinished) }
         return switch step.work {
         case .approval: ProcessFormat.needsApproval
         case .pause, .until: RunState("waiting", "scheduled", .unfinished)
         case .signal, .first: RunState("waiting", "waiting", .unfinished)
-        // Without an event it can be queued or running.
+        // Without an event, the task can be queued or running.
         case .task: RunState("sent", "queued", .unfinished)
         case .process, .fail: RunState("running", "running", .unfinished)
         }
     }
 
+    /// - Parameter isWork: Whether the attempt runs code. Any other only waits, for example for a signal.
     private func spans(
         _ run: StepReport.Attempt,
         _ task: TaskRecord?,
         isWork: Bool,
-        _ isTask: Bool,
-        _ isRetried: Bool
+        isTask: Bool,
+        isRetried: Bool
     ) -> [RunSpan] {
         let began = Double(run.began) / 1000
         let ended = run.ended.map { Double($0) / 1000 } ?? now
@@ -130,11 +164,13 @@ struct ProcessSteps {
             case .failed: isRetried ? .retried : .failed
             case .inDoubt, .late: .stopped
             }
+
         var attempts = task.map(outline.attempts) ?? []
         guard isWork, !attempts.isEmpty else {
-            let isWaiting = !isWork || isTask && run.outcome == .running
+            let isWaiting = !isWork || (isTask && run.outcome == .running)
             return [RunSpan(isWaiting ? .waiting : kind, began, ended)]
         }
+
         attempts[0].queued = began
         attempts[0].omitsBroker = false
         var spans = attempts.flatMap { $0.spans(now: ended) }

@@ -5,30 +5,31 @@ import OrderedCollections
 
 /// The form behind the Retry button of a task's page, which says what a retry will do.
 struct RetryForm: Sendable {
+    /// The preview of the new task that a retry sends.
     struct Copy: Sendable {
         var previewName: String
-        /// nil: the form asks for it.
+        /// The queue of the new task. If it is nil, the form asks for one.
         var previewQueue: String?
         var queueGuess = ""
         var queueChoices: [String] = []
         var previewValues: KeyValues?
         var previewOrigin: String
         var isFromEvent: Bool
-        /// The task may still be running.
+        /// The warning that the task may have run, which the operator must confirm.
         var lostWarning: String?
-        /// Its worker, if that is offline and so cannot say whether it still runs the task.
+        /// The task's worker, if it is offline and so cannot say whether it still runs the task.
         var silentWorker: String?
         /// The options that are copied, such as `priority 5`.
         var copiedOptions: String?
     }
 
     var copy: Copy?
-    /// The step that its process retries.
+    /// The name of the step, if the task is retried through its durable process.
     var retriedStep: String?
-    /// Retrying is the obvious next action only after a failure.
+    /// Whether the button is highlighted. Retrying is the obvious next action only after a failure.
     var isPrimary: Bool
 
-    /// nil if the task cannot be retried.
+    /// Returns nil if the task cannot be retried.
     init?(_ plan: RetryPlan, _ task: TaskRecord, _ stored: ResultMeta?, _ monitor: Monitor) async {
         isPrimary = task.state == "FAILURE" || task.lost != nil
         switch plan {
@@ -47,15 +48,15 @@ struct RetryForm: Sendable {
                 ),
                 previewOrigin: repetition.origin,
                 isFromEvent: repetition.isFromEvent,
-                lostWarning: warning
+                lostWarning: warning?.text
             )
-            if warning != nil, warning != RetryPlan.vanished, task.worker.flatMap(monitor.fleet.worker)?.isAlive != true
-            {
+
+            let mayStillRun = warning?.isOutcomeInDoubt == true
+            if mayStillRun, task.worker.flatMap(monitor.fleet.worker)?.isAlive != true {
                 copy.silentWorker = task.worker ?? "its worker"
             }
-            copy.copiedOptions = repetition.options?.fields.map { "\($0) \(PythonRepr.str($1))" }.joined(
-                separator: ", "
-            )
+            let options = repetition.options?.fields.map { name, value in "\(name) \(PythonRepr.str(value))" }
+            copy.copiedOptions = options?.joined(separator: ", ")
             if case .unknown(let guess, let choices) = queue {
                 copy.queueGuess = guess ?? ""
                 copy.queueChoices = Array(choices.prefix(200))

@@ -3,16 +3,16 @@ import ChardMonitorModel
 
 /// What the pages of a task, a workflow and a durable process have in common: the partials `run-*.html`.
 struct Run: Sendable {
-    /// The list that it belongs to, and the run that it is a part of.
+    /// The links to the list that the run belongs to, and to the run that it is a part of.
     var crumbs: [RunLink]
     var runID: String
     var runName: String
-    /// For example `chord`.
+    /// The kind of a workflow, for example `chord`.
     var runKind: String?
     /// The page of a task's name.
     var runNamePath: String?
     var runState: RunState
-    /// As the API reports it.
+    /// The state as the API reports it.
     var apiState: String
     var runFacts: [RunFact]
     var timeline: RunTimeline
@@ -22,12 +22,16 @@ struct Run: Sendable {
     var graph: RunGraph?
 }
 
+/// A link on a run's page.
 struct RunLink: Sendable, Hashable {
     var linkText: String
-    /// Below the prefix, or only a query.
+    /// A path below the URL prefix, or only a query.
     var linkPath: String
 
-    init(_ text: String, _ path: String) { (linkText, linkPath) = (text, path) }
+    init(_ text: String, _ path: String) {
+        linkText = text
+        linkPath = path
+    }
 }
 
 /// A labelled value, which can be a link.
@@ -64,13 +68,13 @@ struct RunFact: Sendable {
 struct RunPanel: Sendable {
     var panelTitle: String
     var panelValues: KeyValues?
-    /// The task that it is from, if that is not obvious.
+    /// The task that the values come from, if that is not obvious.
     var panelSource: RunLink?
     var panelError: String?
-    /// Shown if there are no values.
+    /// The text that is shown if there are no values.
     var panelNote: String?
 
-    /// nil if there are neither values nor a note.
+    /// Returns nil if there are neither values nor a note.
     init?(_ title: String, _ values: KeyValues?, otherwise note: String? = nil) {
         guard values != nil || note != nil else { return nil }
         panelTitle = title
@@ -86,10 +90,12 @@ struct RunPanel: Sendable {
         panelError = Format.short(error, 2000)
     }
 
-    /// - Parameter name: Its real name, if `task.name` is a `shadow`.
+    /// The panel with a task's arguments.
+    ///
+    /// - Parameter name: The task's real name, if `task.name` is a `shadow`.
     static func input(of task: TaskRecord, named name: String? = nil, _ redaction: Redaction) -> RunPanel? {
         let name = name ?? task.name
-        // Its signature may have been unknown when it was stored.
+        // The arguments are redacted again, because the signature may have been unknown when they were stored.
         let args = redaction.arguments(repr: task.args, of: name)
         return RunPanel(
             "Input",
@@ -123,8 +129,8 @@ struct RunSelection: Sendable {
             RunFact(step.omitsBroker ? "Waited, without the broker" : "Waited", Format.duration(step.waited)),
             RunFact("Ran", Format.duration(step.ran)),
         ]
-        let places = [RunFact.queue(task?.queue), RunFact.worker(task?.worker)]
-        selectedFacts = (facts + [target] + places + times).compactMap { $0 }
+        let locations = [RunFact.queue(task?.queue), RunFact.worker(task?.worker)]
+        selectedFacts = (facts + [target] + locations + times).compactMap { $0 }
         selectedPanels = panels.compactMap { $0 }
         closeQuery = view.query { $0.step = nil }
     }
@@ -137,20 +143,23 @@ struct RunRelative: Sendable {
     var relativeState: RunState?
 }
 
-/// The dependencies between the steps.
+/// The graph of the dependencies between a run's steps.
 struct RunGraph: Sendable {
-    /// Escaped already.
+    /// The drawing, which is already escaped.
     var graphSVG: String?
     var graphNotes: [String]
-    /// Whether it stays readable when it is scaled down to its card.
+    /// Whether the graph stays readable when it is scaled down to its card.
     var isFitted = false
 
-    /// - Parameter dot: The input for graphviz.
+    /// Lays out and draws a graph. If that fails, the error becomes its note.
+    ///
+    /// - Parameter dot: The input for Graphviz.
     init(dot: String, notes: [String] = [], svg: (GraphLayout) -> String) async {
         graphNotes = notes
         do {
             let layout = try await Graphviz.shared.layout(dot)
-            (graphSVG, isFitted) = (svg(layout), layout.width <= 1100)
+            graphSVG = svg(layout)
+            isFitted = layout.width <= 1100
         } catch {
             graphNotes = [ActionRunner.text(error)]
         }

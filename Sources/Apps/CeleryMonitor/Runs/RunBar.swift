@@ -8,13 +8,13 @@ struct RunBar: Sendable, Hashable {
     var barTitle: String
 
     /// The smallest width that is visible.
-    private static let narrowest = 0.7
+    private static let minWidth = 0.7
     /// A row with more spans is merged into columns.
-    private static let maxSeparate = 40
+    private static let maxSeparateBars = 40
     private static let columns = 140
 
     init(_ kind: String, from: Double, to: Double, title: String) {
-        let width = max(Self.narrowest, to - from)
+        let width = max(Self.minWidth, to - from)
         barKind = kind
         barTitle = title
         barX = Self.text(min(from, 100 - width))
@@ -23,9 +23,9 @@ struct RunBar: Sendable, Hashable {
 
     static func text(_ percent: Double) -> String { "\((percent * 100).rounded() / 100)%" }
 
-    /// At most `columns` bars, however many spans there are.
+    /// Draws the spans of one row. The result has at most `columns` bars, however many spans there are.
     static func bars(_ spans: [RunSpan], on scale: TimeScale) -> [RunBar] {
-        guard spans.count <= maxSeparate else { return merged(spans, scale) }
+        guard spans.count <= maxSeparateBars else { return merged(spans, scale) }
         return RunSpan.Kind.allCases.flatMap { kind in
             spans.filter { $0.kind == kind }.map { span in
                 let title = "\(kind.rawValue): \(Format.duration(span.to - span.from))"
@@ -39,9 +39,11 @@ struct RunBar: Sendable, Hashable {
         }
     }
 
+    /// Gives each column the kind that covers all others in it, and draws one bar for each run of equal columns.
     private static func merged(_ spans: [RunSpan], _ scale: TimeScale) -> [RunBar] {
         let width = 100 / Double(columns)
         func column(_ time: Double) -> Int { min(columns - 1, Int(scale.position(time) / width)) }
+
         var shown = [RunSpan.Kind?](repeating: nil, count: columns)
         for kind in RunSpan.Kind.allCases {
             // How many spans start, less how many end, in each column.
@@ -51,18 +53,19 @@ struct RunBar: Sendable, Hashable {
                 changes[column(span.to) + 1] -= 1
             }
             var open = 0
-            for place in shown.indices {
-                open += changes[place]
-                if open > 0 { shown[place] = kind }
+            for index in shown.indices {
+                open += changes[index]
+                if open > 0 { shown[index] = kind }
             }
         }
+
         var bars = [RunBar]()
         var first = 0
-        for place in 1...columns where place == columns || shown[place] != shown[first] {
+        for index in 1...columns where index == columns || shown[index] != shown[first] {
             if let kind = shown[first]?.rawValue {
-                bars.append(RunBar(kind, from: Double(first) * width, to: Double(place) * width, title: kind))
+                bars.append(RunBar(kind, from: Double(first) * width, to: Double(index) * width, title: kind))
             }
-            first = place
+            first = index
         }
         return bars
     }

@@ -2,13 +2,13 @@
 ///
 /// It holds no formatted times, because a run can have tens of thousands and a page shows only a few.
 struct RunStep: Sendable {
-    /// Unique in its run.
+    /// The step's key, which is unique in its run.
     var key: String
     var name: String
     var detail = ""
     var state: RunState
     var spans: [RunSpan]
-    /// The ID of its task or subprocess, and that page's path without the ID.
+    /// The ID of the step's task or subprocess, and the path of that page without the ID.
     var target: (folder: String, id: String)?
     var children: [RunStep] = []
     /// What the children are, in the plural.
@@ -18,10 +18,12 @@ struct RunStep: Sendable {
 
     var start: Double? { spans.lazy.map(\.from).min() }
 
+    /// The seconds spent waiting, or nil for parallel steps.
     var waited: Double? { isParallel ? nil : total(spans.filter { $0.kind == .waiting }) }
 
     var omitsBroker: Bool { spans.contains(where: \.omitsBroker) }
 
+    /// The seconds spent running. For parallel steps, that is the time from the first start to the last end.
     var ran: Double? {
         let busy = spans.filter { $0.kind != .waiting }
         guard isParallel, let from = busy.lazy.map(\.from).min(), let to = busy.lazy.map(\.to).max() else {
@@ -45,30 +47,38 @@ struct RunSpan: Sendable, Hashable {
     var kind: Kind
     var from: Double
     var to: Double
-    /// For a wait that begins only when a worker received the task.
+    /// Whether this is a wait that begins only when a worker received the task.
     var omitsBroker = false
 
     /// The times can come from different machines, so an end before the start becomes the start.
-    init(_ kind: Kind, _ from: Double, _ to: Double) { (self.kind, self.from, self.to) = (kind, from, max(from, to)) }
+    init(_ kind: Kind, _ from: Double, _ to: Double) {
+        self.kind = kind
+        self.from = from
+        self.to = max(from, to)
+    }
 }
 
 /// The badge of a run or a step.
 struct RunState: Sendable, Hashable {
-    /// In the order in which steps need attention.
+    /// The cases are in the order in which steps need attention.
     enum Phase: Int, Sendable {
         case failed, unfinished, finished
     }
 
     var stateText: String
-    /// See `.state` in style.css.
+    /// The CSS class; see `.state` in style.css.
     var stateClass: String
     var phase: Phase
 
-    init(_ text: String, _ style: String, _ phase: Phase) { (stateText, stateClass, self.phase) = (text, style, phase) }
+    init(_ text: String, _ style: String, _ phase: Phase) {
+        stateText = text
+        stateClass = style
+        self.phase = phase
+    }
 
     static let blocked = RunState("blocked", "warning", .failed)
 
-    /// Of several tasks together, from their counts by Celery's state.
+    /// The state of several tasks together, from their counts by Celery state.
     init(states: [String: Int]) {
         func has(_ names: String...) -> Bool { names.contains { states[$0, default: 0] > 0 } }
         if has("FAILURE") {

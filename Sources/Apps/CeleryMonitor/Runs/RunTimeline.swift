@@ -7,11 +7,11 @@ struct RunTimeline: Sendable {
         var rowKey: String
         var rowName: String
         var rowDetail: String
-        /// Escaped already.
+        /// The task's arguments as HTML, which is already escaped.
         var rowArguments: String?
         var isChild: Bool
         var isSelected: Bool
-        /// Selects the step.
+        /// The query that selects the step.
         var rowQuery: String?
         var rowState: RunState
         var target: RunLink?
@@ -20,16 +20,18 @@ struct RunTimeline: Sendable {
         var waited: String
         var omitsBroker: Bool
         var ran: String
-        /// After the last child shown: leads to all of them.
+        /// The link to all children of a step, which follows the last child that is shown.
         var more: RunLink?
     }
 
+    /// A label on the time axis.
     struct Label: Sendable {
         var labelText: String
         var labelX: String
         var labelAnchor: String
     }
 
+    /// An entry of the filter above the timeline.
     struct Choice: Sendable {
         var choiceText: String
         var choiceQuery: String
@@ -42,13 +44,15 @@ struct RunTimeline: Sendable {
     var axisStart: FormattedTime?
     var axis: [Label] = []
     var gridLines: [String] = []
+    /// The periods that are not drawn to scale.
     var folds: [RunBar] = []
     var legend: [String] = []
     var waitNote: String?
     var choices: [Choice] = []
-    /// Set while the children of one step are listed.
+    /// The name of the step whose children are listed, if any.
     var parentName: String?
     var allStepsQuery: String
+    /// Which rows this page shows, such as `51–100 of 240`.
     var position: String?
     var previousQuery: String?
     var nextQuery: String?
@@ -63,31 +67,43 @@ struct RunTimeline: Sendable {
     /// - Parameter isSelectable: Whether the page shows the details of a selected step.
     init(_ steps: [RunStep], noun: String, view: RunView = RunView(), isSelectable: Bool = true) {
         rowNoun = noun
-        allStepsQuery = view.query { ($0.parent, $0.filter, $0.page) = (nil, nil, 1) }
+        allStepsQuery = view.query { view in
+            view.parent = nil
+            view.filter = nil
+            view.page = 1
+        }
+
         let parent = steps.first { $0.key == view.parent }
         parentName = parent?.name
         let leaves = parent?.children ?? steps.flatMap { $0.children.isEmpty ? [$0] : $0.children }
         if isSelectable, leaves.count >= Self.minFiltered || view.filter != nil {
             choices = Self.choices(leaves, view)
         }
+
         let listed = view.filter.map { Self.filtered(leaves, by: $0) } ?? parent?.children ?? steps
         let shown = page(of: listed, view)
         let scale = TimeScale(shown.flatMap(\.spans))
-        for step in shown {
-            let children = Self.sample(step.children)
-            for (place, one) in ([step] + children).enumerated() {
-                rows.append(Self.row(one, isChild: place > 0, scale, isSelectable ? view : nil))
-            }
-            guard children.count < step.children.count else { continue }
-            rows[rows.count - 1].more = RunLink(
-                "Show all \(Format.count(step.children.count)) \(step.childNoun)",
-                view.query { ($0.parent, $0.page) = (step.key, 1) }
-            )
-        }
+        for step in shown { addRows(of: step, scale: scale, view: view, isSelectable: isSelectable) }
+
         let kinds = Set(rows.flatMap(\.bars).map(\.barKind))
         legend = RunSpan.Kind.allCases.map(\.rawValue).filter(kinds.contains)
         if rows.contains(where: \.omitsBroker) { waitNote = "Without the time in the broker. \(WaitingTime.advice)" }
         if let scale { addAxis(scale) }
+    }
+
+    /// Adds the row of a step, and the rows of a sample of its children.
+    private mutating func addRows(of step: RunStep, scale: TimeScale?, view: RunView, isSelectable: Bool) {
+        let selectableView = isSelectable ? view : nil
+        let children = Self.sample(step.children)
+        rows.append(Self.row(step, isChild: false, scale, selectableView))
+        rows += children.map { Self.row($0, isChild: true, scale, selectableView) }
+        guard children.count < step.children.count else { return }
+
+        let query = view.query { view in
+            view.parent = step.key
+            view.page = 1
+        }
+        rows[rows.count - 1].more = RunLink("Show all \(Format.count(step.children.count)) \(step.childNoun)", query)
     }
 
     /// Shows the arguments of task rows, because nothing else distinguishes the members of a group.
@@ -95,13 +111,14 @@ struct RunTimeline: Sendable {
         let tasks = rows.filter { $0.target?.linkPath.hasPrefix("/tasks/") == true }
         let arguments = try await history.arguments(of: tasks.map(\.rowKey))
         var timeline = self
-        for place in rows.indices {
-            let line = arguments[rows[place].rowKey].map { KeyValues.line(args: $0.args, kwargs: $0.kwargs) }
-            timeline.rows[place].rowArguments = line?.isEmpty == false ? line : nil
+        for index in rows.indices {
+            let line = arguments[rows[index].rowKey].map { KeyValues.line(args: $0.args, kwargs: $0.kwargs) }
+            timeline.rows[index].rowArguments = line?.isEmpty == false ? line : nil
         }
         return timeline
     }
 
+    /// Returns the steps of the requested page, and sets the links to its neighbours.
     private mutating func page(of steps: [RunStep], _ view: RunView) -> ArraySlice<RunStep> {
         guard steps.count > Self.perPage else { return steps[...] }
         let last = (steps.count - 1) / Self.perPage + 1
@@ -152,15 +169,27 @@ struct RunTimeline: Sendable {
         )
     }
 
-    /// Failed steps first, then unfinished ones, then the slowest.
+    /// Orders children by relevance: failed steps first, then unfinished ones, then the slowest.
+    private struct Relevance: Comparable {
+        var phase: Int
+        var seconds: Double
+        var index: Int
+
+        static func < (lhs: Self, rhs: Self) -> Bool {
+            (lhs.phase, -lhs.seconds, lhs.index) < (rhs.phase, -rhs.seconds, rhs.index)
+        }
+    }
+
+    /// The most relevant of many steps, in their original order. There can be thousands, so they are not all sorted.
     private static func sample(_ steps: [RunStep]) -> [RunStep] {
         guard steps.count > maxChildren else { return steps }
-        let ranks = steps.enumerated().map { ($1.state.phase.rawValue, -($1.ran ?? 0), $0) }
-        var best: [(Int, Double, Int)] = []
-        for rank in ranks where best.count < sampled || rank < best[sampled - 1] {
-            best = Array((best + [rank]).sorted(by: <).prefix(sampled))
+        var best: [Relevance] = []
+        for (index, step) in steps.enumerated() {
+            let relevance = Relevance(phase: step.state.phase.rawValue, seconds: step.ran ?? 0, index: index)
+            guard best.count < sampled || relevance < best[sampled - 1] else { continue }
+            best = Array((best + [relevance]).sorted().prefix(sampled))
         }
-        return best.map(\.2).sorted().map { steps[$0] }
+        return best.map(\.index).sorted().map { steps[$0] }
     }
 
     private static func filtered(_ steps: [RunStep], by filter: RunView.Filter) -> [RunStep] {
@@ -178,11 +207,16 @@ struct RunTimeline: Sendable {
             "\(title) \(Format.count(steps.count { $0.state.phase == phase }))"
         }
         let all: [(String, RunView.Filter?)] = [
-            ("All", nil), (counted("Failed", .failed), .failed), (counted("Unfinished", .unfinished), .unfinished),
+            ("All", nil),
+            (counted("Failed", .failed), .failed),
+            (counted("Unfinished", .unfinished), .unfinished),
             ("Slowest", .slowest),
         ]
         return all.map { text, filter in
-            let query = view.query { ($0.filter, $0.page) = (filter, 1) }
+            let query = view.query { view in
+                view.filter = filter
+                view.page = 1
+            }
             return Choice(choiceText: text, choiceQuery: query, isChosen: view.filter == filter)
         }
     }

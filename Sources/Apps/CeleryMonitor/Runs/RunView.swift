@@ -27,7 +27,9 @@ struct RunView: Sendable {
         var view = self
         change(&view)
         let all = [
-            ("of", view.parent), ("show", view.filter?.rawValue), ("page", view.page > 1 ? "\(view.page)" : nil),
+            ("of", view.parent),
+            ("show", view.filter?.rawValue),
+            ("page", view.page > 1 ? "\(view.page)" : nil),
             ("step", view.step),
         ]
         let fields = all.compactMap { key, value in value.map { (key: key, value: $0) } }

@@ -1,6 +1,7 @@
 import ChardHistory
 
 extension TaskAttempt {
+    /// The bars of the attempt: its wait, if it had one, and its run, if it has begun.
     func spans(now: Double) -> [RunSpan] {
         var waiting = RunSpan(.waiting, queued, started ?? ended ?? now)
         waiting.omitsBroker = omitsBroker
@@ -12,15 +13,20 @@ extension TaskAttempt {
             case .retried: .retried
             case .revoked, .rejected, .lost: .stopped
             }
-        let running = (started ?? ended).map { [RunSpan(kind, $0, ended ?? now)] } ?? []
-        return (waiting.to > waiting.from ? [waiting] : []) + running
+
+        var spans = waiting.to > waiting.from ? [waiting] : []
+        if let start = started ?? ended { spans.append(RunSpan(kind, start, ended ?? now)) }
+        return spans
     }
 
-    /// nil while it has not ended.
+    /// The badge of the attempt, or nil while it has not ended.
     var state: RunState? {
-        outcome.map { outcome in
-            let styles: [Outcome: String] = [.succeeded: "success", .failed: "failure", .retried: "retry"]
-            return RunState(outcome.rawValue, styles[outcome] ?? "revoked", outcome == .failed ? .failed : .finished)
+        guard let outcome else { return nil }
+        return switch outcome {
+        case .succeeded: RunState(outcome.rawValue, "success", .finished)
+        case .failed: RunState(outcome.rawValue, "failure", .failed)
+        case .retried: RunState(outcome.rawValue, "retry", .finished)
+        case .revoked, .rejected, .lost: RunState(outcome.rawValue, "revoked", .finished)
         }
     }
 }

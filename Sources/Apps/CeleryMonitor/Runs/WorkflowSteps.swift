@@ -5,15 +5,18 @@ import ProcessEngine
 
 /// The tasks of a chain, group or chord as the rows of a timeline.
 enum WorkflowSteps {
-    /// So many tasks with the same name and the same group or parent share one row.
+    /// From this number on, tasks with the same name and the same group or parent share one row.
     private static let minGrouped = 7
 
     private struct GroupKey: Hashable {
         var name: String?
+        /// The ID of the group or the parent.
         var origin: String
     }
 
-    /// - Parameter processes: The durable processes that its tasks started, by task ID.
+    /// The rows of a workflow, in the order of their first tasks.
+    ///
+    /// - Parameter processes: The durable processes that the workflow's tasks started, by task ID.
     static func of(
         _ outline: WorkflowOutline,
         processes: [String: ProcessSummary] = [:],
@@ -38,23 +41,32 @@ enum WorkflowSteps {
             let origin = isBody ? task.id : task.groupID ?? task.parentID ?? task.id
             alike[GroupKey(name: task.name, origin: origin), default: []].append(step)
         }
-        let places = Dictionary(outline.tasks.enumerated().map { ($1.id, $0) }) { first, _ in first }
-        let rows = alike.values.flatMap { steps in
-            steps.count < minGrouped ? steps.map { (places[$0.key], $0) } : [(places[steps[0].key], group(steps))]
+
+        let positions = Dictionary(outline.tasks.enumerated().map { ($0.element.id, $0.offset) }) { first, _ in first }
+        var rows: [(position: Int, step: RunStep)] = []
+        for steps in alike.values {
+            if steps.count < minGrouped {
+                rows += steps.map { (positions[$0.key] ?? 0, $0) }
+            } else {
+                rows.append((positions[steps[0].key] ?? 0, group(steps)))
+            }
         }
-        return rows.sorted { $0.0 ?? 0 < $1.0 ?? 0 }.map(\.1)
+        return rows.sorted { $0.position < $1.position }.map(\.step)
     }
 
+    /// One row that has these steps as its children.
     private static func group(_ steps: [RunStep]) -> RunStep {
         let failed = steps.count { $0.state.phase == .failed }
         let unfinished = steps.count { $0.state.phase == .unfinished }
-        let counts = [(failed, "failed"), (unfinished, "unfinished")].filter { $0.0 > 0 }
+        var details = [Format.number(steps.count, "task")]
+        if failed > 0 { details.append("\(Format.count(failed)) failed") }
+        if unfinished > 0 { details.append("\(Format.count(unfinished)) unfinished") }
+
         let states = ["FAILURE": failed, "STARTED": unfinished]
         return RunStep(
             key: "group-\(steps[0].key)",
             name: steps[0].name,
-            detail: ([Format.number(steps.count, "task")] + counts.map { "\(Format.count($0)) \($1)" })
-                .joined(separator: ", "),
+            detail: details.joined(separator: ", "),
             state: Set(steps.lazy.map(\.state)).count == 1 ? steps[0].state : RunState(states: states),
             spans: steps.flatMap(\.spans),
             children: steps,
@@ -70,7 +82,13 @@ extension RunStep {
         detail = "durable process"
         state = ProcessFormat.state(process)
         let kind: RunSpan.Kind =
-            !process.status.isOver ? .running : process.status == .completed ? .succeeded : .failed
+            if !process.status.isOver {
+                .running
+            } else if process.status == .completed {
+                .succeeded
+            } else {
+                .failed
+            }
         spans = [RunSpan(kind, process.started.secondsSince1970, process.ended?.secondsSince1970 ?? now)]
         target = ("/processes/", process.id)
     }

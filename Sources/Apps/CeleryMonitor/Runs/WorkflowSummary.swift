@@ -10,13 +10,13 @@ struct WorkflowSummary: Sendable {
     var name: String
     var kind: String
     var state: RunState
-    /// Set if the whole workflow is one durable process.
+    /// The link to the durable process, if the whole workflow is one.
     var processPath: String?
 
     /// - Parameters:
-    ///   - states: How many of its tasks are in each of Celery's states.
-    ///   - processes: Those of `row.processIDs` that were found.
-    ///   - mayBeChord: Whether it is unknown if it is really a chain.
+    ///   - states: How many of the workflow's tasks are in each Celery state.
+    ///   - processes: The processes of `row.processIDs` that exist, by ID.
+    ///   - mayBeChord: Whether a workflow that looks like a chain may be a chord.
     init(
         _ row: WorkflowRow,
         states: [String: Int],
@@ -25,9 +25,11 @@ struct WorkflowSummary: Sendable {
         mayBeChord: Bool = false
     ) {
         let first = row.root.name ?? "unknown task"
-        name = first + (row.root.workflow == nil ? "" : row.bodyName.map { " → \($0)" } ?? "")
+        name = first
+        if row.root.workflow != nil, let body = row.bodyName { name += " → \(body)" }
         kind = mayBeChord ? "chain or chord" : row.shape
         state = RunState(states: states)
+
         if let id = row.processID {
             let process = processes[id]
             name = process?.name ?? first
@@ -39,6 +41,7 @@ struct WorkflowSummary: Sendable {
         {
             state = ProcessFormat.state(open)
         }
+
         // A chord cannot finish without one of its members, unless the broker delivers that again.
         guard let member = row.missingMember, state.phase != .failed else { return }
         if let task = catalog.description(of: member), task.options["acks_late"] != true { state = .blocked }
@@ -46,13 +49,14 @@ struct WorkflowSummary: Sendable {
 }
 
 extension WorkflowRow {
-    /// The durable process whose steps its tasks are. A process that begins a canvas is not the whole workflow.
+    /// The durable process whose steps are the workflow's tasks. A process that begins a canvas is not the whole
+    /// workflow.
     var processID: String? {
         if root.id == id { return root.standsForProcess && !isFollowed ? id : nil }
         return root.rootID == id && (root.isProcessStep || root.name?.hasPrefix("chard.process.") == true) ? id : nil
     }
 
-    /// Its kind and size, as in `chord of 5`.
+    /// The workflow's kind and size, as in `chord of 5`.
     var shape: String {
         switch kind {
         // No event mentions the tasks after a failed one.
@@ -62,6 +66,6 @@ extension WorkflowRow {
         }
     }
 
-    /// That process, and those that its tasks started.
+    /// The IDs of `processID` and of the processes that the workflow's tasks started.
     var processIDs: [String] { (processID.map { [$0] } ?? []) + startedProcesses }
 }

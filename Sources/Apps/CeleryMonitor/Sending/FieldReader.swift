@@ -2,10 +2,12 @@ import CeleryProtocol
 import ChardMonitorModel
 import Foundation
 
-/// Reads the text in a parameter's field of the send form as the parameter's type, without loss or not at all.
+/// Reads one parameter's field of the send form as the parameter's type. Text that cannot be converted without loss is
+/// rejected.
 ///
 /// A str, or a masked field without a type, is sent as typed. Other untyped fields are JSON, or else text.
 struct FieldReader: Sendable {
+    /// The Python types that a parameter's annotation can name.
     private enum Kind: String {
         case int, float, str, bool, list, dict
 
@@ -25,7 +27,7 @@ struct FieldReader: Sendable {
     private static let orNone = " | None"
 
     private let parameter: String
-    /// Nil if the type is unknown.
+    /// The parameter's type, or nil if it is unknown.
     private let kind: Kind?
     private let acceptsNone: Bool
 
@@ -38,14 +40,16 @@ struct FieldReader: Sendable {
         acceptsNone = type.hasSuffix(Self.orNone)
     }
 
-    /// What the field takes. Nil if the type is unknown.
+    /// A description of what the field accepts, or nil if the type is unknown.
     var expected: String? { kind.map { $0.expected + (acceptsNone ? ", or None" : "") } }
 
-    /// Nil for an empty field. Errors never repeat a value, which may be secret.
+    /// Converts what the user has typed, or returns nil for an empty field. Errors never repeat a value, which may be
+    /// secret.
     func value(_ typed: String) throws(PageError) -> CeleryValue? {
         let text = kind == .str ? typed : typed.trimmingCharacters(in: .whitespacesAndNewlines)
         if text.isEmpty { return nil }
         if kind == .str { return acceptsNone && text == "None" ? CeleryValue.null : .string(text) }
+
         let parsed = Self.pythonConstants[text] ?? (try? JSONParser.parse(Array(text.utf8)))
         guard let kind else { return try untyped(text, parsed) ?? .string(typed) }
         switch (kind, parsed) {
@@ -58,7 +62,7 @@ struct FieldReader: Sendable {
         }
     }
 
-    /// Nil for plain text.
+    /// Converts the text of a field without a type. Returns nil if it is to be sent as plain text.
     private func untyped(_ text: String, _ parsed: CeleryValue?) throws(PageError) -> CeleryValue? {
         if let parsed {
             let isExact =
@@ -73,6 +77,7 @@ struct FieldReader: Sendable {
                     + "Python prints it, such as 1.1 for 1.10."
             )
         }
+
         if text.count >= 2, text.hasPrefix("'"), text.hasSuffix("'") {
             return .string(String(text.dropFirst().dropLast()))
         }

@@ -11,7 +11,9 @@ struct SendEndpoint: Sendable {
 
     var endpoint: Endpoint {
         Endpoint(method: .post, path: "/actions/\(SendTask.name)", role: .operator_, checksItself: true) {
-            try await respond($0, $1)
+            request,
+            context in
+            try await respond(request, context)
         }
     }
 
@@ -19,6 +21,7 @@ struct SendEndpoint: Sendable {
         let monitor = actions.monitor
         let (fields, identity) = try await actions.admit(SendTask.self, request, context)
         let action = SendTask(fields)
+
         if let reason = monitor.objectionToSending {
             await Audit(monitor: monitor).note(
                 context,
@@ -29,7 +32,9 @@ struct SendEndpoint: Sendable {
             )
             throw HTTPError(.forbidden, message: reason)
         }
+
         do {
+            // A double click sends the same fields twice, and must not send two tasks.
             let key = [identity.name] + fields.fields.flatMap { [$0.key, $0.value] }
             let (id, isRepeated) = try await recent.shared(key) {
                 _ = try await actions.run(action, context)

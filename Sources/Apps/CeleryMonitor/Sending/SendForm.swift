@@ -17,14 +17,31 @@ struct SendForm: Sendable {
         name = fields.value("name")?.trimmingCharacters(in: .whitespaces) ?? ""
     }
 
-    /// The field's text without surrounding spaces; nil if that is empty.
+    /// The field's text without surrounding spaces, or nil if that is empty.
     func text(_ key: String) -> String? {
         let text = fields.value(key)?.trimmingCharacters(in: .whitespacesAndNewlines)
         return text?.isEmpty == false ? text : nil
     }
 
-    /// - Parameter task: Nil if its signature is unknown.
+    /// Validates the form, and returns the call that it describes.
+    ///
+    /// - Parameter task: The task's description, or nil if its signature is unknown.
     func posting(for task: TaskDescription?, _ redaction: Redaction) throws(PageError) -> TaskPosting {
+        var posting = try postingWithoutParameters()
+        // Parameters are passed by keyword, so that redaction, tenants and partitions see their names.
+        for (key, _) in fields.fields where key.hasPrefix(Self.parameterPrefix) {
+            let parameter = String(key.dropFirst(Self.parameterPrefix.count))
+            let reader = FieldReader(parameter, of: task, redaction)
+            guard let value = try reader.value(fields.value(key) ?? "") else { continue }
+            guard posting.kwargs[parameter] == nil else { throw Self.givenTwice(parameter) }
+            posting.kwargs[parameter] = value
+        }
+        if let task { try check(posting, against: task) }
+        return posting
+    }
+
+    /// Reads the queue, the countdown and the JSON fields.
+    private func postingWithoutParameters() throws(PageError) -> TaskPosting {
         var options: CeleryMap = ["queue": CeleryValue(text("queue"))]
         if let text = text("countdown") {
             guard let seconds = Double(text), (0...Self.maxCountdown).contains(seconds) else {
@@ -34,30 +51,21 @@ struct SendForm: Sendable {
         }
         options["args"] = try text("args").map { text throws(PageError) in try Self.json(text, "args") }
         options["kwargs"] = try text("kwargs").map { text throws(PageError) in try Self.json(text, "kwargs") }
-        var posting: TaskPosting
+
         do {
-            posting = try TaskPosting(options)
+            return try TaskPosting(options)
         } catch {
             throw .badRequest(error.text)
         }
-        // By keyword, so that redaction, tenants and partitions see the names.
-        for (key, _) in fields.fields where key.hasPrefix(Self.parameterPrefix) {
-            let parameter = String(key.dropFirst(Self.parameterPrefix.count))
-            guard let value = try FieldReader(parameter, of: task, redaction).value(fields.value(key) ?? "") else {
-                continue
-            }
-            guard posting.kwargs[parameter] == nil else { throw Self.givenTwice(parameter) }
-            posting.kwargs[parameter] = value
-        }
-        if let task { try check(posting, against: task) }
-        return posting
     }
 
+    /// Rejects arguments that do not fit the task's signature.
     private func check(_ posting: TaskPosting, against task: TaskDescription) throws(PageError) {
         guard task.isVariadic || posting.args.count <= task.parameters.count else {
-            let most = Format.number(task.parameters.count, "positional argument")
-            throw .badRequest("\(name) takes at most \(most), not \(posting.args.count).")
+            let limit = Format.number(task.parameters.count, "positional argument")
+            throw .badRequest("\(name) takes at most \(limit), not \(posting.args.count).")
         }
+
         let positional = task.parameters.prefix(posting.args.count)
         if let twice = posting.kwargs.keys.first(where: positional.contains) { throw Self.givenTwice(twice) }
         if !task.acceptsOtherArguments,
@@ -65,6 +73,7 @@ struct SendForm: Sendable {
         {
             throw .badRequest("\(name) has no parameter \(Format.short(unknown, 60)).")
         }
+
         let missing = task.allParameters.dropFirst(positional.count).filter {
             posting.kwargs[$0] == nil && !task.optional.contains($0)
         }

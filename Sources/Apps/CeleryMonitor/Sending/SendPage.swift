@@ -5,12 +5,13 @@ import OrderedCollections
 
 /// The form that sends a task: `/send?name=NAME`.
 struct SendPage: Page {
+    /// The input field of one parameter.
     struct Parameter: Sendable {
         var parameterName: String
         var fieldName: String
         var fieldValue: String?
         var fieldHint: String?
-        /// Nil if its type is unknown.
+        /// What the field accepts, or nil if its type is unknown.
         var fieldExpects: String?
         var isOptional: Bool
         var isSecret: Bool
@@ -21,7 +22,7 @@ struct SendPage: Page {
         var objection: String?
         var problem: String?
         var names: [TasksPage.Choice]
-        /// Nil until a registered task is chosen.
+        /// The chosen task, or nil until a registered one is chosen.
         var taskName: String?
         var taskPath: String
         var parameters: [Parameter] = []
@@ -30,10 +31,14 @@ struct SendPage: Page {
         var isJSON = false
         var asksKeywords = false
         var isSignatureKnown = false
-        /// The other way to enter the arguments.
+        /// The link to the other way of entering the arguments.
         var otherFormPath: String?
+        /// Whether the user may send the task although required arguments are missing.
         var offersIncomplete = false
-        var args, kwargs, queue, countdown: String?
+        var args: String?
+        var kwargs: String?
+        var queue: String?
+        var countdown: String?
         var usualQueue: String?
         var queueChoices: [String]
     }
@@ -63,13 +68,14 @@ struct SendPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         var model = Model(form, monitor)
-        let used = Set(await monitor.used(monitor.sendableNames))
+        let used = Set(await monitor.withoutUnusedBuiltIns(monitor.sendableNames))
         model.names.removeAll { !$0.isChosen && !used.contains($0.choiceKey) }
         return model
     }
 }
 
 extension SendPage.Model {
+    /// Makes the form for a task, with what the user has typed so far, and the error that it caused, if any.
     init(_ form: SendForm, _ monitor: Monitor, problem: String? = nil) {
         let name = form.name
         let all = monitor.sendableNames
@@ -88,12 +94,14 @@ extension SendPage.Model {
                 ?? monitor.celery.configuration.catalogue.queue(forTask: name).name,
             queueChoices: monitor.inspector.known(age: 60).isEmpty ? [] : monitor.inspector.servedQueues
         )
+
         offersIncomplete = problem?.hasPrefix(SendForm.missingStart) == true
         guard let task = monitor.catalog.description(of: name), !task.allParameters.isEmpty || !task.isVariadic else {
             isJSON = true
             asksKeywords = true
             return
         }
+
         isSignatureKnown = true
         isJSON = form.text("form") == "json"
         asksKeywords = isJSON || task.acceptsOtherArguments

@@ -8,7 +8,7 @@ import Synchronization
 
 /// Sends a task from the form of `SendPage`. `SendEndpoint` serves it.
 struct SendTask: Action {
-    /// Where the ID of the sent task is left. A unique task gets the ID of its duplicate.
+    /// Passes the ID of the sent task to `SendEndpoint`. A unique task gets the ID of its duplicate.
     final class Receipt: Sendable {
         let id = Mutex("")
     }
@@ -19,9 +19,9 @@ struct SendTask: Action {
     let receipt = Receipt()
     private let form: SendForm
     private var posting: TaskPosting?
-    /// The redacted call.
+    /// The redacted call, for the audit log.
     private(set) var details = ""
-    /// Also removes the values of the call's secrets from errors.
+    /// The redaction for errors, which also removes the values of the call's secrets.
     private var redaction = Redaction.nothing
 
     init(_ fields: ActionForm) { form = SendForm(fields) }
@@ -33,6 +33,7 @@ struct SendTask: Action {
         guard monitor.sendableNames.contains(form.name) else {
             throw PageError.badRequest(SendPage.unknown(form.name))
         }
+
         let task = monitor.catalog.description(of: form.name)
         var posting = try form.posting(for: task, monitor.redaction)
         if monitor.celery.appSender?.has(form.name) != true {
@@ -48,7 +49,8 @@ struct SendTask: Action {
         )
         let args = redaction.arguments(posting.args, of: form.name)
         let parts = [
-            form.text("queue").map { "queue \($0)" }, form.text("countdown").map { "countdown \($0)" },
+            form.text("queue").map { "queue \($0)" },
+            form.text("countdown").map { "countdown \($0)" },
             posting.args.isEmpty ? nil : PythonRepr.arguments(args),
             posting.kwargs.isEmpty ? nil : PythonRepr.repr(redaction.value(.map(posting.kwargs))),
         ]
@@ -69,10 +71,12 @@ struct SendTask: Action {
         return "Sent \(form.name) as \(id)."
     }
 
-    /// Without an event, the task's page would know nothing of it until a worker has received it.
+    /// Adds a `task-sent` event to the history. Without it, the task's page would know nothing until a worker has
+    /// received the task.
     private func record(_ posting: TaskPosting, id: String, by identity: Identity, in monitor: Monitor) async {
         let configuration = monitor.celery.configuration
         guard !configuration.broker.sendSentEvent, (try? await monitor.history.task(id)) == nil else { return }
+
         let now = Format.now
         let eta = posting.options.countdown.map { Format.time(now + $0.totalSeconds).iso }
         let queue = try? configuration.catalogue.destination(
@@ -84,10 +88,15 @@ struct SendTask: Action {
             kwargs: posting.kwargs
         )
         let event: CeleryMap = [
-            "type": "task-sent", "uuid": .string(id), "name": .string(form.name), "timestamp": .double(now),
+            "type": "task-sent",
+            "uuid": .string(id),
+            "name": .string(form.name),
+            "timestamp": .double(now),
             "hostname": .string("\(identity.name) (monitor)"), "queue": CeleryValue(queue), "eta": CeleryValue(eta),
-            "args": .string(PythonRepr.arguments(posting.args)), "kwargs": .string(PythonRepr.keywords(posting.kwargs)),
+            "args": .string(PythonRepr.arguments(posting.args)),
+            "kwargs": .string(PythonRepr.keywords(posting.kwargs)),
         ]
+
         let events = monitor.secrets.removed(
             from: [event],
             by: monitor.redaction,
@@ -97,7 +106,8 @@ struct SendTask: Action {
         monitor.changes.announce(.tasks)
     }
 
-    /// For a task that the app lacks: JSON, unless the app's `accept_content` lacks it. Signed and encrypted messages contain JSON.
+    /// The serializer for a task that the app lacks: JSON, unless the app's `accept_content` excludes it. Signed and
+    /// encrypted messages contain JSON.
     private static func serializer(_ configuration: WorkerConfiguration) throws(PageError) -> ContentType {
         guard let accepted = configuration.python?.manifest.contentTypes, configuration.signing == nil else {
             return .json
@@ -114,7 +124,7 @@ struct SendTask: Action {
 }
 
 extension Monitor {
-    /// Why nobody may send tasks from the form; nil if operators may. The rule is that of the API.
+    /// Why nobody may send tasks from the form, or nil if operators may. The rule is the same as for the API.
     var objectionToSending: String? {
         if settings.isReadOnly { return "Sending tasks is disabled, because the monitor is read-only." }
         guard !settings.access.isConfigured, !settings.access.unauthenticatedAPI else { return nil }
@@ -123,7 +133,7 @@ extension Monitor {
 
     /// The tasks of the online workers, and those that Chard workers described before they stopped.
     var sendableNames: [String] {
-        let names = Set(catalog.names).union(catalog.known.map(\.name))
+        let names = Set(catalog.names).union(catalog.descriptions.map(\.name))
         return names.filter { !$0.hasPrefix("celery.") }.sorted()
     }
 

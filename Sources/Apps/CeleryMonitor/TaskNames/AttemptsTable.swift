@@ -31,30 +31,34 @@ struct AttemptsTable: Sendable {
 
     private static let maxRows = 20
 
-    /// The workers with the most errors, and one row for the rest of `total`. Nil without attempts.
+    /// Lists the workers with the most errors, and one row for the rest of `total`. Returns nil if there were no
+    /// attempts.
     init?(byWorker all: [WorkerAttempts], total: AttemptCounts) {
         let shown = all.filter { $0.worker != nil }.sorted().prefix(Self.maxRows)
         tableTitle = "By worker"
         labelTitle = "Worker"
-        attemptRows = shown.map { one in
-            let worker = one.worker ?? ""
-            return Row(worker, path: "/workers/\(Format.path(worker))", version: one.version, one.attempts)
+        attemptRows = shown.map { entry in
+            let worker = entry.worker ?? ""
+            return Row(worker, path: "/workers/\(Format.path(worker))", version: entry.version, entry.attempts)
         }
+
         var rest = total
-        for one in shown {
-            rest.succeeded = max(0, rest.succeeded - one.attempts.succeeded)
-            rest.failed = max(0, rest.failed - one.attempts.failed)
-            rest.retried = max(0, rest.retried - one.attempts.retried)
+        for entry in shown {
+            rest.succeeded = max(0, rest.succeeded - entry.attempts.succeeded)
+            rest.failed = max(0, rest.failed - entry.attempts.failed)
+            rest.retried = max(0, rest.retried - entry.attempts.retried)
         }
         // Histories of earlier releases have totals without workers.
         if rest.total > 0 { attemptRows.append(Row(shown.isEmpty ? "Not recorded" : "Other or not recorded", rest)) }
         guard !attemptRows.isEmpty else { return nil }
     }
 
-    /// Nil unless there are versions to compare.
+    /// Lists the app versions. Returns nil unless there are several to compare.
     init?(byVersion all: [WorkerAttempts]) {
         let versions = Dictionary(grouping: all, by: \.version).map { version, rows in
-            WorkerAttempts(worker: nil, version: version, attempts: rows.reduce(into: .init()) { $0.add($1.attempts) })
+            var attempts = AttemptCounts()
+            for row in rows { attempts.add(row.attempts) }
+            return WorkerAttempts(worker: nil, version: version, attempts: attempts)
         }
         guard versions.count > 1 else { return nil }
         tableTitle = "By app version"
@@ -64,6 +68,7 @@ struct AttemptsTable: Sendable {
 }
 
 extension AttemptCounts {
-    /// Retries alone are normal until they are the majority.
+    /// Whether over 5% of the runs failed for good, or over half of the attempts were retried. Fewer retries are
+    /// normal.
     var isBad: Bool { failed * 20 > succeeded + failed || retried * 2 > total }
 }

@@ -1,6 +1,7 @@
 import ChardHistory
 
 extension ChartModel {
+    /// The chart of the mean CPU time of a task's runs.
     static func cpuTime(_ buckets: [SeriesBucket], link: String) -> ChartModel {
         ChartModel(
             "CPU time",
@@ -13,9 +14,10 @@ extension ChartModel {
         )
     }
 
+    /// The chart of the peak memory of a task's child processes, and of their growth per run.
     static func memory(_ buckets: [SeriesBucket], link: String) -> ChartModel {
         func mebibytes(_ bytes: (UsageTotals) -> Double?) -> [Double?] {
-            buckets.map { bytes($0.usage).map { $0 / 1_048_576 } }
+            buckets.map { bucket in bytes(bucket.usage).map { $0 / 1_048_576 } }
         }
         return ChartModel(
             "Memory",

@@ -20,6 +20,7 @@ struct TaskNamePage: Page {
         var canPause: Bool
         var pauses: [FlowPage.PauseRow]
         var figures: [Figure]
+        /// Whether the task has run, but no worker has measured its memory.
         var lacksUsage: Bool
         var ranges: [TimeRange.Choice]
         var range: String
@@ -59,34 +60,34 @@ struct TaskNamePage: Page {
         let history = monitor.history
         let held = monitor.holds.current
         let from = range.start(now: now)
+
         async let settings = TaskNameSettings(name, monitor)
         let totals = try await history.totals(ofName: name, from: from)
         let workers = try await history.attemptsByWorker(ofName: name, from: from)
         let causes = try await history.failures(ofName: name, from: from)
         let running = try await history.runningTasks(ofName: name, limit: Self.maxRunning)
         let pauses = held.pauses.filter { affects($0.pause, monitor) }
-        let isPaused = pauses.contains { $0.pause.task == name && $0.pause.arguments.isEmpty && $0.pause.queue == nil }
-        let listened = try await history.oldestData() ?? from
+        let oldestData = try await history.oldestData() ?? from
+        let attemptTables = [
+            AttemptsTable(byWorker: workers, total: totals.attempts), AttemptsTable(byVersion: workers),
+        ]
+
         return Model(
             taskName: name,
             summary: try await summary(monitor, held),
             tasksPath: tasksPath,
             sendPath: "/send\(Format.query([("name", name)]))",
             canOperate: canOperate,
-            // The action reads a pattern and trims it, so it would pause other names than these.
-            canPause: !isPaused && !name.contains("*") && name == name.trimmingCharacters(in: .whitespaces),
+            canPause: canPause(despite: pauses.map(\.pause)),
             pauses: pauses.map { FlowPage.PauseRow($0.pause, count: $0.count, monitor) },
-            figures: figures(totals, seconds: now - max(from, listened)),
+            figures: figures(totals, seconds: now - max(from, oldestData)),
             lacksUsage: totals.attempts.total > 0 && totals.bucket.usage.memoryGrowth == nil,
             ranges: range.choices(),
             range: range.words,
             charts: try await charts(history, totals.bucket.usage, now: now),
             changes: try await Changes(monitor, range, now: now),
             causes: causes.prefix(20).map { FailureRow($0, span: range.rawValue, now: now) },
-            attemptTables: [
-                AttemptsTable(byWorker: workers, total: totals.attempts), AttemptsTable(byVersion: workers),
-            ]
-            .compactMap { $0 },
+            attemptTables: attemptTables.compactMap { $0 },
             running: running.tasks.map { task in
                 let seconds = max(0, now - (task.started ?? now))
                 return RunningTask(line: TaskLine(task, now: now, held: held), runningFor: Format.duration(seconds))
@@ -98,6 +99,14 @@ struct TaskNamePage: Page {
 
     private var tasksPath: String { "/tasks\(Format.query([("name", name)]))" }
 
+    private func canPause(despite pauses: [Pause]) -> Bool {
+        let isPaused = pauses.contains { $0.task == name && $0.arguments.isEmpty && $0.queue == nil }
+        // The action reads a pattern and trims it, so for some names it would pause other tasks.
+        let isLiteralPattern = !name.contains("*") && name == name.trimmingCharacters(in: .whitespaces)
+        return !isPaused && isLiteralPattern
+    }
+
+    /// Whether a pause can hold tasks of this name.
     private func affects(_ pause: Pause, _ monitor: Monitor) -> Bool {
         if let pattern = pause.task { return GlobPattern(pattern).matches(name) }
         return pause.queue == nil || pause.queue == monitor.catalog.description(of: name)?.queue
@@ -105,7 +114,8 @@ struct TaskNamePage: Page {
 
     private func summary(_ monitor: Monitor, _ held: HeldCounts) async throws -> String {
         let workers = monitor.catalog.workers(of: name)
-        let celery = workers.count { monitor.fleet.worker($0)?.isChard == false }
+        let celeryWorkers = workers.count { monitor.fleet.worker($0)?.isChard == false }
+
         var sentences: [String] = []
         if !workers.isEmpty {
             sentences.append("Registered on \(Format.number(workers.count, "online worker")).")
@@ -114,10 +124,16 @@ struct TaskNamePage: Page {
         } else {
             sentences.append("Neither a worker nor the history has reported a task with this name.")
         }
-        if celery > 0 {
-            let subject = Format.number(celery, "is a Celery worker, which ignores", "are Celery workers, which ignore")
+
+        if celeryWorkers > 0 {
+            let subject = Format.number(
+                celeryWorkers,
+                "is a Celery worker, which ignores",
+                "are Celery workers, which ignore"
+            )
             sentences.append("\(subject) pauses and concurrency limits.")
         }
+
         let parked = held.lines.filter { $0.task == name && $0.reason != .worker }.reduce(0) { $0 + $1.count }
         if parked > 0 { sentences.append("\(Format.number(parked, "task is", "tasks are")) waiting for a limit.") }
         return sentences.joined(separator: " ")
@@ -130,8 +146,7 @@ struct TaskNamePage: Page {
         let usage = totals.bucket.usage
         let wait = WaitingTime([bucket])
         let waiting = bucket.queueTime ?? bucket.waiting
-        let kills = usage.outOfMemory ?? 0
-        let unknown = totals.runs == 0 ? "no runs" : "not measured"
+        let missingReason = totals.runs == 0 ? "no runs" : "not measured"
         return [
             Figure(
                 "Runs",
@@ -150,28 +165,38 @@ struct TaskNamePage: Page {
             Figure(
                 "Run time p95",
                 Format.duration(bucket.runtime?.p95) ?? "–",
-                under: bucket.runtime.map { "median \(Format.duration($0.p50))" } ?? unknown
+                under: bucket.runtime.map { "median \(Format.duration($0.p50))" } ?? missingReason
             ),
-            Figure("Waiting p95", Format.duration(waiting?.p95) ?? "–", under: waiting == nil ? unknown : wait.scope),
+            Figure(
+                "Waiting p95",
+                Format.duration(waiting?.p95) ?? "–",
+                under: waiting == nil ? missingReason : wait.scope
+            ),
             Figure(
                 "CPU per run",
                 Format.duration(usage.cpuTimePerRun) ?? "–",
-                under: usage.cpuTime.map { "\(Format.duration($0)) in total" } ?? unknown
+                under: usage.cpuTime.map { "\(Format.duration($0)) in total" } ?? missingReason
             ),
             Figure(
                 "Growth per run",
                 usage.memoryGrowthPerRun.map(Format.growth) ?? "–",
-                under: usage.memoryGrowth.map { "\(Format.growth($0)) in total" } ?? unknown
+                under: usage.memoryGrowth.map { "\(Format.growth($0)) in total" } ?? missingReason
             ),
-            Figure(
-                "Memory peak",
-                usage.memoryPeak.map(Format.bytes) ?? "–",
-                under: kills > 0
-                    ? "\(Format.count(kills)) out of memory"
-                    : usage.memoryPeak == nil ? unknown : "of a child process",
-                kind: kills > 0 ? "critical" : ""
-            ),
+            memoryPeakFigure(usage, missingReason: missingReason),
         ]
+    }
+
+    private func memoryPeakFigure(_ usage: UsageTotals, missingReason: String) -> Figure {
+        let peak = usage.memoryPeak.map(Format.bytes) ?? "–"
+        if let kills = usage.outOfMemory, kills > 0 {
+            return Figure("Memory peak", peak, under: "\(Format.count(kills)) out of memory", kind: "critical")
+        }
+        return Figure(
+            "Memory peak",
+            peak,
+            under: usage.memoryPeak == nil ? missingReason : "of a child process",
+            kind: ""
+        )
     }
 
     private func charts(_ history: History, _ usage: UsageTotals, now: Double) async throws -> [ChartModel] {

@@ -6,7 +6,7 @@ enum TaskNameRanking: String, CaseIterable, Sendable {
 
     static let standard = runtime
 
-    /// The highest value first, and unknown values last.
+    /// Sorts with the highest value first and unknown values last. Equal values are sorted by name.
     func sorted(_ names: [TaskNameTotals]) -> [TaskNameTotals] {
         names.map { (value: value($0) ?? -.infinity, totals: $0) }
             .sorted { ($0.value, $1.totals.name) > ($1.value, $0.totals.name) }

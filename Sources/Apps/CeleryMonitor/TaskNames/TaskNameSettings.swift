@@ -6,22 +6,24 @@ import OrderedCollections
 
 /// How a task name is configured: its options, limits and schedules.
 struct TaskNameSettings: Sendable {
+    /// A periodic task that sends this task.
     struct Schedule: Sendable {
         var entryName: String
         var entryPath: String
         var words: String
-        /// Only what is certain, because `celery beat` may be sending it.
+        /// The entry's status, if it is certain. It is not if `celery beat` may be sending the entry.
         var status: String?
     }
 
-    /// Nil unless a Chard worker has described the task.
+    /// The task's options. It is nil unless a Chard worker has described the task, or a rule was set at runtime.
     var options: FactGroup?
     var limitsPath: String
     var schedules: [Schedule] = []
     /// Whether the schedules could not be read.
     var areSchedulesUnknown = false
 
-    private static let durations: Set<String> = [
+    /// The options whose values are seconds.
+    private static let durationOptions: Set<String> = [
         "time_limit", "soft_time_limit", "default_retry_delay", "expires", "for",
     ]
 
@@ -29,10 +31,13 @@ struct TaskNameSettings: Sendable {
         limitsPath = "/limits\(Format.query([("q", name)]))"
         let rules = try? await monitor.ask(.redis) { try await monitor.flow().rules() }
         let overrides = (rules ?? []).filter { GlobPattern($0.task).matches(name) }
-        let facts =
-            (monitor.catalog.description(of: name).map { Self.facts($0, monitor) } ?? [])
-            + overrides.map { ("Set at runtime for \($0.task)", monitor.redaction.text($0.definition)) }
+        var facts = monitor.catalog.description(of: name).map { Self.facts($0, monitor) } ?? []
+        for rule in overrides {
+            let definition: String = monitor.redaction.text(rule.definition)
+            facts.append(("Set at runtime for \(rule.task)", definition))
+        }
         options = facts.isEmpty ? nil : FactGroup("Limits and options", facts)
+
         guard let listing = try? await monitor.ask(.redis, { try await BeatListing(monitor.celery) }) else {
             areSchedulesUnknown = true
             return
@@ -58,13 +63,20 @@ struct TaskNameSettings: Sendable {
     private static func facts(_ task: TaskDescription, _ monitor: Monitor) -> [(String, String?)] {
         let parameters = task.parameters + (task.isVariadic ? ["…"] : [])
         let settings = (Array(task.options) + Array(task.flow)).prefix(100).filter { !$0.value.isNull }
-        return [("Parameters", parameters.isEmpty ? nil : Format.short(parameters.joined(separator: ", "), 600))]
-            + [("Queue", task.queue)]
-            + settings.map { (Format.short($0.key, 100), monitor.redaction.text(text($0.value, of: $0.key))) }
+        var facts: [(String, String?)] = [
+            ("Parameters", parameters.isEmpty ? nil : Format.short(parameters.joined(separator: ", "), 600)),
+            ("Queue", task.queue),
+        ]
+        for (key, value) in settings {
+            let shown: String = monitor.redaction.text(text(value, of: key))
+            facts.append((Format.short(key, 100), shown))
+        }
+        return facts
     }
 
+    /// Formats the value of an option, and nested rules as `key: value` pairs.
     private static func text(_ value: CeleryValue, of key: String) -> String {
-        if durations.contains(key), let seconds = value.doubleValue { return Format.duration(seconds) }
+        if durationOptions.contains(key), let seconds = value.doubleValue { return Format.duration(seconds) }
         guard let map = value.mapValue else { return FactGroup.text(value) }
         let pairs = map.prefix(20).filter { !$0.value.isNull && $0.value.arrayValue?.isEmpty != true }
             .map { "\($0.key): \(text($0.value, of: $0.key))" }

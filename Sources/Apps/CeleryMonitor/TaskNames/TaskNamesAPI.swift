@@ -39,17 +39,31 @@ enum TaskNameAPI: API {
         query: [TimeRange.parameter],
         schema: .schema(
             TaskNameTotals.members + [
-                ("from", "number"), ("started", "integer"), ("running", "integer"), ("waiting", "object?"),
-                ("queue_time", "object?"), ("queue_time_runs", "integer"), ("causes", "array"), ("workers", "array"),
-                ("options", "object?"), ("flow", "object?"),
+                ("from", "number"),
+                ("started", "integer"),
+                ("running", "integer"),
+                ("waiting", "object?"),
+                ("queue_time", "object?"),
+                ("queue_time_runs", "integer"),
+                ("causes", "array"),
+                ("workers", "array"),
+                ("options", "object?"),
+                ("flow", "object?"),
             ],
             items: [
                 "causes": .schema([
-                    ("exception", "string?"), ("failed", "integer"), ("retried", "integer"), ("first", "number"),
-                    ("last", "number"), ("task_id", "string?"),
+                    ("exception", "string?"),
+                    ("failed", "integer"),
+                    ("retried", "integer"),
+                    ("first", "number"),
+                    ("last", "number"),
+                    ("task_id", "string?"),
                 ]),
                 "workers": .schema([
-                    ("worker", "string?"), ("app_version", "string?"), ("succeeded", "integer"), ("failed", "integer"),
+                    ("worker", "string?"),
+                    ("app_version", "string?"),
+                    ("succeeded", "integer"),
+                    ("failed", "integer"),
                     ("retried", "integer"),
                 ]),
             ]
@@ -58,11 +72,13 @@ enum TaskNameAPI: API {
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        let (name, history) = (try request.parameter("name"), monitor.history)
+        let name = try request.parameter("name")
+        let history = monitor.history
         let from = try TimeRange(request).start(now: Format.now)
         guard try await history.knows(name: name) || !monitor.catalog.workers(of: name).isEmpty else {
             throw APIError.notFound("Unknown task name '\(Format.short(name, 255))'")
         }
+
         let totals = try await history.totals(ofName: name, from: from)
         let task = monitor.catalog.description(of: name)
         var fields = totals.fields
@@ -81,37 +97,57 @@ enum TaskNameAPI: API {
 
     private static func cause(_ group: FailureGroup) -> CeleryValue {
         [
-            "exception": group.exception.isEmpty ? .null : .string(group.exception), "failed": .int(group.count),
-            "retried": .int(group.retried), "first": .double(group.first), "last": .double(group.last),
+            "exception": group.exception.isEmpty ? .null : .string(group.exception),
+            "failed": .int(group.count),
+            "retried": .int(group.retried),
+            "first": .double(group.first),
+            "last": .double(group.last),
             "task_id": group.exampleID.isEmpty ? .null : .string(group.exampleID),
         ]
     }
 
-    private static func worker(_ one: WorkerAttempts) -> CeleryValue {
+    private static func worker(_ entry: WorkerAttempts) -> CeleryValue {
         [
-            "worker": CeleryValue(one.worker), "app_version": CeleryValue(one.version),
-            "succeeded": .int(one.attempts.succeeded), "failed": .int(one.attempts.failed),
-            "retried": .int(one.attempts.retried),
+            "worker": CeleryValue(entry.worker),
+            "app_version": CeleryValue(entry.version),
+            "succeeded": .int(entry.attempts.succeeded),
+            "failed": .int(entry.attempts.failed),
+            "retried": .int(entry.attempts.retried),
         ]
     }
 }
 
 extension TaskNameTotals {
+    /// The names and JSON types of `fields`.
     fileprivate static let members = [
-        ("name", "string"), ("succeeded", "integer"), ("failed", "integer"), ("retried", "integer"),
-        ("runtime", "object?"), ("total_runtime", "number?"), ("cpu_time", "number?"), ("cpu_runs", "integer"),
-        ("memory_growth", "number?"), ("memory_runs", "integer"), ("memory_peak", "integer?"),
+        ("name", "string"),
+        ("succeeded", "integer"),
+        ("failed", "integer"),
+        ("retried", "integer"),
+        ("runtime", "object?"),
+        ("total_runtime", "number?"),
+        ("cpu_time", "number?"),
+        ("cpu_runs", "integer"),
+        ("memory_growth", "number?"),
+        ("memory_runs", "integer"),
+        ("memory_peak", "integer?"),
         ("out_of_memory", "integer?"),
     ]
 
     fileprivate var fields: CeleryMap {
         let usage = bucket.usage
         return [
-            "name": .string(name), "succeeded": .int(bucket.succeeded), "failed": .int(bucket.failed),
-            "retried": .int(bucket.retried), "runtime": CeleryValue(bucket.runtime),
-            "total_runtime": CeleryValue(bucket.work), "cpu_time": CeleryValue(usage.cpuTime),
-            "cpu_runs": .int(usage.cpuRuns), "memory_growth": CeleryValue(usage.memoryGrowth),
-            "memory_runs": .int(usage.memoryRuns), "memory_peak": CeleryValue(usage.memoryPeak),
+            "name": .string(name),
+            "succeeded": .int(bucket.succeeded),
+            "failed": .int(bucket.failed),
+            "retried": .int(bucket.retried),
+            "runtime": CeleryValue(bucket.runtime),
+            "total_runtime": CeleryValue(bucket.work),
+            "cpu_time": CeleryValue(usage.cpuTime),
+            "cpu_runs": .int(usage.cpuRuns),
+            "memory_growth": CeleryValue(usage.memoryGrowth),
+            "memory_runs": .int(usage.memoryRuns),
+            "memory_peak": CeleryValue(usage.memoryPeak),
             "out_of_memory": CeleryValue(usage.outOfMemory),
         ]
     }
@@ -124,6 +160,7 @@ extension TimeRange {
         text: "One of \(names). The default is `1h`."
     )
 
+    /// Reads the parameter `range`, whose default is an hour.
     fileprivate init(_ request: APIRequest) throws(APIError) {
         guard let range = TimeRange(rawValue: request.text("range") ?? Self.hour.rawValue) else {
             throw .badRequest("range must be one of \(Self.names)")

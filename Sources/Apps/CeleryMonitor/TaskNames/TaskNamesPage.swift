@@ -21,6 +21,7 @@ struct TaskNamesPage: Page {
         var isBad: Bool
     }
 
+    /// A registered task name without events in the range.
     struct IdleName: Sendable {
         var taskName: String
         var path: String
@@ -37,7 +38,6 @@ struct TaskNamesPage: Page {
         var rows: [Row]
         var limitNote: String?
         var lacksUsage: Bool
-        /// Registered, but without events in the range.
         var idleNames: [IdleName]
     }
 
@@ -45,9 +45,18 @@ struct TaskNamesPage: Page {
     static let template = "task-names"
     static let section: Section? = .taskNames
     private static let maxRows = 200
+    /// The columns of the table, and the ranking that a click on each selects.
     private static let titles: [(title: String, ranking: TaskNameRanking?)] = [
-        ("Task", .name), ("Runs", .runs), ("Failed", .failed), ("Retried", .retried), ("Run time", .runtime),
-        ("p95", .p95), ("CPU time", .cpu), ("Memory growth", .growth), ("Per run", nil), ("Memory peak", .peak),
+        ("Task", .name),
+        ("Runs", .runs),
+        ("Failed", .failed),
+        ("Retried", .retried),
+        ("Run time", .runtime),
+        ("p95", .p95),
+        ("CPU time", .cpu),
+        ("Memory growth", .growth),
+        ("Per run", nil),
+        ("Memory peak", .peak),
     ]
 
     private let range: TimeRange
@@ -64,36 +73,52 @@ struct TaskNamesPage: Page {
 
     func model(_ monitor: Monitor) async throws -> Model {
         let all = try await monitor.history.taskNameTotals(of: range, now: Format.now)
-        let found = ranking.sorted(all.filter { matches($0.name) })
-        let shown = found.prefix(Self.maxRows)
+        let matching = ranking.sorted(all.filter { matches($0.name) })
+        let shown = matching.prefix(Self.maxRows)
+
+        // Only a search finds the built-in tasks that have never run.
+        let registered =
+            text.isEmpty ? await monitor.withoutUnusedBuiltIns(monitor.catalog.names) : monitor.catalog.names
         let active = Set(all.map(\.name))
-        let idle = (text.isEmpty ? await monitor.used(monitor.catalog.names) : monitor.catalog.names).filter {
-            matches($0) && !active.contains($0)
-        }
+        let idle = registered.filter { matches($0) && !active.contains($0) }
+
         return Model(
             ranges: range.choices(keeping: fields(ranking)),
             range: range.rawValue,
             rangeWords: range.words,
             sort: ranking.rawValue,
             filterText: text,
-            rankings: Self.titles.dropFirst().compactMap { title, ranking in
-                ranking.map {
-                    TasksPage.Chip(chipText: title, chipClass: "", chipQuery: query($0), isCurrent: $0 == self.ranking)
-                }
-            },
-            columns: Self.titles.map { title, ranking in
-                WorkersPage.Column(
-                    columnTitle: title,
-                    columnQuery: ranking.map(query) ?? "",
-                    columnOrder: ranking != self.ranking ? nil : ranking == .name ? "ascending" : "descending",
-                    columnClass: ranking == .name ? "" : "num"
-                )
-            },
+            rankings: chips,
+            columns: columns,
             rows: shown.map(row),
-            limitNote: limitNote(all: all.count, found: found.count),
+            limitNote: limitNote(all: all.count, matching: matching.count),
             lacksUsage: shown.contains { $0.attempts.total > 0 && $0.bucket.usage.memoryGrowth == nil },
             idleNames: idle.prefix(Self.maxRows).map { IdleName(taskName: $0, path: link($0)) }
         )
+    }
+
+    private var chips: [TasksPage.Chip] {
+        Self.titles.dropFirst().compactMap { title, choice in
+            guard let choice else { return nil }
+            return TasksPage.Chip(
+                chipText: title,
+                chipClass: "",
+                chipQuery: query(choice),
+                isCurrent: choice == ranking
+            )
+        }
+    }
+
+    private var columns: [WorkersPage.Column] {
+        Self.titles.map { title, choice in
+            let direction = choice == .name ? "ascending" : "descending"
+            return WorkersPage.Column(
+                columnTitle: title,
+                columnQuery: choice.map(query) ?? "",
+                columnOrder: choice == ranking ? direction : nil,
+                columnClass: choice == .name ? "" : "num"
+            )
+        }
     }
 
     private func matches(_ name: String) -> Bool { text.isEmpty || name.lowercased().contains(text.lowercased()) }
@@ -110,11 +135,11 @@ struct TaskNamesPage: Page {
         TaskNamePage.link(name) + (range == .hour ? "" : "?range=\(range.rawValue)")
     }
 
-    private func limitNote(all: Int, found: Int) -> String? {
+    private func limitNote(all: Int, matching: Int) -> String? {
         if all >= History.maxRankedNames {
             return "Only the first \(Format.count(History.maxRankedNames)) names in the alphabet are ranked."
         }
-        return found > Self.maxRows ? "Showing \(Self.maxRows) of \(Format.count(found)) names." : nil
+        return matching > Self.maxRows ? "Showing \(Self.maxRows) of \(Format.count(matching)) names." : nil
     }
 
     private func row(_ totals: TaskNameTotals) -> Row {
@@ -140,11 +165,11 @@ struct TaskNamesPage: Page {
 }
 
 extension TaskNameTotals {
-    /// The messages that neither succeeded nor failed. Nil if there were none.
+    /// Counts the messages that neither succeeded nor failed, or is nil if there were none.
     var unfinishedText: String? {
-        let counts = [(rejectedRuns, "requeued or rejected"), (bucket.revoked, "expired or revoked")].filter {
-            $0.0 > 0
-        }
-        return counts.isEmpty ? nil : counts.map { "\(Format.count($0)) \($1)" }.joined(separator: ", ")
+        var parts: [String] = []
+        if rejectedRuns > 0 { parts.append("\(Format.count(rejectedRuns)) requeued or rejected") }
+        if bucket.revoked > 0 { parts.append("\(Format.count(bucket.revoked)) expired or revoked") }
+        return parts.isEmpty ? nil : parts.joined(separator: ", ")
     }
 }

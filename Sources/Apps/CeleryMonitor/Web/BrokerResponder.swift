@@ -3,7 +3,7 @@ import Hummingbird
 /// Routes each request to the monitor of the broker in its path.
 struct BrokerResponder<Inner: HTTPResponder>: HTTPResponder {
     let main: Inner
-    /// With their full prefixes, such as `/chard/brokers/eu`.
+    /// The responders of the additional brokers, with their full prefixes, such as `/chard/brokers/eu`.
     let others: [(prefix: String, responder: Inner)]
 
     func respond(to request: Request, context: Inner.Context) async throws -> Response {

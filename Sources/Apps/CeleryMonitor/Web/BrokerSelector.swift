@@ -1,13 +1,13 @@
 import CeleryWorker
 import ChardAlerts
 
-/// The broker selector. It is empty if there is only one broker.
+/// The menu that switches between the monitored brokers. It is empty if there is only one.
 struct BrokerSelector: Sendable {
     struct Entry: Sendable {
         var brokerName: String
         var brokerPath: String
         var isCurrent: Bool
-        /// Unacknowledged alerts.
+        /// The number of unacknowledged alerts, or nil if there are none.
         var brokerAlerts: String?
     }
 
@@ -15,13 +15,14 @@ struct BrokerSelector: Sendable {
 
     init(_ monitors: [Monitor]) { self.monitors = monitors.count > 1 ? monitors : [] }
 
-    func entries(at monitor: Monitor) -> [Entry] {
-        monitors.map { one in
-            let alerts = one.alerts.open.count
+    /// The entries of the menu, as the pages of `current` show it.
+    func entries(at current: Monitor) -> [Entry] {
+        monitors.map { monitor in
+            let alerts = monitor.alerts.open.count
             return Entry(
-                brokerName: one.brokerName,
-                brokerPath: "\(one.settings.urlPrefix)/",
-                isCurrent: one.settings.urlPrefix == monitor.settings.urlPrefix,
+                brokerName: monitor.brokerName,
+                brokerPath: "\(monitor.settings.urlPrefix)/",
+                isCurrent: monitor.settings.urlPrefix == current.settings.urlPrefix,
                 brokerAlerts: alerts > 0 ? "\(alerts)" : nil
             )
         }
@@ -29,7 +30,7 @@ struct BrokerSelector: Sendable {
 }
 
 extension Monitor {
-    /// Its configured name, or its host.
+    /// The broker's configured name, or else its host.
     var brokerName: String {
         settings.alerts.broker ?? celery.configuration.broker.urls.first.map(\.host) ?? "broker"
     }

@@ -8,7 +8,7 @@ import NIOCore
 struct ContentCoding: RouterMiddleware {
     /// Smaller responses are not worth compressing.
     private static let minBytes = 1000
-    private static let types: Set = [
+    private static let compressibleTypes: Set = [
         "text/html", "text/css", "text/javascript", "text/plain", "text/event-stream", "application/json",
         "image/svg+xml", "text/csv",
         "application/openmetrics-text",
@@ -21,14 +21,18 @@ struct ContentCoding: RouterMiddleware {
     ) async throws -> Response {
         var response = try await next(request, context)
         let type = response.headers[.contentType]?.split(separator: ";").first.map(String.init) ?? ""
-        guard Self.types.contains(type), response.headers[.contentEncoding] == nil else { return response }
+        guard Self.compressibleTypes.contains(type), response.headers[.contentEncoding] == nil else { return response }
+
         response.headers[.vary] = response.headers[.vary].map { "\($0), Accept-Encoding" } ?? "Accept-Encoding"
-        guard response.body.contentLength ?? .max >= Self.minBytes, let coding = Self.coding(for: request) else {
+        guard (response.body.contentLength ?? .max) >= Self.minBytes, let coding = Self.coding(for: request) else {
             return response
         }
+
         response.headers[.contentEncoding] = coding.rawValue
         response.headers[.contentLength] = nil
+        // A strong ETag promises the same bytes, which no longer holds after compression.
         if let tag = response.headers[.eTag], !tag.hasPrefix("W/") { response.headers[.eTag] = "W/\(tag)" }
+
         let body = response.body
         // The metrics of a thousand workers are many megabytes of repetitive text.
         let isQuick = type == "text/plain"
@@ -40,19 +44,20 @@ struct ContentCoding: RouterMiddleware {
         return response
     }
 
-    /// The best coding that the client accepts. None for a cross-site request, because the compressed length could
+    /// The best coding that the client accepts. A cross-site request gets none, because the compressed length could
     /// reveal the content (https://www.breachattack.com).
     static func coding(for request: Request) -> StreamCompressor.Coding? {
         guard request.headers[.secFetchSite]?.lowercased() != "cross-site" else { return nil }
-        let accepted = Set(
-            request.headers[values: .acceptEncoding].joined(separator: ",").lowercased().split(separator: ",")
-                .compactMap { item -> String? in
-                    let parts = item.split(separator: ";").map { $0.filter { $0 != " " } }
-                    let isRefused = parts.dropFirst().contains { $0.hasPrefix("q=") && Double($0.dropFirst(2)) == 0 }
-                    return isRefused ? nil : parts.first
-                }
-        )
+        let items = request.headers[values: .acceptEncoding].joined(separator: ",").lowercased().split(separator: ",")
+        let accepted = Set(items.compactMap(acceptedCoding))
         return StreamCompressor.Coding.allCases.first { accepted.contains($0.rawValue) }
+    }
+
+    /// The name in one item of `Accept-Encoding`, such as `gzip;q=0.5`, or nil if its weight is zero.
+    private static func acceptedCoding(in item: Substring) -> String? {
+        let parts = item.split(separator: ";").map { part in String(part.filter { $0 != " " }) }
+        let isRefused = parts.dropFirst().contains { $0.hasPrefix("q=") && Double($0.dropFirst(2)) == 0 }
+        return isRefused ? nil : parts.first
     }
 }
 

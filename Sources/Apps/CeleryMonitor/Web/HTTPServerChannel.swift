@@ -32,10 +32,11 @@ package struct HTTPServerChannel: ServerChildChannel {
     }
 
     package func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<Connection> {
-        channel.eventLoop.makeCompletedFuture {
+        let tlsSetup = channel.eventLoop.makeCompletedFuture {
             guard let certificate else { return }
             try channel.pipeline.syncOperations.addHandler(TLSHandler(certificate.current()))
-        }.flatMap { http.setup(channel: channel, logger: logger) }.map { Connection($0) }
+        }
+        return tlsSetup.flatMap { http.setup(channel: channel, logger: logger) }.map { Connection($0) }
     }
 
     package func handle(value: Connection, logger: Logger) async {

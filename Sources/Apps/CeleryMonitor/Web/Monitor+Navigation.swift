@@ -7,22 +7,27 @@ import OrderedCollections
 import Synchronization
 
 extension Monitor {
+    private static let builtInPrefixes = [
+        "chard.", "ai.inference.", "ai.training.", "data.processing.", "system.health.",
+    ]
+
     /// The entries of the navigation. Pages of features that are not set up are left out, but their URLs work.
     func sections(current: Section?) -> [Section] {
         Section.allCases.filter { $0 == current || isInUse($0) }
     }
 
     /// Leaves out Chard's built-in tasks that have never run, unless there are no others.
-    func used(_ names: [String]) async -> [String] {
+    func withoutUnusedBuiltIns(_ names: [String]) async -> [String] {
         let counted = Set((try? await history.countedNames(since: 0)) ?? [])
-        func isBuiltIn(_ name: String) -> Bool {
-            // Only a Python task has the option `async`.
-            ["chard.", "ai.inference.", "ai.training.", "data.processing.", "system.health."].contains(
-                where: name.hasPrefix
-            )
-                && catalog.description(of: name).map { $0.options["async"] == nil } == true
-        }
         return names.allSatisfy(isBuiltIn) ? names : names.filter { !isBuiltIn($0) || counted.contains($0) }
+    }
+
+    private func isBuiltIn(_ name: String) -> Bool {
+        guard Self.builtInPrefixes.contains(where: name.hasPrefix), let task = catalog.description(of: name) else {
+            return false
+        }
+        // An app may use the same prefix, but only a Python task has the option `async`.
+        return task.options["async"] == nil
     }
 
     private func isInUse(_ section: Section) -> Bool {

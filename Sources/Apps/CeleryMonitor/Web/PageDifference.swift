@@ -7,28 +7,30 @@ struct PageDifference: Encodable, Sendable {
     enum Part: Sendable, Hashable {
         /// A range of pieces of the previous page.
         case known(from: Int, count: Int)
+        /// Text that the previous page does not have.
         case new(String)
     }
 
     private(set) var parts: [Part] = []
 
     init(from old: String, to new: String) {
-        let known = Self.pieces(old)
-        let wanted = Self.pieces(new)
-        var places: [Substring: Int] = [:]
+        let oldPieces = Self.pieces(old)
+        var positions: [Substring: Int] = [:]
+        // A piece that occurs more than once, such as `</td>`, does not show where a match begins.
         var repeated: Set<Substring> = []
-        for (place, piece) in known.enumerated() where places.updateValue(place, forKey: piece) != nil {
-            repeated.insert(piece)
+        for (position, piece) in oldPieces.enumerated() {
+            if positions.updateValue(position, forKey: piece) != nil { repeated.insert(piece) }
         }
+
         // The position in the previous page at which a match would continue.
         var next = 0
-        for piece in wanted {
-            if next < known.count, known[next] == piece {
+        for piece in Self.pieces(new) {
+            if next < oldPieces.count, oldPieces[next] == piece {
                 add(known: next)
                 next += 1
-            } else if !repeated.contains(piece), let place = places[piece] {
-                add(known: place)
-                next = place + 1
+            } else if !repeated.contains(piece), let position = positions[piece] {
+                add(known: position)
+                next = position + 1
             } else {
                 add(piece)
                 next += 1
@@ -39,19 +41,19 @@ struct PageDifference: Encodable, Sendable {
     private static func pieces(_ html: String) -> [Substring] {
         var pieces: [Substring] = []
         var start = html.startIndex
-        for place in html.utf8.indices where html.utf8[place] == UInt8(ascii: "<") && place > start {
-            pieces.append(html[start..<place])
-            start = place
+        for index in html.utf8.indices where html.utf8[index] == UInt8(ascii: "<") && index > start {
+            pieces.append(html[start..<index])
+            start = index
         }
         pieces.append(html[start...])
         return pieces
     }
 
-    private mutating func add(known place: Int) {
-        if case .known(let from, let count) = parts.last, from + count == place {
+    private mutating func add(known position: Int) {
+        if case .known(let from, let count) = parts.last, from + count == position {
             parts[parts.count - 1] = .known(from: from, count: count + 1)
         } else {
-            parts.append(.known(from: place, count: 1))
+            parts.append(.known(from: position, count: 1))
         }
     }
 
@@ -63,7 +65,7 @@ struct PageDifference: Encodable, Sendable {
         }
     }
 
-    /// `[[0, 17], "<td>new", [19, 240]]`
+    /// Encodes the parts as a list, such as `[[0, 17], "<td>new", [19, 240]]`.
     func encode(to encoder: any Encoder) throws {
         var list = encoder.unkeyedContainer()
         for part in parts {

@@ -3,7 +3,7 @@ import Hummingbird
 /// Restores the URL prefix if a proxy has stripped it from the path. The links in pages keep the prefix.
 struct PrefixResponder<Inner: HTTPResponder>: HTTPResponder {
     let inner: Inner
-    /// Empty, or for example `/chard`.
+    /// The URL prefix, such as `/chard`. It can be empty.
     let prefix: String
 
     func respond(to request: Request, context: Inner.Context) async throws -> Response {

@@ -13,59 +13,63 @@ struct Shortcuts: Sendable {
         [
             Endpoint(method: .get, path: "/find", role: .viewer) { request, _ in
                 let text = FormFields.decode(request.uri.query ?? "").last { $0.key == "q" }?.value ?? ""
-                return to(try await place(of: text.trimmingCharacters(in: .whitespacesAndNewlines)))
+                return redirect(to: try await destination(for: text.trimmingCharacters(in: .whitespacesAndNewlines)))
             },
             Endpoint(method: .get, path: "/task/:id", role: .viewer) { _, context in
-                to("/tasks/\(Format.path(context.parameters.strings["id"] ?? ""))")
+                redirect(to: "/tasks/\(Format.path(context.parameters.strings["id"] ?? ""))")
             },
         ]
     }
 
-    private func to(_ path: String) -> Response {
+    private func redirect(to path: String) -> Response {
         let location = monitor.settings.urlPrefix + path
         return Response(status: .seeOther, headers: [.location: location, .cacheControl: "no-store"])
     }
 
-    /// The only run with this ID or ID prefix, or else a task search for the words.
-    private func place(of text: String) async throws -> String {
+    /// The path of the only run with this ID or ID prefix, or else of a task search for the words.
+    private func destination(for text: String) async throws -> String {
         guard !text.isEmpty else { return "/tasks" }
+
         // The task that starts a process has the ID of the process.
         let task = try await monitor.history.task(text)
         if let task, !task.standsForProcess { return "/tasks/\(Format.path(text))" }
+
         let processes = await processes(text)
         if let process = processes.first, process.displayID == text || Self.isWholeID(text.lowercased()) {
             return ProcessFormat.path(process)
         }
         if task == nil, try await monitor.history.hasWorkflow(text) { return "/workflows/\(Format.path(text))" }
         if task != nil || Self.isWholeID(text) { return "/tasks/\(Format.path(text))" }
-        let found =
+
+        // The text is no whole ID, so it may be the start of one.
+        let tasks =
             text.count < 4 ? [] : try await monitor.history.tasks(TaskFilter(id: text), after: nil, limit: 2).tasks
-        if processes.count == 1, found.allSatisfy({ $0.id == processes[0].id }) {
+        if processes.count == 1, tasks.allSatisfy({ $0.id == processes[0].id }) {
             return ProcessFormat.path(processes[0])
         }
-        switch found.count {
+        switch tasks.count {
         case 0: return "/tasks?q=\(Format.query(text))"
-        case 1: return "/tasks/\(Format.path(found[0].id))"
+        case 1: return "/tasks/\(Format.path(tasks[0].id))"
         default: return "/tasks?id=\(Format.query(text))"
         }
     }
 
-    /// The process with this ID, or those whose key begins with it. None while the database is unavailable.
+    /// The process with this ID, or those whose key begins with it. The list is empty while the database is
+    /// unavailable.
     private func processes(_ text: String) async -> [ProcessSummary] {
         guard monitor.processes != nil else { return [] }
-        let found: [ProcessSummary]? = try? await FailFastScope.$current.withValue(
-            FailFastScope(limit: monitor.settings.pageTimeout)
-        ) {
-            try await monitor.asking { engine in
+        let scope = FailFastScope(limit: monitor.settings.pageTimeout)
+        let processes: [ProcessSummary]? = try? await FailFastScope.$current.withValue(scope) {
+            try await monitor.withProcessEngine { engine in
                 if let process = try await engine.summary(of: text) { return [process] }
                 // A short number is more likely an argument of a task.
                 return text.count < 8 ? [] : try await engine.summaries(withPrefix: text.lowercased(), limit: 2)
             }
         }
-        return found ?? []
+        return processes ?? []
     }
 
-    /// Whether it has the form of Celery's IDs. Such a task has a page even without events.
+    /// Whether the text has the form of Celery's IDs. Such a task has a page even without events.
     private static func isWholeID(_ text: String) -> Bool {
         text.wholeMatch(of: /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/) != nil
     }

@@ -15,6 +15,7 @@ enum TemplateSource {
         """.split(separator: " ")
     )
 
+    /// Returns the template without its indentation, and with line breaks only inside `<pre>` and `<textarea>`.
     static func joined(_ source: String) -> String {
         var output = ""
         var isVerbatim = false
@@ -30,18 +31,25 @@ enum TemplateSource {
                 output += (isTight ? "" : " ") + trimmed
                 followsSectionLine = markup.isEmpty
             }
-            for tag in line.split(separator: UInt8(ascii: "<"), omittingEmptySubsequences: false).dropFirst() {
-                let text = Substring(tag)
-                if text.hasPrefix("pre") || text.hasPrefix("textarea") { isVerbatim = true }
-                if text.hasPrefix("/pre>") || text.hasPrefix("/textarea>") { isVerbatim = false }
-            }
+            isVerbatim = endsInVerbatimElement(line, beginsInOne: isVerbatim)
         }
         return output
     }
 
+    /// Whether the end of a line is inside `<pre>` or `<textarea>`.
+    private static func endsInVerbatimElement(_ line: Substring.UTF8View, beginsInOne: Bool) -> Bool {
+        var isInside = beginsInOne
+        for tag in line.split(separator: UInt8(ascii: "<"), omittingEmptySubsequences: false).dropFirst() {
+            let text = Substring(tag)
+            if text.hasPrefix("pre") || text.hasPrefix("textarea") { isInside = true }
+            if text.hasPrefix("/pre>") || text.hasPrefix("/textarea>") { isInside = false }
+        }
+        return isInside
+    }
+
     private static func isVisible(_ byte: UInt8) -> Bool { byte != UInt8(ascii: " ") && byte != UInt8(ascii: "\t") }
 
-    /// Sections and comments print nothing themselves.
+    /// Whether the text begins with a Mustache section tag or comment, which prints nothing itself.
     private static func startsWithSection(_ text: Substring) -> Bool {
         text.hasPrefix("{{#") || text.hasPrefix("{{/") || text.hasPrefix("{{^") || text.hasPrefix("{{!")
     }
@@ -53,10 +61,12 @@ enum TemplateSource {
     }
 
     private static func startsWithBlock(_ text: Substring) -> Bool {
-        text.hasPrefix("<")
-            && blockTags.contains(text.dropFirst(text.hasPrefix("</") ? 2 : 1).prefix { $0.isLetter || $0.isNumber })
+        guard text.hasPrefix("<") else { return false }
+        let name = text.dropFirst(text.hasPrefix("</") ? 2 : 1).prefix { $0.isLetter || $0.isNumber }
+        return blockTags.contains(name)
     }
 
+    /// Whether the text ends with a block tag, ignoring any section tags after it.
     private static func endsWithBlock(_ text: String) -> Bool {
         guard let start = text.utf8.lastIndex(of: UInt8(ascii: "<")), startsWithBlock(text[start...]) else {
             return false

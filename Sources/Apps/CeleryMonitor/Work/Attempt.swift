@@ -6,11 +6,11 @@ import OrderedCollections
 struct Attempt: Sendable {
     enum Outcome: Sendable, Equatable {
         case succeeded, failed, retried
-        /// `self.retry()` while no exception is handled, which is how a task waits for something.
+        /// The task called `self.retry()` while no exception was handled, which is how a task waits for something.
         case polled
-        /// It raised `Throttled`, which is no failure.
+        /// The task raised `Throttled`, which is no failure.
         case throttled
-        /// Its child process was killed for memory, or by SIGKILL for an unknown reason.
+        /// The task's child process was killed for memory, or by SIGKILL for an unknown reason.
         case killed(isForMemory: Bool)
     }
 
@@ -22,11 +22,11 @@ struct Attempt: Sendable {
     /// Seconds since 1970, on the monitor's clock.
     var time: Double
     var outcome: Outcome
-    /// Only the type. The message is user data, which must not reach a notification.
+    /// The type of the exception. Its message is user data, which must not reach a notification.
     var exception: String?
     var usage: RunUsage?
 
-    /// Nil unless the event ends a run of a known task.
+    /// Reads an event. Returns nil unless the event ends a run of a known task.
     init?(_ named: NamedEvent, time: Double) {
         let event = named.event
         guard let name = named.name, let id = event["uuid"]?.stringValue else { return nil }
@@ -38,12 +38,14 @@ struct Attempt: Sendable {
         case "task-rejected" where event["out_of_memory"]?.boolValue == true: outcome = .failed
         default: return nil
         }
+
         self.id = id
         self.name = name
         self.time = time
         worker = TaskEventReading.cut(named.hostname, to: 255)
         usage = RunUsage(event)
         findCause(text, event["traceback"]?.stringValue)
+
         if usage?.isOutOfMemory == true {
             outcome = .killed(isForMemory: true)
         } else if exception == "WorkerLostError", event["out_of_memory"]?.boolValue == nil,
@@ -69,15 +71,19 @@ struct Attempt: Sendable {
         findCause(task.exception, task.traceback)
     }
 
+    /// Sets `exception`, and recognizes the retries that are no failures.
+    ///
     /// `self.retry()` reports no exception unless it is given one, but its traceback shows the one that was handled.
     private mutating func findCause(_ text: String?, _ traceback: String?) {
         let text = text.map(RetryCause.unwrapped) ?? "None"
         exception = Traceback.type(of: text)
-        // Celery's prefork pool names it only in the traceback.
+
+        // Celery's prefork pool names `Throttled` only in the traceback.
         let lastLine = outcome == .retried ? traceback?.suffix(200).split(separator: "\n").last : nil
         if outcome == .retried, exception == "Throttled" || lastLine?.hasPrefix("chard_worker.Throttled:") == true {
             outcome = .throttled
         }
+
         guard outcome == .retried, text == "None" || exception == "Retry" else { return }
         exception = traceback.flatMap(Traceback.context)
         if exception == nil { outcome = .polled }

@@ -2,54 +2,65 @@ import ChardAlerts
 import ChardMonitorModel
 import Foundation
 
-/// Names the versions, workers and task names whose attempts fail. Pure.
+/// Names the versions, workers and task names whose attempts fail. It reads no clock and does no I/O.
 struct FailureRules {
     private typealias Key = RecentAttempts.Key
     private typealias Tally = RecentAttempts.Tally
 
-    /// Cells that fail far more often than the same task names do elsewhere.
+    /// A worker or a version on which tasks fail far more often than the same task names do elsewhere.
     private struct Outlier {
+        /// All keys of the worker or the version.
         var keys: [Key]
-        /// The most failures first.
+        /// The task names that fail there, the one with the most failures first.
         var names: [String]
         var tally: Tally
         /// The share of failed attempts elsewhere, for the same mix of names.
         var expected: Double
+        /// The seconds over which `tally` was counted.
         var period: Double
+
+        /// The keys of the task names that fail.
+        var failingKeys: [Key] { keys.filter { names.contains($0.name) } }
     }
 
     let counts: RecentAttempts
     let workers: [WorkerStatus]
-    /// By task name.
+    /// How often each task name usually fails.
     let usual: [String: NameRules.Usual]
     let now: Double
 
-    /// Of each kind.
+    /// The limit for findings about task names, and separately for those about workers and versions.
     private static let maxFindings = 20
 
     /// The attempts of a version or worker that stands out do not count against their task names.
     var findings: [Finding] {
-        let online = Dictionary(workers.filter(\.isAlive).map { ($0.name, $0.appVersion) }) { first, _ in first }
+        let onlineVersions = Dictionary(workers.filter(\.isAlive).map { ($0.name, $0.appVersion) }) { first, _ in first
+        }
         let all = Array(counts.cells.keys)
-        let current = all.filter { online[$0.worker] == .some($0.version) }
-        var ofWorkers = outliers(among: current, by: { $0.worker }, comparesWithPast: false)
+        let current = all.filter { onlineVersions[$0.worker] == .some($0.version) }
+        var workerOutliers = outliers(among: current, by: { $0.worker }, comparesWithPast: false)
         var findings = [Finding]()
         var explained = Set<Key>()
+
         for (version, outlier) in outliers(among: all, by: { $0.version }, comparesWithPast: true) {
-            // If the version works on other workers, the fault is with those that stand out.
-            let others = outlier.keys.filter { ofWorkers[$0.worker] == nil && outlier.names.contains($0.name) }
-            let rest = tally(of: others, since: outlier.tally.first)
-            if rest.total >= 5, rest.share < outlier.tally.share / 2, rest.bad * 2 < outlier.tally.bad { continue }
-            explained.formUnion(outlier.keys.filter { outlier.names.contains($0.name) })
-            let running = Set(outlier.keys.map(\.worker)).filter { online[$0] == .some(version) }.sorted()
-            for worker in running { ofWorkers[worker] = nil }
+            if worksOnOtherWorkers(outlier, than: workerOutliers) { continue }
+            explained.formUnion(outlier.failingKeys)
+            let running = Set(outlier.keys.map(\.worker)).filter { onlineVersions[$0] == .some(version) }.sorted()
+            for worker in running { workerOutliers[worker] = nil }
             if !running.isEmpty { findings.append(finding(outlier, version: version, on: running)) }
         }
-        for (worker, outlier) in ofWorkers {
-            explained.formUnion(outlier.keys.filter { outlier.names.contains($0.name) })
+        for (worker, outlier) in workerOutliers {
+            explained.formUnion(outlier.failingKeys)
             findings.append(finding(outlier, worker: worker))
         }
         return Self.worst(findings) + Self.worst(failingNames(all.filter { !explained.contains($0) }))
+    }
+
+    /// Whether a version mostly succeeds outside the workers that stand out. The fault is then with those workers.
+    private func worksOnOtherWorkers(_ version: Outlier, than workerOutliers: [String: Outlier]) -> Bool {
+        let otherKeys = version.failingKeys.filter { workerOutliers[$0.worker] == nil }
+        let others = tally(of: otherKeys, since: version.tally.first)
+        return others.total >= 5 && others.share < version.tally.share / 2 && others.bad * 2 < version.tally.bad
     }
 
     private static func worst(_ findings: [Finding]) -> [Finding] {
@@ -57,38 +68,47 @@ struct FailureRules {
     }
 
     private func tally(of keys: [Key], since: Double) -> Tally {
-        keys.reduce(Tally()) { $0 + (counts.cells[$1]?.steps.tally(since: since) ?? Tally()) }
+        keys.reduce(Tally()) { sum, key in sum + (counts.cells[key]?.steps.tally(since: since) ?? Tally()) }
     }
 
     // MARK: Task names
 
     private func failingNames(_ keys: [Key]) -> [Finding] {
         Dictionary(grouping: keys, by: \.name).compactMap { name, keys in
-            var found: (tally: Tally, period: Double)?
-            for period in RecentAttempts.periods {
-                var tally = tally(of: keys, since: now - period)
-                // Polling is a storm only for a task that hardly ever retries. Celery's own ones poll by design.
-                if usual[name]?.retried ?? 1 < 0.1, tally.polled >= 50, !name.hasPrefix("celery.") {
-                    tally.retried += tally.polled
-                }
-                // It has recovered.
-                if tally.succeeded >= 10, tally.share < 0.05 { break }
-                guard Self.isFailing(tally, usual[name]) else { continue }
-                if found?.tally.succeeded != 0 || tally.succeeded == 0 { found = (tally, period) }
-            }
-            return found.map { finding(name: name, $0.tally, period: $0.period, counts.cause(keys, now: now)) }
+            guard let (tally, period) = failingPeriod(of: name, keys: keys) else { return nil }
+            return finding(name: name, tally, period: period, counts.cause(keys, now: now))
         }
+    }
+
+    /// The longest period in which a name is failing, preferring one without any success. Nil if there is none.
+    private func failingPeriod(of name: String, keys: [Key]) -> (tally: Tally, period: Double)? {
+        // Polling is a storm only for a task that hardly ever retries. Celery's own tasks poll by design.
+        let isPollingUnusual = (usual[name]?.retried ?? 1) < 0.1 && !name.hasPrefix("celery.")
+        var result: (tally: Tally, period: Double)?
+        for period in RecentAttempts.periods {
+            var tally = tally(of: keys, since: now - period)
+            if isPollingUnusual, tally.polled >= 50 { tally.retried += tally.polled }
+
+            let hasRecovered = tally.succeeded >= 10 && tally.share < 0.05
+            if hasRecovered { break }
+            guard Self.isFailing(tally, usual[name]) else { continue }
+            if result?.tally.succeeded != 0 || tally.succeeded == 0 { result = (tally, period) }
+        }
+        return result
     }
 
     private static func isFailing(_ tally: Tally, _ usual: NameRules.Usual?) -> Bool {
         // A task that usually ends with `Ignore` or `replace` reports only its failures.
         if tally.unreported > 9 * tally.bad { return false }
         if tally.failed >= 3, tally.succeeded == 0 { return true }
+
         let limit = min((usual?.failed ?? 1) + 0.1, usual?.isEstablished == true ? 0.5 : 0.25)
         if tally.failed >= 10, lowerBound(tally.failed, of: tally.failed + tally.succeeded) >= limit { return true }
+
         if let usual, usual.isEstablished, usual.retried > 0.7 { return false }
         // Tasks that succeed at their second or third attempt are ordinary, and so is a short burst of retries.
-        return tally.share > 0.8 && (tally.bad >= 50 || tally.bad >= 10 && tally.last - tally.first >= 20)
+        let isSustained = tally.bad >= 10 && tally.last - tally.first >= 20
+        return tally.share > 0.8 && (tally.bad >= 50 || isSustained)
     }
 
     /// The lower end of Wilson's interval, at two standard deviations.
@@ -100,12 +120,21 @@ struct FailureRules {
 
     private func finding(name: String, _ tally: Tally, period: Double, _ cause: RecentAttempts.Cause?) -> Finding {
         let isStorm = tally.retried > tally.failed
-        let verb = isStorm ? "keeps retrying" : tally.succeeded == 0 ? "keeps failing" : "fails often"
+        let verb =
+            if isStorm {
+                "keeps retrying"
+            } else if tally.succeeded == 0 {
+                "keeps failing"
+            } else {
+                "fails often"
+            }
+        let exception = cause?.exception.map { isStorm ? " after \($0)" : " with \($0)" } ?? ""
         let noun = tally.retried > 0 ? "attempt" : "run"
         let failed = tally.succeeded == 0 ? "" : "\(Format.count(tally.bad)) of "
+
         var finding = Finding(
             severity: .warning,
-            text: "Task \(name) \(verb)\(cause?.exception.map { isStorm ? " after \($0)" : " with \($0)" } ?? "").",
+            text: "Task \(name) \(verb)\(exception).",
             advice: "\(failed)\(Format.number(tally.total, noun)) failed in the last \(Format.duration(period)). "
                 + (isStorm ? "Check what the task calls, or pause it." : "Fix the cause before you retry them."),
             link: TaskNamePage.link(name),
@@ -119,58 +148,81 @@ struct FailureRules {
 
     // MARK: Workers and versions
 
+    /// Groups keys by worker or by version, and returns the groups that stand out.
+    ///
     /// - Parameter comparesWithPast: Whether the others also count from before a group began to fail. A complete
     ///   rollout leaves nothing else to compare with.
     private func outliers(among keys: [Key], by group: (Key) -> String?, comparesWithPast: Bool) -> [String: Outlier] {
         let groups = Dictionary(grouping: keys, by: group)
         guard groups.count > 1 else { return [:] }
         let everywhere = counts.byName(keys)
-        var found: [String: Outlier] = [:]
+        var outliers: [String: Outlier] = [:]
         for case (let subject?, let keys) in groups where !subject.isEmpty {
             guard tally(of: keys, since: -.infinity).bad >= 5 else { continue }
-            found[subject] =
+            outliers[subject] =
                 outlier(keys, everywhere, othersSince: nil)
                 ?? (comparesWithPast ? outlier(keys, everywhere, othersSince: -.infinity) : nil)
         }
-        return found
+        return outliers
     }
 
-    /// - Parameter othersSince: Nil for the time of the group's first failure.
-    private func outlier(_ keys: [Key], _ everywhere: [String: RecentAttempts.Steps], othersSince: Double?) -> Outlier?
-    {
+    /// Compares one group with all others. Returns nil if it does not stand out, or has recovered.
+    ///
+    /// - Parameters:
+    ///   - everywhere: The counts of all groups, including this one, by task name.
+    ///   - othersSince: From when the other groups count, or nil for the time of this group's first failure.
+    private func outlier(
+        _ keys: [Key],
+        _ everywhere: [String: RecentAttempts.Steps],
+        othersSince: Double?
+    ) -> Outlier? {
         let own = counts.byName(keys)
-        var found: Outlier?
+        var best: Outlier?
         for period in RecentAttempts.periods {
             let since = max(now - period, tally(of: keys, since: now - period).first)
-            let pairs = own.compactMap { name, steps -> Comparison? in
-                let from = othersSince ?? since
-                guard let all = everywhere[name]?.tally(since: from) else { return nil }
-                let mine = steps.tally(since: from)
-                return Comparison(
-                    name,
-                    steps.tally(since: since),
-                    othersBad: all.bad - mine.bad,
-                    of: all.total - mine.total
-                )
-            }
+            let comparisons = Self.compare(own, since: since, with: everywhere, since: othersSince ?? since)
+
             // A bad deploy may break one name among many that work, or each of many names a few times.
-            let single = pairs.filter { Comparison.standsOut([$0]) }
-            let failing = single.isEmpty && Comparison.standsOut(pairs) ? pairs : single
+            let single = comparisons.filter { FailureComparison.standsOut([$0]) }
+            let failing = single.isEmpty && FailureComparison.standsOut(comparisons) ? comparisons : single
             guard !failing.isEmpty else { continue }
-            let names = failing.filter { $0.own.bad > 0 }.sorted { ($1.own.bad, $0.name) < ($0.own.bad, $1.name) }
+
+            // A longer period is preferred unless it dilutes the share of failures.
             let sum = failing.reduce(Tally()) { $0 + $1.own }
-            let outlier = Outlier(
+            guard sum.share >= (best?.tally.share ?? 0) * 0.9 else { continue }
+            let worstFirst = failing.filter { $0.own.bad > 0 }.sorted { ($1.own.bad, $0.name) < ($0.own.bad, $1.name) }
+            best = Outlier(
                 keys: keys,
-                names: names.map(\.name),
+                names: worstFirst.map(\.name),
                 tally: sum,
-                expected: Comparison.expected(failing),
+                expected: FailureComparison.expected(failing),
                 period: period
             )
-            if found == nil || sum.share >= (found?.tally.share ?? 0) * 0.9 { found = outlier }
         }
-        guard let found else { return nil }
-        let lately = tally(of: keys.filter { found.names.contains($0.name) }, since: now - RecentAttempts.periods[0])
-        return lately.succeeded >= 10 && lately.share < found.tally.share / 4 ? nil : found
+        guard let best else { return nil }
+
+        let lately = tally(of: best.failingKeys, since: now - RecentAttempts.periods[0])
+        let hasRecovered = lately.succeeded >= 10 && lately.share < best.tally.share / 4
+        return hasRecovered ? nil : best
+    }
+
+    /// Compares each task name that has run both in a group and outside it.
+    private static func compare(
+        _ group: [String: RecentAttempts.Steps],
+        since: Double,
+        with everywhere: [String: RecentAttempts.Steps],
+        since othersSince: Double
+    ) -> [FailureComparison] {
+        group.compactMap { name, steps in
+            guard let all = everywhere[name]?.tally(since: othersSince) else { return nil }
+            let own = steps.tally(since: othersSince)
+            return FailureComparison(
+                name,
+                steps.tally(since: since),
+                othersBad: all.bad - own.bad,
+                of: all.total - own.total
+            )
+        }
     }
 
     private func finding(_ outlier: Outlier, version: String, on workers: [String]) -> Finding {
@@ -202,11 +254,11 @@ struct FailureRules {
     private func finding(_ outlier: Outlier, subject: String, key: String, others: String, fix: String) -> Finding {
         let tally = outlier.tally
         let names = outlier.names
-        let cause = counts.cause(outlier.keys.filter { names.contains($0.name) }, now: now)
-        let what = names.count > 2 ? "\(names[0]) and \(names.count - 1) other tasks" : FindingRules.list(names)
+        let cause = counts.cause(outlier.failingKeys, now: now)
+        let tasks = names.count > 2 ? "\(names[0]) and \(names.count - 1) other tasks" : FindingRules.list(names)
         var finding = Finding(
             severity: .warning,
-            text: "\(subject) fails \(what)\(cause?.exception.map { " with \($0)" } ?? "").",
+            text: "\(subject) fails \(tasks)\(cause?.exception.map { " with \($0)" } ?? "").",
             advice: "\(Format.count(tally.bad)) of \(Format.number(tally.total, "attempt")) failed there in the last "
                 + "\(Format.duration(outlier.period)), against \(Format.percent(outlier.expected)) on \(others). "
                 + fix,
@@ -217,43 +269,5 @@ struct FailureRules {
         )
         finding.example = cause?.id
         return finding
-    }
-}
-
-/// How one task name fares in a group, and elsewhere.
-private struct Comparison {
-    var name: String
-    var own: RecentAttempts.Tally
-    private var others: Double
-    private var othersShare: Double
-
-    /// Nil unless both sides have run it.
-    init?(_ name: String, _ own: RecentAttempts.Tally, othersBad: Int, of others: Int) {
-        guard own.total > 0, others > 0 else { return nil }
-        self.name = name
-        self.own = own
-        self.others = Double(others)
-        othersShare = Double(othersBad) / Double(others)
-    }
-
-    /// The share of the group's attempts that would fail elsewhere.
-    static func expected(_ all: [Comparison]) -> Double {
-        all.reduce(0) { $0 + Double($1.own.total) * $1.othersShare } / Double(all.reduce(0) { $0 + $1.own.total })
-    }
-
-    /// Whether the difference is large, and too unlikely to be chance even in a fleet of hundreds of workers.
-    static func standsOut(_ all: [Comparison]) -> Bool {
-        let own = all.reduce(RecentAttempts.Tally()) { $0 + $1.own }
-        guard own.bad >= 5, own.failed >= 3 || own.retried >= 10 else { return false }
-        let (share, expected, size) = (own.share, expected(all), Double(own.total))
-        guard share - expected >= 0.3 || share - expected >= 0.05 && share >= 2 * expected else { return false }
-        // The number of attempts that the weighted share of the others is worth.
-        let others = size * size / all.reduce(0) { $0 + pow(Double($1.own.total), 2) / $1.others }
-        let common = (share * size + expected * others) / (size + others)
-        func divergence(_ p: Double) -> Double {
-            (p > 0 ? p * log(p / common) : 0) + (p < 1 ? (1 - p) * log((1 - p) / (1 - common)) : 0)
-        }
-        // A G-test, at about one in 100,000.
-        return 2 * (size * divergence(share) + others * divergence(expected)) >= 19
     }
 }

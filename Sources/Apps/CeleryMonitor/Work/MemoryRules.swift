@@ -1,22 +1,24 @@
 import ChardAlerts
 import ChardMonitorModel
 
-/// Names the tasks that leak memory, or for whose memory child processes are killed. Pure.
+/// Names the tasks that leak memory, or for whose memory child processes are killed. It reads no clock and does no I/O.
 enum MemoryRules {
     private static let maxFindings = 10
 
-    /// One finding for each task name.
+    /// One finding for each task name: those with the most kills first, then the largest leaks.
     static func findings(_ memory: ChildMemory) -> [Finding] {
-        let leaks = Dictionary(grouping: memory.streaks.filter(\.value.isLeak), by: \.key.name)
-        let kills = Dictionary(grouping: memory.kills) { $0.culprit?.name ?? $0.victim.name }
-            // A single SIGKILL may have been sent by a person.
-            .filter { memory.kills.count > 1 || $0.value.contains(where: \.isForMemory) }
-        let ofKills = kills.sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }.compactMap(finding)
-        let ofLeaks = leaks.filter { kills[$0.key] == nil }.compactMap {
-            $0.value.max { $0.value.bytes < $1.value.bytes }
+        // A single SIGKILL may have been sent by a person.
+        let killsByName = Dictionary(grouping: memory.kills) { $0.culprit?.name ?? $0.victim.name }
+            .filter { _, kills in memory.kills.count > 1 || kills.contains(where: \.isForMemory) }
+        let ofKills = killsByName.sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }.compactMap(finding)
+
+        let leaks = memory.streaks.filter { scope, streak in streak.isLeak && killsByName[scope.name] == nil }
+        let largestLeaks = Dictionary(grouping: leaks, by: \.key.name).values.compactMap { leaksOfName in
+            leaksOfName.max { $0.value.bytes < $1.value.bytes }
         }
-        .sorted { ($1.value.bytes, $0.key.name) < ($0.value.bytes, $1.key.name) }
-        .map { finding($0.key.name, leak: $0.value) }
+        let ofLeaks = largestLeaks.sorted { ($1.value.bytes, $0.key.name) < ($0.value.bytes, $1.key.name) }
+            .map { scope, streak in finding(scope.name, leak: streak) }
+
         return Array((ofKills + ofLeaks).prefix(maxFindings))
     }
 
@@ -40,7 +42,9 @@ enum MemoryRules {
         let workers = FindingRules.list(Set(kills.map(\.victim.worker)).sorted())
         let size = last.victim.usage?.memory.map { " at \(Format.bytes($0))" } ?? ""
         let victim = "The last one, on \(last.victim.worker), ran \(last.victim.name) when it was killed\(size)."
-        let (text, advice): (String, String)
+
+        let text: String
+        let advice: String
         if let culprit = last.culprit, culprit.reason == .leak {
             text = "\(children) \(killed): task \(name) leaks."
             advice =
@@ -53,6 +57,7 @@ enum MemoryRules {
             text = "\(children) \(killed), while running \(name)."
             advice = "\(victim) Another task may have used the memory. Check the memory limit of \(workers)."
         }
+
         var finding = Finding(
             severity: .warning,
             text: text,

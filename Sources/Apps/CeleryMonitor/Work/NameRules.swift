@@ -3,22 +3,27 @@ import ChardHistory
 import ChardMonitorModel
 import Foundation
 
-/// Judges one task name against its own history. Pure.
+/// Judges one task name against its own history. It reads no clock and does no I/O.
 struct NameRules {
-    /// The shares of its earlier runs that failed, and of its earlier attempts that were retried.
+    /// The shares of a name's earlier runs that failed, and of its earlier attempts that were retried.
     struct Usual: Sendable {
         var failed: Double
         var retried: Double
-        /// Whether they are from before the last day. Later ones may be part of the incident, so they excuse nothing.
+        /// Whether the shares are from before the last day. Later ones may be part of the incident, so they excuse
+        /// nothing.
         var isEstablished: Bool
     }
 
     let name: String
+    /// The periods in which the name had events, the oldest first.
     let periods: [History.Period]
     let now: Double
 
-    private static let (hour, day) = (3600.0, 86_400.0)
+    private static let hour = 3600.0
+    private static let day = 86_400.0
 
+    /// The name's usual shares over the last 15 days, without the last day if there are enough runs before it, and
+    /// otherwise without the last ten minutes.
     var usual: Usual? {
         for age in [Self.day, 600] {
             let sum = Self.sum(periods.filter { (age..<15 * Self.day).contains(now - $0.time - $0.length) })
@@ -52,7 +57,8 @@ struct NameRules {
 
     // MARK: Its last runs
 
-    /// When its failures since its last success began, if they are too many for chance and it is still being sent.
+    /// How many runs have failed since the last success, and since when. It is nil unless they are too many for chance
+    /// and the task is still being sent.
     var streak: (count: Int, since: Double)? {
         let lastSuccess = periods.lastIndex { $0.attempts.succeeded > 0 } ?? -1
         let before = Self.sum(periods[..<(lastSuccess + 1)])
@@ -60,14 +66,19 @@ struct NameRules {
         let sum = Self.sum(after)
         let failing = after.filter { $0.attempts.failed > 0 }
         guard sum.failed >= 3, let first = failing.first, let last = failing.last else { return nil }
+
         // Runs that raise `Ignore` report no end, and may be its successes.
-        guard after.reduce(0, { $0 + $1.started }) - sum.total <= sum.failed / 2 else { return nil }
-        let chance = pow(Double(before.failed) / Double(before.failed + before.succeeded + 1), Double(sum.failed))
+        let unreported = after.reduce(0) { $0 + $1.started } - sum.total
+        guard unreported <= sum.failed / 2 else { return nil }
+
+        let usualShare = Double(before.failed) / Double(before.failed + before.succeeded + 1)
+        let chance = pow(usualShare, Double(sum.failed))
         let interval = (last.time - first.time) / Double(max(1, failing.count - 1))
         let isCurrent = now - last.time - last.length < max(300, 3 * interval)
         return isCurrent && (chance < 1e-5 || sum.failed >= 20) ? (sum.failed, first.time) : nil
     }
 
+    /// The finding for a streak of failures.
     func failing(_ streak: (count: Int, since: Double), cause: FailureGroup?) -> Finding {
         let exception = cause.flatMap { $0.exception.isEmpty ? nil : " with \($0.exception)" } ?? ""
         let advice = "Its last \(Format.count(streak.count)) runs failed. Fix the cause before you retry them."
@@ -78,21 +89,28 @@ struct NameRules {
 
     // MARK: Its run time
 
+    /// A finding if the median run time has at least tripled, and exceeds the earlier 95th percentile.
+    ///
     /// - Parameters:
-    ///   - runtimes: The recent ones, and the earlier ones.
-    ///   - version: The deployed version that the recent ones are from.
+    ///   - runtimes: The recent runs, followed by the earlier ones.
+    ///   - version: The deployed version that the recent runs are from.
     func slower(_ runtimes: [(runs: Int, times: Percentiles?)], version: String?, since: Double) -> Finding? {
-        guard let new = runtimes[0].times?.p50, let old = runtimes[1].times, runtimes[1].runs >= 10,
-            new >= max(3 * old.p50, old.p95, old.p50 + 0.1)
+        let recent = runtimes[0]
+        let earlier = runtimes[1]
+        guard let median = recent.times?.p50, let old = earlier.times, earlier.runs >= 10,
+            median >= max(3 * old.p50, old.p95, old.p50 + 0.1)
         else { return nil }
-        // The first runs of a new process are slow, but not by this much.
-        guard runtimes[0].runs >= (new > 2 * old.p99 + 10 ? 3 : 20) else { return nil }
+
+        // The first runs of a new process are slow, so a few runs suffice only if they are extremely slow.
+        let isExtreme = median > 2 * old.p99 + 10
+        guard recent.runs >= (isExtreme ? 3 : 20) else { return nil }
+
+        let comparison = version.map { "on version \($0)" } ?? "than usual"
+        let fix = version == nil ? "Its queue is growing. Check what the task calls." : "Check what the deploy changed."
         var finding = finding(
             TaskSlowRule.name,
-            "is \(Format.count(Int(new / old.p50))) times slower \(version.map { "on version \($0)" } ?? "than usual")",
-            "Its median run time is \(Format.duration(new)), and was \(Format.duration(old.p50)). "
-                + (version == nil
-                    ? "Its queue is growing. Check what the task calls." : "Check what the deploy changed."),
+            "is \(Format.count(Int(median / old.p50))) times slower \(comparison)",
+            "Its median run time is \(Format.duration(median)), and was \(Format.duration(old.p50)). \(fix)",
             seen: since
         )
         finding.explains = [OldestMessageRule.name]
@@ -101,21 +119,23 @@ struct NameRules {
 
     // MARK: Its arrivals
 
-    /// - Parameter hearingSince: The end of the last gap, in which it may have arrived.
+    /// A finding if the task has not arrived for much longer than usual.
+    ///
+    /// - Parameter hearingSince: The end of the last gap in the events, during which the task may have arrived.
     func missing(hearingSince: Double) -> Finding? {
         let arrivals = periods.filter { $0.arrived > 0 }
         guard arrivals.count >= 10, let first = arrivals.first, let last = arrivals.last else { return nil }
         let quietSince = max(last.time + last.length, hearingSince)
-        let pause =
-            zip(arrivals, arrivals.dropFirst()).map { one, next in
-                // Several arrivals share a period, though not evenly.
-                next.time - one.time - one.length + one.length * min(1, 4 / Double(one.arrived))
-            }.max() ?? 0
-        // Only a day shows its quiet nights. If it has any, only a week shows its quiet days.
-        let isKnown = last.time - first.time >= (pause > 2 * Self.hour ? 8 : 1) * Self.day
-        let limit = max(600, 3 * pause)
-        guard isKnown && now - quietSince > limit || hasMissedBusyHour(arrivals, since: quietSince) else { return nil }
-        // After that, its silence is the new normal.
+        let longestGap = Self.longestGap(between: arrivals)
+        let limit = max(600, 3 * longestGap)
+
+        // Only a whole day shows a task's quiet nights. If it has any, only a whole week shows its quiet days.
+        let neededDays: Double = longestGap > 2 * Self.hour ? 8 : 1
+        let isPatternKnown = last.time - first.time >= neededDays * Self.day
+        let isOverdue = isPatternKnown && now - quietSince > limit
+        guard isOverdue || hasMissedBusyHour(arrivals, since: quietSince) else { return nil }
+
+        // After about a day, the task's absence is taken to be intended.
         guard now - last.time < 2 * limit + Self.day else { return nil }
         return finding(
             TaskMissingRule.name,
@@ -125,13 +145,27 @@ struct NameRules {
         )
     }
 
-    /// Whether it missed an hour that was busy a week ago and on most days since. Daylight saving can shift it by one.
+    /// An estimate of the most seconds that have passed between two arrivals.
+    private static func longestGap(between arrivals: [History.Period]) -> Double {
+        let gaps = zip(arrivals, arrivals.dropFirst()).map { period, next in
+            // Several arrivals share a period, though not evenly.
+            let gapWithin = period.length * min(1, 4 / Double(period.arrived))
+            return next.time - period.time - period.length + gapWithin
+        }
+        return gaps.max() ?? 0
+    }
+
+    /// Whether the task has missed an hour that was busy a week ago and on most days since.
     private func hasMissedBusyHour(_ arrivals: [History.Period], since: Double) -> Bool {
-        let counts = arrivals.reduce(into: [:]) { $0[Int($1.time / Self.hour), default: 0] += $1.arrived }
-        return stride(from: Int(max(since, now - Self.day) / Self.hour) + 2, to: Int(now / Self.hour) - 1, by: 1)
-            .contains { hour in
-                let busyDays = (1...7).filter { counts[hour - 24 * $0] ?? 0 >= 20 }
-                return busyDays.count >= 4 && busyDays.contains(7)
-            }
+        var countsByHour: [Int: Int] = [:]
+        for period in arrivals { countsByHour[Int(period.time / Self.hour), default: 0] += period.arrived }
+
+        // An hour is left out at each end, because daylight saving can shift a busy hour by one.
+        let firstHour = Int(max(since, now - Self.day) / Self.hour) + 2
+        let endHour = Int(now / Self.hour) - 1
+        return stride(from: firstHour, to: endHour, by: 1).contains { hour in
+            let busyDays = (1...7).filter { daysAgo in (countsByHour[hour - 24 * daysAgo] ?? 0) >= 20 }
+            return busyDays.count >= 4 && busyDays.contains(7)
+        }
     }
 }

@@ -1,7 +1,8 @@
 import ChardAlerts
 import ChardMonitorModel
 
-/// Finds the queues whose workers start none of their waiting tasks. Pure: the time comes with each sample.
+/// Finds the queues whose workers start none of their waiting tasks. It reads no clock: the time comes with each
+/// sample.
 struct QueueStalls: Sendable {
     /// Where tasks have been received or started since the last sample.
     struct Activity: Sendable {
@@ -20,6 +21,7 @@ struct QueueStalls: Sendable {
         }
     }
 
+    /// The state of the broker and the workers at one time.
     struct Sample {
         var broker: BrokerPicture
         var workers: [WorkerStatus]
@@ -30,14 +32,18 @@ struct QueueStalls: Sendable {
         var limited: Set<String> = []
     }
 
+    /// For each queue whose tasks wait although a worker has room: since when, and how many waited at the last sample.
     private var waiting: [String: (since: Double, ready: Int)] = [:]
 
+    /// Adds a sample, and returns a finding for each stalled queue.
+    ///
     /// - Parameter threshold: The seconds after which a queue counts as stalled.
     mutating func update(_ sample: Sample, threshold: Double, now: Double) -> [Finding] {
         let before = waiting
         waiting = [:]
         let broker = sample.broker
         guard broker.problem == nil || broker.isPartial else { return [] }
+
         var findings: [Finding] = []
         for queue in broker.queues where queue.ready > 0 && queue.consumers > 0 && !queue.isPaused {
             guard !QueueNaming.isInternal(queue.name), !queue.isDeadLetters, !sample.limited.contains(queue.name)
@@ -46,9 +52,12 @@ struct QueueStalls: Sendable {
                 $0.isAlive && sample.reports[$0.name]?.queueNames?.contains(queue.name) == true
             }
             guard !workers.isEmpty, !Self.isBusy(workers, with: queue, sample) else { continue }
+
             var since = now
-            if let known = before[queue.name], queue.ready >= known.ready, !Self.mayHaveMoved(queue, workers, sample) {
-                since = known.since
+            if let previous = before[queue.name], queue.ready >= previous.ready,
+                !Self.mayHaveMoved(queue, workers, sample)
+            {
+                since = previous.since
             }
             waiting[queue.name] = (since, queue.ready)
             if now - since >= threshold { findings.append(Self.finding(queue, workers.map(\.name), since: since, now)) }
@@ -56,7 +65,7 @@ struct QueueStalls: Sendable {
         return Array(findings.prefix(20))
     }
 
-    /// Long tasks are `StuckRules`' matter.
+    /// Whether running tasks explain the wait. `StuckRules` reports those that take too long.
     private static func isBusy(_ workers: [WorkerStatus], with queue: QueuePicture, _ sample: Sample) -> Bool {
         let tasks = workers.map { worker in sample.running.filter { $0.worker == worker.name } }
         if tasks.joined().contains(where: { $0.queue == nil || $0.queue == queue.name }) { return true }
@@ -65,6 +74,7 @@ struct QueueStalls: Sendable {
         }
     }
 
+    /// Whether a worker may have taken a task from the queue since the last sample.
     private static func mayHaveMoved(_ queue: QueuePicture, _ workers: [WorkerStatus], _ sample: Sample) -> Bool {
         if sample.activity.queues.contains(queue.name) || queue.delivered > 0 || queue.acknowledged > 0 { return true }
         // Without events, a long task may be running unseen.

@@ -1,6 +1,7 @@
 import Foundation
 
-/// The attempts of the last five minutes, counted by task name, worker and version in steps of ten seconds. Pure.
+/// The attempts of the last five minutes, counted by task name, worker and version in steps of ten seconds. It reads no
+/// clock.
 struct RecentAttempts: Sendable {
     /// The periods that rules look at, in seconds. A frequent task may have just begun to fail, and a rare one fails
     /// rarely.
@@ -14,6 +15,7 @@ struct RecentAttempts: Sendable {
         var version: String?
     }
 
+    /// Counts of attempts by how they ended.
     struct Tally: Sendable {
         var succeeded = 0
         var failed = 0
@@ -27,18 +29,20 @@ struct RecentAttempts: Sendable {
 
         /// Attempts that failed, whether or not they are retried.
         var bad: Int { failed + retried }
+        /// The attempts that succeeded, failed or were retried.
         var total: Int { succeeded + bad }
+        /// The share of `total` that is `bad`.
         var share: Double { total == 0 ? 0 : Double(bad) / Double(total) }
 
-        static func + (a: Tally, b: Tally) -> Tally {
+        static func + (lhs: Tally, rhs: Tally) -> Tally {
             Tally(
-                succeeded: a.succeeded + b.succeeded,
-                failed: a.failed + b.failed,
-                retried: a.retried + b.retried,
-                polled: a.polled + b.polled,
-                unreported: a.unreported + b.unreported,
-                first: min(a.first, b.first),
-                last: max(a.last, b.last)
+                succeeded: lhs.succeeded + rhs.succeeded,
+                failed: lhs.failed + rhs.failed,
+                retried: lhs.retried + rhs.retried,
+                polled: lhs.polled + rhs.polled,
+                unreported: lhs.unreported + rhs.unreported,
+                first: min(lhs.first, rhs.first),
+                last: max(lhs.last, rhs.last)
             )
         }
     }
@@ -54,18 +58,21 @@ struct RecentAttempts: Sendable {
         func weight(at now: Double) -> Double { weight * exp(min(0, time - now) / 60) }
     }
 
-    /// The counts of one step, by its start.
+    /// A tally for each step, by the step's start.
     struct Steps: Sendable {
         fileprivate var tallies: [Double: Tally] = [:]
 
-        /// Includes the whole step in which `time` lies.
+        /// The sum since a time, including the whole step in which that time lies.
         func tally(since time: Double) -> Tally {
-            tallies.reduce(Tally()) { $1.key + RecentAttempts.step > time ? $0 + $1.value : $0 }
+            var sum = Tally()
+            for (start, tally) in tallies where start + RecentAttempts.step > time { sum = sum + tally }
+            return sum
         }
 
         mutating func add(_ other: Steps) { tallies.merge(other.tallies, uniquingKeysWith: +) }
     }
 
+    /// The counts and the latest exception types of one key.
     struct Cell: Sendable {
         var steps = Steps()
         fileprivate var causes: [Cause] = []
@@ -74,6 +81,7 @@ struct RecentAttempts: Sendable {
             let start = (time / RecentAttempts.step).rounded(.down) * RecentAttempts.step
             steps.tallies[start] = steps.tallies[start, default: Tally()] + tally
             guard let attempt, tally.bad > 0 else { return }
+
             var cause = Cause(exception: attempt.exception, id: attempt.id, time: attempt.time)
             if let index = causes.firstIndex(where: { $0.exception == cause.exception }) {
                 cause.weight += causes.remove(at: index).weight(at: cause.time)
@@ -107,7 +115,7 @@ struct RecentAttempts: Sendable {
     private mutating func add(_ tally: Tally, to key: Key, at time: Double, of attempt: Attempt?) {
         var key = key
         if cells.count >= Self.maxCells, cells[key] == nil {
-            // It still counts for its name.
+            // Beyond the limit, an attempt still counts for its name, but not for its worker or version.
             key = Key(name: key.name, worker: "")
             guard cells.count < Self.maxCells + 2000 || cells[key] != nil else { return }
         }
@@ -126,13 +134,18 @@ struct RecentAttempts: Sendable {
 
     /// The counts of these cells, by task name.
     func byName(_ keys: some Sequence<Key>) -> [String: Steps] {
-        keys.reduce(into: [:]) { $0[$1.name, default: Steps()].add(cells[$1]?.steps ?? Steps()) }
+        var stepsByName: [String: Steps] = [:]
+        for key in keys { stepsByName[key.name, default: Steps()].add(cells[key]?.steps ?? Steps()) }
+        return stepsByName
     }
 
     /// The most frequent recent exception of these cells.
     func cause(_ keys: some Sequence<Key>, now: Double) -> Cause? {
         let byType = Dictionary(grouping: keys.flatMap { cells[$0]?.causes ?? [] }, by: \.exception)
-        let weighed = byType.values.map { (causes: $0, weight: $0.reduce(0) { $0 + $1.weight(at: now) }) }
-        return weighed.max { $0.weight < $1.weight }?.causes.max { $0.time < $1.time }
+        let weighted = byType.values.map { causes in
+            (causes: causes, weight: causes.reduce(0.0) { $0 + $1.weight(at: now) })
+        }
+        let heaviest = weighted.max { $0.weight < $1.weight }
+        return heaviest?.causes.max { $0.time < $1.time }
     }
 }

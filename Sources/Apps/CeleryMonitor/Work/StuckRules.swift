@@ -4,7 +4,7 @@ import ChardHistory
 import ChardMonitorModel
 import OrderedCollections
 
-/// Names the running tasks that do not finish. Pure.
+/// Names the running tasks that do not finish. It reads no clock and does no I/O.
 struct StuckRules {
     let running: [RunningTask]
     let reports: [String: WorkerReport]
@@ -24,13 +24,15 @@ struct StuckRules {
         var blocked = Set<String>()
         for (worker, tasks) in Dictionary(grouping: long, by: \.worker) {
             // Without a usual run time, it takes a full worker and waiting tasks to raise an alarm.
-            let suspects = tasks.filter { $0.isOverdue || !$0.hasPrecedent && !$0.isMoving }
+            let suspects = tasks.filter { $0.isOverdue || (!$0.hasPrecedent && !$0.isMoving) }
             let filling = Self.filling(suspects, reports[worker])
             let isBlocked = !filling.isEmpty && hasWaitingTasks(worker, filling)
             if isBlocked { blocked.insert(worker) }
-            let ids = Set(isBlocked ? filling.map(\.id) : [])
-            stuck += suspects.filter { ids.contains($0.id) || $0.isOverdue && !$0.hasPrecedent }
+
+            let blockingIDs = Set(isBlocked ? filling.map(\.id) : [])
+            stuck += suspects.filter { blockingIDs.contains($0.id) || ($0.isOverdue && !$0.hasPrecedent) }
         }
+
         let groups = Dictionary(grouping: stuck, by: \.name).sorted {
             ($1.value.count, $0.key) < ($0.value.count, $1.key)
         }
@@ -47,25 +49,35 @@ struct StuckRules {
     }
 
     private func hasWaitingTasks(_ worker: String, _ tasks: [RunningTask]) -> Bool {
-        holdingTasks.contains(worker)
-            || queues(of: tasks).contains { broker.queue($0).map { $0.ready > 0 && !$0.isPaused } ?? false }
+        if holdingTasks.contains(worker) { return true }
+        return queues(of: tasks).compactMap(broker.queue).contains { $0.ready > 0 && !$0.isPaused }
     }
 
     /// The queues that wait for the slots of these tasks.
     private func queues(of tasks: [RunningTask]) -> Set<String> {
-        Dictionary(grouping: tasks, by: \.worker).reduce(into: Set(tasks.compactMap(\.queue))) { queues, entry in
-            let report = reports[entry.key]
-            let isFull = WorkerStats(report).slots.map { entry.value.count >= $0 } ?? false
-            if isFull || entry.value.contains(where: { $0.queue == nil }) { queues.formUnion(report?.queueNames ?? []) }
+        var queues = Set(tasks.compactMap(\.queue))
+        for (worker, tasks) in Dictionary(grouping: tasks, by: \.worker) {
+            let report = reports[worker]
+            let isFull = WorkerStats(report).slots.map { tasks.count >= $0 } ?? false
+            if isFull || tasks.contains(where: { $0.queue == nil }) { queues.formUnion(report?.queueNames ?? []) }
         }
+        return queues
     }
 
     private func finding(_ tasks: [RunningTask], blocked: Set<String>) -> Finding? {
         guard let oldest = tasks.max(by: { ($0.elapsed, $1.id) < ($1.elapsed, $0.id) }) else { return nil }
         let workers = Set(tasks.map(\.worker)).sorted()
         let full = workers.filter(blocked.contains)
-        let place = oldest.place.map { oldest.isMoving ? "" : " at \($0)" } ?? ""
-        let verb = !oldest.isOverdue ? "may be stuck" : oldest.isMoving ? "runs far too long" : "is stuck"
+        let location = oldest.location.map { oldest.isMoving ? "" : " at \($0)" } ?? ""
+        let verb =
+            if !oldest.isOverdue {
+                "may be stuck"
+            } else if oldest.isMoving {
+                "runs far too long"
+            } else {
+                "is stuck"
+            }
+
         let time = Format.duration(oldest.elapsed.rounded())
         let usual = oldest.history?.runtime.map { "It usually takes at most \(Format.duration($0.p99))." }
         let sentences = [
@@ -77,7 +89,7 @@ struct StuckRules {
         ]
         return Finding(
             severity: oldest.isOverdue && !full.isEmpty ? .critical : .warning,
-            text: "Task \(oldest.name) \(verb) on \(FindingRules.list(workers))\(place).",
+            text: "Task \(oldest.name) \(verb) on \(FindingRules.list(workers))\(location).",
             advice: sentences.compactMap(\.self).joined(separator: " "),
             link: "/tasks/\(Format.path(oldest.id))",
             alert: AlertKey(rule: TaskStuckRule.name, subject: oldest.name),

@@ -2,25 +2,28 @@ import CeleryProtocol
 import ChardMonitorModel
 import OrderedCollections
 
-/// Follows the messages that end in neither success nor failure, because they are requeued or expire. Pure.
+/// Follows the messages that end in neither success nor failure, because they are requeued or expire. It reads no
+/// clock.
 struct UnfinishedMessages: Sendable {
     /// Requeues or expiries in a row. Times are seconds since 1970, on the monitor's clock.
     struct Streak: Sendable {
         var count = 0
         var first: Double
         var last: Double
-        /// The runs that have started since it began.
+        /// The number of runs that have started since the streak began.
         var starts = 0
-        /// Of its last message.
+        /// The task ID, name and worker of the streak's last message.
         var id: String
         var name: String
         var worker: String
 
         var span: Double { last - first }
 
+        /// Appends this single occurrence to an earlier streak, if there is one.
         fileprivate func continuing(_ earlier: Streak?) -> Streak {
             var streak = self
-            (streak.count, streak.first) = ((earlier?.count ?? 0) + 1, earlier?.first ?? first)
+            streak.count = (earlier?.count ?? 0) + 1
+            streak.first = earlier?.first ?? first
             streak.starts = earlier?.starts ?? 0
             return streak
         }
@@ -31,12 +34,12 @@ struct UnfinishedMessages: Sendable {
     private static let shortRun = 20.0
 
     private(set) var requeuesByID: [String: Streak] = [:]
-    /// In a long queue, the same message rarely comes back.
+    /// Requeues are also counted by name, because in a long queue the same message rarely comes back.
     private(set) var requeuesByName: [String: Streak] = [:]
     private(set) var expiriesByName: [String: Streak] = [:]
     /// Celery's workers do not report the name of a message that has expired before they receive it.
     private(set) var namelessExpiriesByWorker: [String: Streak] = [:]
-    /// By name, for the last five minutes.
+    /// When each name last started, if that was in the last five minutes.
     private(set) var lastStarts: [String: Double] = [:]
 
     mutating func add(_ named: NamedEvent, time: Double) {
@@ -47,6 +50,7 @@ struct UnfinishedMessages: Sendable {
             let new = Streak(first: time, last: time, id: id, name: named.name ?? "", worker: worker)
             streaks[key] = new.continuing(streaks[key])
         }
+
         switch named.type {
         case "task-started":
             namelessExpiriesByWorker[named.hostname]?.starts += 1
@@ -70,6 +74,7 @@ struct UnfinishedMessages: Sendable {
         }
     }
 
+    /// Ends the streaks of requeues of a task that has finished.
     mutating func add(_ attempt: Attempt) {
         if case .killed = attempt.outcome { return }
         if !requeuesByID.isEmpty { requeuesByID[attempt.id] = nil }
@@ -85,16 +90,18 @@ struct UnfinishedMessages: Sendable {
     mutating func expire(now: Double) {
         requeuesByID = requeuesByID.filter { now - $0.value.last < 3600 }
         // Runs that raise `Ignore` report no end, so only their starts show that they were not requeued.
-        requeuesByName = requeuesByName.filter { now - $1.last < 60 && $1.starts <= 2 * $1.count + 20 }
+        requeuesByName = requeuesByName.filter { _, streak in
+            now - streak.last < 60 && streak.starts <= 2 * streak.count + 20
+        }
         expiriesByName = expiriesByName.filter { now - $0.value.last < 86_400 }
-        // These begin again when the worker mostly starts its tasks, or has stopped doing so.
+        // A worker's streak begins again when the worker mostly starts its tasks, or has stopped doing so.
         namelessExpiriesByWorker = namelessExpiriesByWorker.filter { _, streak in
             now - streak.last < 60 && streak.starts <= streak.count + 20 && (streak.starts == 0 || streak.span < 300)
         }
         lastStarts = lastStarts.filter { now - $0.value < 300 }
     }
 
-    /// Keeps the half with the most requeues.
+    /// Keeps the half of the tasks with the most requeues.
     private mutating func makeRoomForRequeues() {
         let sorted = requeuesByID.sorted { ($0.value.count, $0.value.last) > ($1.value.count, $1.value.last) }
         requeuesByID = Dictionary(uniqueKeysWithValues: sorted.prefix(Self.maxEntries / 2).map { ($0.key, $0.value) })

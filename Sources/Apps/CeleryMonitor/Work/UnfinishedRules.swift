@@ -1,7 +1,8 @@
 import ChardAlerts
 import ChardMonitorModel
 
-/// Names the tasks that never finish, because they keep being requeued or keep expiring. Pure.
+/// Names the tasks that never finish, because they keep being requeued or keep expiring. It reads no clock and does no
+/// I/O.
 struct UnfinishedRules {
     private typealias Streak = UnfinishedMessages.Streak
 
@@ -9,9 +10,9 @@ struct UnfinishedRules {
     let running: [RunningTask]
     let now: Double
 
-    /// Seconds. A shutdown or a backlog causes a shorter burst.
+    /// A streak must last this many seconds. A shutdown or a backlog causes a shorter burst.
     private static let minSpan = 40.0
-    /// Of each kind.
+    /// The limit for each of the three kinds of findings.
     private static let maxFindings = 10
 
     var findings: [Finding] {
@@ -21,30 +22,33 @@ struct UnfinishedRules {
     }
 
     private var requeues: [Finding] {
-        // It is over when the next requeue is long overdue, for example after a purge.
-        let single = messages.requeuesByID.values.filter {
-            $0.count >= 5 && $0.span >= Self.minSpan && now - $0.last < max(60, 3 * $0.span / Double($0.count))
+        let ofTasks = messages.requeuesByID.values.filter { streak in
+            // A streak is over when the next requeue is long overdue, for example after a purge.
+            let isCurrent = now - streak.last < max(60, 3 * streak.span / Double(streak.count))
+            return streak.count >= 5 && streak.span >= Self.minSpan && isCurrent
         }
-        let many = messages.requeuesByName.values.filter { $0.count >= 20 && $0.span >= Self.minSpan }
-        return Dictionary(grouping: single + many, by: \.name).values.compactMap { streaks in
-            streaks.max { ($0.count, $0.id) < ($1.count, $1.id) }.map { streak in
-                finding(
-                    streak,
-                    text: "Task \(streak.name) keeps being requeued.",
-                    advice: "It was requeued \(Format.count(streak.count)) times in \(duration(streak)), most recently "
-                        + "by \(streak.worker). It raises Reject(requeue=True), kills its process or exceeds its time "
-                        + "limit. Check that worker's log, and fix or revoke the task."
-                )
-            }
+        let ofNames = messages.requeuesByName.values.filter { $0.count >= 20 && $0.span >= Self.minSpan }
+
+        return Dictionary(grouping: ofTasks + ofNames, by: \.name).values.compactMap { streaks in
+            guard let streak = streaks.max(by: { ($0.count, $0.id) < ($1.count, $1.id) }) else { return nil }
+            return finding(
+                streak,
+                text: "Task \(streak.name) keeps being requeued.",
+                advice: "It was requeued \(Format.count(streak.count)) times in \(duration(streak)), most recently "
+                    + "by \(streak.worker). It raises Reject(requeue=True), kills its process or exceeds its time "
+                    + "limit. Check that worker's log, and fix or revoke the task."
+            )
         }
     }
 
-    /// Some runs of a periodic task may expire by design, as long as others start.
     private var expiries: [Finding] {
-        messages.expiriesByName.values.filter { streak in
-            streak.count >= (messages.lastStarts[streak.name] == nil ? 5 : 100) && streak.span >= Self.minSpan
-                && now - streak.last < 300 && !running.contains { $0.name == streak.name }
-        }.map { streak in
+        let streaks = messages.expiriesByName.values.filter { streak in
+            // Some runs of a periodic task may expire by design, as long as others start.
+            let minCount = messages.lastStarts[streak.name] == nil ? 5 : 100
+            guard streak.count >= minCount, streak.span >= Self.minSpan, now - streak.last < 300 else { return false }
+            return !running.contains { $0.name == streak.name }
+        }
+        return streaks.map { streak in
             finding(
                 streak,
                 text: "Task \(streak.name) expires before it starts.",
@@ -54,7 +58,8 @@ struct UnfinishedRules {
         }
     }
 
-    /// While the worker also starts tasks, those may have the same name, so it is only a note.
+    /// Expiries whose task name is unknown. While the worker also starts tasks, those may have the same name, so the
+    /// finding is only a note.
     private var namelessExpiries: [Finding] {
         messages.namelessExpiriesByWorker.values.filter { $0.count >= 10 && $0.span >= Self.minSpan }.map { streak in
             let isSevere = streak.starts == 0 && !running.contains { $0.worker == streak.worker }

@@ -126,8 +126,14 @@ struct HeadlineTests {
         try await fleet.play(seconds: 5) { _ in for _ in 1...20 { fleet.run("crm.sync", on: "w1") } }
         let id = fleet.start("crm.sync", on: "w1")
         try await fleet.play(seconds: 10) { if $0 == 0 { fleet.start("crm.sync", on: "w1") } }
-        fleet.monitor.work.note(place: "crm/tasks.py:12 in sync", of: id)
-        fleet.broker.queues = [FindingsTests.queue("celery") { ($0.ready, $0.consumers, $0.oldest) = (9, 1, 1) }]
+        fleet.monitor.work.note(location: "crm/tasks.py:12 in sync", of: id)
+        fleet.broker.queues = [
+            FindingsTests.queue("celery") {
+                $0.ready = 9
+                $0.consumers = 1
+                $0.oldest = 1
+            }
+        ]
         let titles = try await fleet.play(seconds: 30)
         #expect(titles.first == Self.green && titles.last == "Task crm.sync is stuck on w1 at crm/tasks.py:12 in sync")
         #expect(fleet.verdict.verdictLink == "/tasks/\(id)" && fleet.verdict.verdictClass == "critical")
@@ -161,7 +167,12 @@ struct HeadlineTests {
 
     @Test func aQueueStallsWhileAnotherMoves() async throws {
         let fleet = try PlayedFleet(["w1": .init(queues: ["celery", "mail"])])
-        fleet.broker.queues = ["celery", "mail"].map { FindingsTests.queue($0) { ($0.ready, $0.consumers) = (7, 1) } }
+        fleet.broker.queues = ["celery", "mail"].map {
+            FindingsTests.queue($0) {
+                $0.ready = 7
+                $0.consumers = 1
+            }
+        }
         let titles = try await fleet.play(seconds: 55) { _ in fleet.run("shop.charge", on: "w1") }
         #expect(titles.first == Self.green && titles.last == "Queue mail is stalled with 7 waiting tasks")
         #expect(fleet.verdict.troubles.count == 1)

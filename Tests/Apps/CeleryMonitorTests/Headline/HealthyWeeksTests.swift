@@ -87,9 +87,9 @@ struct HealthyWeeksTests {
             inputs.broker.time = now + 1
             inputs.broker.queues = [
                 FindingsTests.queue("q") {
-                    ($0.ready, $0.oldest, $0.backlog) = (
-                        ready, ready > 0 ? 0 : nil, Backlog(samples, ready: ready, now: now)
-                    )
+                    $0.ready = ready
+                    $0.oldest = ready > 0 ? 0 : nil
+                    $0.backlog = Backlog(samples, ready: ready, now: now)
                 }
             ]
             let readings = OldestMessageRule.readings(inputs, settings)

@@ -18,7 +18,7 @@ final class KilledWorkerTests {
 
     init() throws {
         monitor = try Monitor.inMemory(clock: clock)
-        monitor.catalog.take(["early [acks_late=False]", "late [acks_late=True]"], from: "w")
+        monitor.catalog.record(["early [acks_late=False]", "late [acks_late=True]"], from: "w")
     }
 
     private func hear(_ type: String, _ fields: CeleryMap = [:], after seconds: Double = 0.5) async throws {
@@ -58,7 +58,7 @@ final class KilledWorkerTests {
     }
 
     private func problems() async throws -> [String] {
-        try await monitor.work.look(monitor, broker: BrokerPicture(), reports: [:])
+        try await monitor.work.applyRules(monitor, broker: BrokerPicture(), reports: [:])
         return monitor.work.findings.map(\.text)
     }
 

@@ -75,7 +75,7 @@ struct OwnHistoryTests {
         ] as [CeleryValue]
     )
     func expectedExceptionsAreNoFailures(reply: CeleryValue) async throws {
-        fleet.monitor.catalog.take(reply, from: "w")
+        fleet.monitor.catalog.record(reply, from: "w")
         let titles = try await fleet.play(seconds: 30) { _ in
             for _ in 1...5 { fleet.fail("shop.charge", on: "w", "Declined()") }
         }
@@ -126,7 +126,7 @@ struct OwnHistoryTests {
     @Test(arguments: [true, false]) func aSenderThatHasStoppedIsNamedIfItsTaskStillExists(
         isRegistered: Bool
     ) async throws {
-        fleet.monitor.catalog.take(isRegistered ? ["ledger.close"] : [], from: "w")
+        fleet.monitor.catalog.record(isRegistered ? ["ledger.close"] : [], from: "w")
         for _ in 1...26 {
             #expect(try await fleet.play(seconds: 5) { _ in fleet.run("ledger.close", on: "w") } == [Self.green])
             fleet.skip(hours: 1)

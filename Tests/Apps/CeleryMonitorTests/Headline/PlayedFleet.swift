@@ -103,7 +103,7 @@ final class PlayedFleet {
                 if try await TaskReconciler(monitor: monitor).settle(task, with: meta) { results[id] = nil }
             }
             broker.time = monitor.now
-            try await monitor.work.look(monitor, broker: broker, reports: reports)
+            try await monitor.work.applyRules(monitor, broker: broker, reports: reports)
             titles.append(verdict.verdictTitle)
         }
         return titles
@@ -131,7 +131,7 @@ final class PlayedFleet {
     func findingsAfterRestart() async throws -> [Finding] {
         clock.advance(to: clock.wallTime + 1_000_000)
         let work = WorkWatch(fleet: monitor.fleet, catalog: monitor.catalog, clock: clock)
-        try await work.look(monitor, broker: broker, reports: reports)
+        try await work.applyRules(monitor, broker: broker, reports: reports)
         return work.findings
     }
 }

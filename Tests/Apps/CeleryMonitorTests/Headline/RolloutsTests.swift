@@ -48,7 +48,12 @@ struct RolloutsTests {
         ] as [(String?, String, String)]
     )
     func advisedCommandsNameTheApp(app: String?, software: String, command: String) {
-        let commands = AppCommands(workers: [FindingsTests.worker("w") { ($0.app, $0.software) = (app, software) }])
+        let commands = AppCommands(workers: [
+            FindingsTests.worker("w") {
+                $0.app = app
+                $0.software = software
+            }
+        ])
         let advice = commands.completing("Start chard worker -Q a, or see chard beat.")
         #expect(advice == "Start \(command) worker -Q a, or see \(command) beat.")
         #expect(commands.completing(advice) == advice)

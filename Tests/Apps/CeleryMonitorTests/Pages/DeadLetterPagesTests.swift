@@ -18,7 +18,9 @@ struct DeadLetterPagesTests {
             let snapshot = DeadSnapshot(queue: "orders.dead", time: 1, letters: [letter], unread: 0)
             return try DeadQueuePage(request).model(snapshot, jobs: [])
         }
-        let (all, one, gone) = (try model(nil), try model(letter.fingerprint), try model("gone"))
+        let all = try model(nil)
+        let one = try model(letter.fingerprint)
+        let gone = try model("gone")
         #expect(all.hasTools && all.selection.isEmpty)
         #expect(one.hasTools && one.selection == letter.fingerprint && !one.isGone)
         #expect(!gone.hasTools && gone.selection == "gone" && gone.isGone)

@@ -17,7 +17,8 @@ final class OfflineMonitor {
     private static var settings: MonitorSettings {
         let assets = URL(fileURLWithPath: #filePath).deletingLastPathComponent().appending(path: "../../../../monitor")
         var settings = MonitorSettings()
-        (settings.history.path, settings.assets) = (":memory:", assets.standardized.path)
+        settings.history.path = ":memory:"
+        settings.assets = assets.standardized.path
         return settings
     }
 

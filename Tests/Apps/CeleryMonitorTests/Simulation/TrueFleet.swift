@@ -78,7 +78,10 @@ struct TrueFleet {
     /// It is killed, and every other one comes back under its name. Its running tasks were acknowledged early.
     private mutating func replaceWorker() {
         let worker = workers.removeFirst()
-        for index in indices("STARTED", on: worker) { (tasks[index].state, tasks[index].changed) = ("LOST", now) }
+        for index in indices("STARTED", on: worker) {
+            tasks[index].state = "LOST"
+            tasks[index].changed = now
+        }
         for index in indices("RECEIVED", on: worker) {
             tasks[index].state = "PENDING"
             tasks[index].worker = nil

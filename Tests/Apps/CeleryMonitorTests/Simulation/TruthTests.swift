@@ -14,7 +14,8 @@ import Testing
 @testable import ChardMonitorModel
 
 /// A real monitor hears a fleet through lost, late and reordered events, and is restarted. Whatever it says about a
-/// task or a worker is true or unknown, and it shows no secret. A task that it saw die keeps the headline from being green.
+/// task or a worker is true or unknown, and it shows no secret. A task that it saw die keeps the headline from being
+/// green.
 struct TruthTests {
     /// One process of the monitor. The test does the work of its loops.
     private final class Process {
@@ -30,7 +31,7 @@ struct TruthTests {
             monitor = try Monitor.inMemory(clock: clock, historyPath: path)
             feed = EventFeed(monitor)
             census = TaskCensus(monitor, ask: ask)
-            monitor.catalog.take(["gate.enrol [acks_late=False]"], from: "w0")
+            monitor.catalog.record(["gate.enrol [acks_late=False]"], from: "w0")
             monitor.fleet.restore(try await monitor.history.knownWorkers())
             _ = await feed.take(EventInbox.Batch(notes: [.connected(monitor.now)]))
         }
@@ -46,7 +47,10 @@ struct TruthTests {
             var broker = BrokerPicture()
             broker.time = monitor.now
             broker.queues = [
-                FindingsTests.queue("celery") { ($0.ready, $0.unacknowledged) = (truth.ready, truth.unacknowledged) }
+                FindingsTests.queue("celery") {
+                    $0.ready = truth.ready
+                    $0.unacknowledged = truth.unacknowledged
+                }
             ]
             try await census.checkQueues(broker)
         }
@@ -124,7 +128,10 @@ struct TruthTests {
             // Only an empty queue shows that a received task has gone.
             clock.jump(by: .seconds(300))
             var queues = History.Queues()
-            if truth.unacknowledged == 0 { (queues.sizes, queues.empty) = (["celery": 0], ["celery"]) }
+            if truth.unacknowledged == 0 {
+                queues.sizes = ["celery": 0]
+                queues.empty = ["celery"]
+            }
             _ = try await monitor.history.loseSight(outside: queues, at: monitor.now, gapEnd: 0)
             try await checkTasks(monitor, truth, isSettled: !queues.empty.isEmpty, 330)
         }
@@ -146,7 +153,7 @@ struct TruthTests {
         let due = process.witnessed.intersection(lost.filter { monitor.now - $0.changed > 25 }.map(\.id))
         #expect(due.isSubset(of: reported), "at \(second) s")
         guard !due.isEmpty else { return }
-        try await monitor.work.look(monitor, broker: BrokerPicture(), reports: [:])
+        try await monitor.work.applyRules(monitor, broker: BrokerPicture(), reports: [:])
         let incidents = Incidents(findings: monitor.work.findings, alerts: [], silences: [], now: monitor.now)
         #expect(incidents.open.contains { $0.severity > .note && $0.text.contains("lost with") }, "at \(second) s")
     }

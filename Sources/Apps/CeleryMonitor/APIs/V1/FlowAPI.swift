@@ -11,9 +11,15 @@ enum FlowAPI: API {
         schema: .list(
             "pauses",
             of: .schema([
-                ("id", "string"), ("subject", "string"), ("queue", "string?"), ("task", "string?"),
+                ("id", "string"),
+                ("subject", "string"),
+                ("queue", "string?"),
+                ("task", "string?"),
                 ("arguments", "object"),
-                ("reason", "string"), ("who", "string"), ("since", "string"), ("until", "string?"),
+                ("reason", "string"),
+                ("who", "string"),
+                ("since", "string"),
+                ("until", "string?"),
             ]),
             more: ["rules": ["type": "array"], "lines": ["type": "array"]]
         )
@@ -22,31 +28,40 @@ enum FlowAPI: API {
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let flow = try FlowControl(monitor.celery)
         let shown = RedactedFlow(flow, monitor.redaction)
-        let picture = monitor.broker.picture
+        let snapshot = monitor.broker.picture
+
+        let pauses = try await shown.pauses()
+        let rules = try await flow.rules()
+        let lines = try await shown.lines().filter { $0.task != nil }
         return .json([
-            "pauses": .array(try await shown.pauses().map(value)),
-            "rules": .array(
-                try await flow.rules().map { ["task": .string($0.task), "definition": .string($0.definition)] }
-            ),
-            "lines": .array(
-                try await shown.lines().filter { $0.task != nil }.map { line in
-                    [
-                        "task": CeleryValue(line.task), "key": .string(line.key),
-                        "queue": .string(line.queue), "rate_limited": .bool(line.isRateLimited),
-                        "waits_for": .string(line.reason.rawValue),
-                        "running": .int(line.running), "waiting": .int(picture.queue(line.holdingQueue)?.ready ?? 0),
-                    ]
-                }
-            ),
+            "pauses": .array(pauses.map(value)),
+            "rules": .array(rules.map { ["task": .string($0.task), "definition": .string($0.definition)] }),
+            "lines": .array(lines.map { value($0, in: snapshot) }),
         ])
+    }
+
+    private static func value(_ line: FlowControl.Line, in snapshot: BrokerPicture) -> CeleryValue {
+        [
+            "task": CeleryValue(line.task),
+            "key": .string(line.key),
+            "queue": .string(line.queue),
+            "rate_limited": .bool(line.isRateLimited),
+            "waits_for": .string(line.reason.rawValue),
+            "running": .int(line.running),
+            "waiting": .int(snapshot.queue(line.holdingQueue)?.ready ?? 0),
+        ]
     }
 
     private static func value(_ pause: Pause) -> CeleryValue {
         [
-            "id": .string(pause.id), "subject": .string(pause.subject), "queue": CeleryValue(pause.queue),
+            "id": .string(pause.id),
+            "subject": .string(pause.subject),
+            "queue": CeleryValue(pause.queue),
             "task": CeleryValue(pause.task),
             "arguments": .map(CeleryMap(uniqueKeysWithValues: pause.arguments.map { ($0, .string($1)) })),
-            "reason": .string(pause.reason), "who": .string(pause.who), "since": .string(pause.since.iso),
+            "reason": .string(pause.reason),
+            "who": .string(pause.who),
+            "since": .string(pause.since.iso),
             "until": CeleryValue(pause.until?.iso),
         ]
     }

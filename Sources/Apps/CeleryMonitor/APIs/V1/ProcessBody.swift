@@ -5,9 +5,11 @@ import OrderedCollections
 /// The JSON object that is posted to a process endpoint. Unknown fields are rejected, and null means absent.
 struct ProcessBody {
     private let map: CeleryMap
-    /// For a nested object, its name and a dot.
+    /// What precedes a field's name in an error: for a nested object, its name and a dot.
     private let prefix: String
 
+    /// Parses the body of a request.
+    ///
     /// - Parameter fields: The JSON Schema of each field.
     init(_ request: APIRequest, _ fields: CeleryMap) throws(APIError) {
         guard request.arguments.isEmpty else {
@@ -21,20 +23,24 @@ struct ProcessBody {
 
     init(_ map: CeleryMap, _ fields: CeleryMap, prefix: String) throws(APIError) {
         if let key = map.keys.first(where: { fields[$0] == nil }) {
-            let known = fields.keys.joined(separator: ", ")
-            throw .badRequest("unknown field \(prefix)\(Format.short(key, 60)); use \(known)")
+            let allowed = fields.keys.joined(separator: ", ")
+            throw .badRequest("unknown field \(prefix)\(Format.short(key, 60)); use \(allowed)")
         }
         self.map = map
         self.prefix = prefix
     }
 
+    /// The JSON Schema of a body with these fields.
     static func schema(_ fields: CeleryMap, required: [String]) -> CeleryValue {
         [
-            "type": "object", "required": .array(required.map(CeleryValue.string)), "properties": .map(fields),
+            "type": "object",
+            "required": .array(required.map(CeleryValue.string)),
+            "properties": .map(fields),
             "additionalProperties": false,
         ]
     }
 
+    /// The field `value`, which can be any JSON value.
     var value: CeleryValue { map["value"] ?? .null }
 
     func text(_ key: String) throws(APIError) -> String? {
@@ -56,6 +62,7 @@ struct ProcessBody {
         return map
     }
 
+    /// The field `id`, which must fit into a task ID.
     func id() throws(APIError) -> String? {
         guard let id = try text("id") else { return nil }
         guard (1...255).contains(id.utf8.count) else { throw .badRequest("\(prefix)id must have 1 to 255 bytes") }

@@ -11,8 +11,11 @@ enum ProcessStartAPI: API {
     static let method = HTTPRequest.Method.post
     static let path = "/api/v1/processes"
     private static let fields: CeleryMap = [
-        "name": ["type": "string"], "input": ["type": "object"], "version": ["type": "string"],
-        "project": ["type": "string"], "id": ["type": "string"],
+        "name": ["type": "string"],
+        "input": ["type": "object"],
+        "version": ["type": "string"],
+        "project": ["type": "string"],
+        "id": ["type": "string"],
         "signal": ProcessBody.schema(ProcessSignalAPI.fields, required: ["name"]),
     ]
     static let description = APIDescription(
@@ -26,7 +29,8 @@ enum ProcessStartAPI: API {
         schema: .schema([("id", "string")]),
         refusals: [
             400: "the body or the input is invalid, or no such definition is published",
-            409: "the ID belongs to a process with another name, project or input", 503: ProcessAPIs.outage,
+            409: "the ID belongs to a process with another name, project or input",
+            503: ProcessAPIs.outage,
         ]
     )
 
@@ -36,24 +40,12 @@ enum ProcessStartAPI: API {
     }
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        let body = try ProcessBody(request, fields)
-        var start = ProcessStart(try body.required("name"), project: try body.text("project"))
-        start.input = try body.map("input") ?? [:]
-        if let text = try body.text("version") {
-            start.version = VersionRange(text)
-            if start.version == nil { throw APIError.badRequest("version must be a version or a range, such as ^2") }
-        }
-        let id = try body.id()
-        if let map = try body.map("signal") {
-            guard id != nil else { throw APIError.badRequest("signal requires id, to find an existing process") }
-            let signal = try ProcessBody(map, ProcessSignalAPI.fields, prefix: "signal.")
-            start.signal = (try signal.required("name"), signal.value, try signal.id())
-        }
+        let (start, requestedID) = try parse(request)
         do {
-            let (id, isNew) = try await monitor.asking { [start] engine in
+            let (id, isNew) = try await monitor.withProcessEngine { engine in
                 // Repeating or signalling the start of somebody else's process must not reveal its output.
-                let isNew = if let id { try await engine.summary(of: id) == nil } else { true }
-                return (try await engine.start(start, id: id), isNew)
+                let isNew = if let requestedID { try await engine.summary(of: requestedID) == nil } else { true }
+                return (try await engine.start(start, id: requestedID), isNew)
             }
             if isNew { await monitor.recordSender(request.identity, of: [ProcessAPIs.senderKey(id)]) }
             return .json(["id": .string(id)])
@@ -63,16 +55,36 @@ enum ProcessStartAPI: API {
             throw APIError.badRequest("\(error)")
         }
     }
+
+    private static func parse(_ request: APIRequest) throws(APIError) -> (start: ProcessStart, id: String?) {
+        let body = try ProcessBody(request, fields)
+        var start = ProcessStart(try body.required("name"), project: try body.text("project"))
+        start.input = try body.map("input") ?? [:]
+        if let text = try body.text("version") {
+            start.version = VersionRange(text)
+            if start.version == nil { throw .badRequest("version must be a version or a range, such as ^2") }
+        }
+
+        let id = try body.id()
+        if let map = try body.map("signal") {
+            guard id != nil else { throw .badRequest("signal requires id, to find an existing process") }
+            let signal = try ProcessBody(map, ProcessSignalAPI.fields, prefix: "signal.")
+            start.signal = (try signal.required("name"), signal.value, try signal.id())
+        }
+        return (start, id)
+    }
 }
 
 /// An endpoint that applies one command to a process and returns its new status.
 protocol ProcessCommandAPI: API {
+    /// The endpoint's summary in the OpenAPI document.
     static var summary: String { get }
     /// The JSON Schema of each field of the body.
     static var fields: CeleryMap { get }
     /// The required field that names a step or a signal.
     static var target: String? { get }
 
+    /// Makes the command from the body of a request by the user `who`.
     static func command(_ body: ProcessBody, by who: String) throws(APIError) -> ProcessCommand
 }
 
@@ -90,7 +102,9 @@ extension ProcessCommandAPI {
             schema: .schema([("id", "string"), ("status", "string")]),
             refusals: [
                 400: "the body is invalid, or names a step or signal that the process does not have",
-                404: ProcessAPIs.missing, 409: "the state of the process does not allow this", 503: ProcessAPIs.outage,
+                404: ProcessAPIs.missing,
+                409: "the state of the process does not allow this",
+                503: ProcessAPIs.outage,
             ]
         )
     }
@@ -106,22 +120,22 @@ extension ProcessCommandAPI {
         let (summary, definition) = try await monitor.definition(of: id)
         try check(command, definition, request.identity, monitor.settings.access.approvers)
         do {
-            let status = try await monitor.asking { try await $0.perform(command, on: id) }
+            let status = try await monitor.withProcessEngine { try await $0.perform(command, on: id) }
             return .json(["id": .string(summary.displayID), "status": .string(status.rawValue)])
         } catch let refusal as ProcessRefusal {
             throw APIError(.conflict, "\(refusal)")
         }
     }
 
-    /// Rejects what cannot succeed in any state of the process.
+    /// Rejects a command that cannot succeed in any state of the process.
     private static func check(
         _ command: ProcessCommand,
         _ definition: ProcessDefinition,
         _ identity: Identity,
         _ approvers: Approvers
     ) throws(APIError) {
-        func unknown(_ kind: String, _ name: String, _ known: [String]) -> APIError {
-            let hint = known.isEmpty ? "" : "; use \(known.joined(separator: ", "))"
+        func unknown(_ kind: String, _ name: String, _ validNames: [String]) -> APIError {
+            let hint = validNames.isEmpty ? "" : "; use \(validNames.joined(separator: ", "))"
             return .badRequest("\(definition.title) has no \(kind) \(Format.short(name, 60))\(hint)")
         }
         switch command {
@@ -138,6 +152,7 @@ extension ProcessCommandAPI {
     }
 }
 
+/// `POST /api/v1/processes/:id/signal`: sends a signal to a process.
 enum ProcessSignalAPI: ProcessCommandAPI {
     static let path = "/api/v1/processes/:id/signal"
     static let summary = "Send a signal to a process; signals with the same id count once"
@@ -149,6 +164,7 @@ enum ProcessSignalAPI: ProcessCommandAPI {
     }
 }
 
+/// `POST /api/v1/processes/:id/cancel`: cancels a process.
 enum ProcessCancelAPI: ProcessCommandAPI {
     static let path = "/api/v1/processes/:id/cancel"
     static let summary = "Cancel a process and compensate its finished steps"
@@ -160,9 +176,10 @@ enum ProcessCancelAPI: ProcessCommandAPI {
     }
 }
 
+/// `POST /api/v1/processes/:id/approve`: approves a step.
 enum ProcessApproveAPI: ProcessCommandAPI {
     static let path = "/api/v1/processes/:id/approve"
-    /// A viewer can be an approver. `Approvers` decides.
+    /// The route admits viewers, because a viewer can be an approver. `Approvers` then checks the user.
     static let role = Role.viewer
     static let summary = "Approve a step, as an approver of its role or, if there are no approvers, as an operator"
     static let fields: CeleryMap = ["step": ["type": "string"], "comment": ["type": "string"]]
@@ -173,6 +190,7 @@ enum ProcessApproveAPI: ProcessCommandAPI {
     }
 }
 
+/// `POST /api/v1/processes/:id/reject`: rejects a step.
 enum ProcessRejectAPI: ProcessCommandAPI {
     static let path = "/api/v1/processes/:id/reject"
     static let role = ProcessApproveAPI.role

@@ -31,7 +31,8 @@ enum ProcessesAPI: API {
             "processes",
             of: .schema(ProcessSummary.members),
             more: [
-                "next": ["type": ["string", "null"]], "approvals": ["type": "array"],
+                "next": ["type": ["string", "null"]],
+                "approvals": ["type": "array"],
                 "more_approvals": ["type": "boolean"],
             ]
         ),
@@ -39,10 +40,13 @@ enum ProcessesAPI: API {
     )
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        let (filter, limit) = (try filter(request), try request.integer("limit") ?? 100)
+        let filter = try filter(request)
+        let limit = try request.integer("limit") ?? 100
         guard (1...1000).contains(limit) else { throw APIError.badRequest("limit must be 1 to 1000") }
         let maxApprovals = max(100, limit)
-        let (processes, approvals) = try await monitor.asking { engine in
+
+        // Each list is read with one extra entry, which shows whether there are more.
+        let (processes, approvals) = try await monitor.withProcessEngine { engine in
             var last: ProcessSummary?
             if let cursor = request.text("cursor") {
                 last = try await engine.summary(of: cursor)
@@ -61,40 +65,59 @@ enum ProcessesAPI: API {
         ])
     }
 
-    private static func filter(_ request: APIRequest) throws(APIError) -> ProcessFilter {
-        let known = description.query.map(\.name)
+    /// Rejects parameters that are unknown, repeated or empty.
+    private static func validateParameters(of request: APIRequest) throws(APIError) {
+        let allowed = description.query.map(\.name)
         for (key, _) in request.arguments {
-            guard known.contains(key) else {
-                throw .badRequest("unknown parameter \(Format.short(key, 60)); use \(known.joined(separator: ", "))")
+            guard allowed.contains(key) else {
+                throw .badRequest("unknown parameter \(Format.short(key, 60)); use \(allowed.joined(separator: ", "))")
             }
             guard key == "where" || request.arguments.count(where: { $0.key == key }) == 1 else {
                 throw .badRequest("\(key) can be given only once")
             }
             guard key == "cursor" || request.text(key) != nil else { throw .badRequest("\(key) is empty") }
         }
+    }
+
+    private static func filter(_ request: APIRequest) throws(APIError) -> ProcessFilter {
+        try validateParameters(of: request)
+
         var filter = ProcessFilter()
-        (filter.name, filter.project) = (request.text("name"), request.text("project"))
+        filter.name = request.text("name")
+        filter.project = request.text("project")
         filter.version = request.text("version")
         if let version = filter.version, filter.name == nil || SemanticVersion(version) == nil {
             throw .badRequest("version must be an exact version such as 2.1.0, and requires name")
         }
         filter.parent = request.arguments.first { $0.key == "parent" }.map { ProcessID.of(task: $0.value) }
-        for word in request.text("status")?.split(separator: ",", omittingEmptySubsequences: false) ?? [] {
-            guard let status = ProcessState.Status(rawValue: String(word)) else {
-                let statuses = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
-                throw .badRequest("unknown status \"\(Format.short(String(word), 60))\"; use \(statuses)")
-            }
-            filter.statuses.insert(status)
-        }
-        for (key, text) in request.arguments where key == "where" {
-            guard let condition = InputCondition(text), filter.inputs.count < 20 else {
-                throw .badRequest("where must name an input and its value, as in customer_id=42, at most 20 times")
-            }
-            filter.inputs.append(condition)
-        }
+        filter.statuses.formUnion(try statuses(request))
+        filter.inputs = try inputConditions(request)
         filter.startedAfter = try time("started_after", request)
         filter.startedBefore = try time("started_before", request)
         return filter
+    }
+
+    private static func statuses(_ request: APIRequest) throws(APIError) -> Set<ProcessState.Status> {
+        var statuses: Set<ProcessState.Status> = []
+        for word in request.text("status")?.split(separator: ",", omittingEmptySubsequences: false) ?? [] {
+            guard let status = ProcessState.Status(rawValue: String(word)) else {
+                let allowed = ProcessState.Status.allCases.map(\.rawValue).joined(separator: ", ")
+                throw .badRequest("unknown status \"\(Format.short(String(word), 60))\"; use \(allowed)")
+            }
+            statuses.insert(status)
+        }
+        return statuses
+    }
+
+    private static func inputConditions(_ request: APIRequest) throws(APIError) -> [InputCondition] {
+        var conditions: [InputCondition] = []
+        for (key, text) in request.arguments where key == "where" {
+            guard let condition = InputCondition(text), conditions.count < 20 else {
+                throw .badRequest("where must name an input and its value, as in customer_id=42, at most 20 times")
+            }
+            conditions.append(condition)
+        }
+        return conditions
     }
 
     private static func time(_ name: String, _ request: APIRequest) throws(APIError) -> Timestamp? {
@@ -107,10 +130,13 @@ enum ProcessesAPI: API {
 
     private static func value(_ approval: WaitingApproval, _ approvers: Approvers) -> CeleryValue {
         [
-            "process": .string(approval.process.displayID), "name": .string(approval.process.name),
-            "step": .string(approval.step), "role": CeleryValue(approval.role),
+            "process": .string(approval.process.displayID),
+            "name": .string(approval.process.name),
+            "step": .string(approval.step),
+            "role": CeleryValue(approval.role),
             "approvers": CeleryValue(approvers.roles.isEmpty ? nil : approval.role.map(approvers.text)),
-            "since": .string(approval.since.iso), "until": CeleryValue(approval.until?.iso),
+            "since": .string(approval.since.iso),
+            "until": CeleryValue(approval.until?.iso),
         ]
     }
 }
@@ -139,11 +165,13 @@ enum ProcessAPI: API {
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
         let id = try request.parameter("id")
         let isStarter = await !monitor.redaction(ofResult: ProcessAPIs.senderKey(id), for: request.identity).isEnabled
-        let (details, parent, output) = try await monitor.asking { engine in
+        let (details, parent, output) = try await monitor.withProcessEngine { engine in
             guard let details = try await monitor.redacted(engine).process(id) else { throw ProcessMissing(id: id) }
-            let own = isStarter && details.summary.status.isOver ? try await engine.process(id) : nil
-            return (details, try await engine.parentID(of: details.summary), (own ?? details).state.output)
+            // Whoever started the process gets its output without redaction.
+            let unredacted = isStarter && details.summary.status.isOver ? try await engine.process(id) : nil
+            return (details, try await engine.parentID(of: details.summary), (unredacted ?? details).state.output)
         }
+
         var fields = details.summary.fields
         fields["parent"] = CeleryValue(parent)
         fields["error_type"] = CeleryValue(details.state.errorType?.name)
@@ -155,16 +183,27 @@ enum ProcessAPI: API {
 }
 
 extension ProcessSummary {
+    /// The names and JSON types of `fields`.
     fileprivate static let members = [
-        ("id", "string"), ("name", "string"), ("version", "string"), ("project", "string?"), ("status", "string"),
-        ("reason", "string?"), ("started", "string"), ("ended", "string?"),
+        ("id", "string"),
+        ("name", "string"),
+        ("version", "string"),
+        ("project", "string?"),
+        ("status", "string"),
+        ("reason", "string?"),
+        ("started", "string"),
+        ("ended", "string?"),
     ]
 
     fileprivate var fields: CeleryMap {
         [
-            "id": .string(displayID), "name": .string(name), "version": .string(version),
-            "project": CeleryValue(project), "status": .string(status.rawValue),
-            "reason": CeleryValue(reason), "started": .string(started.iso),
+            "id": .string(displayID),
+            "name": .string(name),
+            "version": .string(version),
+            "project": CeleryValue(project),
+            "status": .string(status.rawValue),
+            "reason": CeleryValue(reason),
+            "started": .string(started.iso),
             "ended": CeleryValue(ended?.iso),
         ]
     }
@@ -172,7 +211,8 @@ extension ProcessSummary {
 
 /// Texts that the descriptions of the process endpoints share.
 enum ProcessAPIs {
-    /// The key under which its starter is recorded. A task can have the same ID.
+    /// The key under which the user who started a process is recorded. It has a prefix, because a task can have the
+    /// same ID.
     static func senderKey(_ id: String) -> String { "process:" + ProcessID.of(task: id) }
 
     static let id = ["id": "The process ID, percent-encoded."]

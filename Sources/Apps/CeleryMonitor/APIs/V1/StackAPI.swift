@@ -4,7 +4,7 @@ import ChardHistory
 import ChardMonitorModel
 import OrderedCollections
 
-/// `GET /api/v1/stack/<id>`: where a running task is.
+/// `GET /api/v1/stack/<id>`: the current stack of a running task.
 enum StackAPI: API {
     static let path = "/api/v1/stack/:id"
     static let description = APIDescription(
@@ -16,7 +16,10 @@ enum StackAPI: API {
             [("frames", "array"), ("note", "string?")],
             items: [
                 "frames": .schema([
-                    ("file", "string"), ("line", "integer?"), ("function", "string"), ("code", "string?"),
+                    ("file", "string"),
+                    ("line", "integer?"),
+                    ("function", "string"),
+                    ("code", "string?"),
                     ("app", "boolean"),
                 ])
             ]

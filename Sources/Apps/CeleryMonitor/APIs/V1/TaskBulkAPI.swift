@@ -8,17 +8,19 @@ import OrderedCollections
 enum TaskBulkAPI: API {
     static let method = HTTPRequest.Method.post
     static let path = "/api/v1/tasks"
-    static let most = 10_000
+    /// One request can send at most this many tasks.
+    static let maxTasks = 10_000
 
     static let description = APIDescription(
         tag: "Tasks",
         summary: "Send a batch of tasks with publisher confirms",
         details:
-            "At most \(most) tasks, each with `name` and the fields of `/api/task/send-task`. If one is invalid, "
+            "At most \(maxTasks) tasks, each with `name` and the fields of `/api/task/send-task`. If one is invalid, "
             + "none is sent.",
         body: .init(
             schema: [
-                "type": "object", "required": ["tasks"],
+                "type": "object",
+                "required": ["tasks"],
                 "properties": ["tasks": ["type": "array", "items": ["type": "object", "required": ["name"]]]],
             ]
         ),
@@ -34,19 +36,21 @@ enum TaskBulkAPI: API {
             throw APIError.badRequest("\(error)")
         }
         guard let tasks = body["tasks"]?.arrayValue else { throw APIError.badRequest("tasks must be an array") }
-        guard tasks.count <= most else {
-            throw APIError.badRequest("at most \(most) tasks can be sent at once, not \(tasks.count)")
+        guard tasks.count <= maxTasks else {
+            throw APIError.badRequest("at most \(maxTasks) tasks can be sent at once, not \(tasks.count)")
         }
-        let calls = try tasks.enumerated().map { place, task throws(APIError) in
+
+        let calls = try tasks.enumerated().map { index, task throws(APIError) in
             do throws(APIError) {
                 return try call(task)
             } catch {
-                throw .badRequest("tasks[\(place)]: \(error.text)")
+                throw .badRequest("tasks[\(index)]: \(error.text)")
             }
         }
+
         do {
             let ids = try await monitor.celery.send(calls)
-            let sent = zip(tasks, ids).map { (name: $0["name"]?.stringValue ?? "", id: $1) }
+            let sent = zip(tasks, ids).map { task, id in (name: task["name"]?.stringValue ?? "", id: id) }
             return .json(["ids": .array(ids.map { .string($0) })]).sending(sent)
         } catch let refusal as AppRefusal {
             throw APIError.badRequest("\(refusal)")

@@ -7,7 +7,7 @@ import OrderedCollections
 
 /// `GET /tasks/<id>/result`: the whole return value, redacted as on the task's page.
 enum TaskResultDownloadAPI: API {
-    /// Beside the page, because paths below /api need a login.
+    /// The path is beside the task's page, because paths below /api need a login.
     static let path = "/tasks/:id/result"
     static let description = APIDescription(
         tag: "Tasks",
@@ -15,7 +15,9 @@ enum TaskResultDownloadAPI: API {
         path: ["id": "Task ID"],
         schema: [:],
         refusals: [
-            404: "no return value is stored", 409: "it may contain a redacted argument", 413: "it is too large",
+            404: "no return value is stored",
+            409: "it may contain a redacted argument",
+            413: "it is too large",
             503: "the result backend cannot be read",
         ]
     )
@@ -34,6 +36,7 @@ enum TaskResultDownloadAPI: API {
             let problem = meta == nil ? await monitor.formatProblem(ofResult: id) : nil
             throw APIError.notFound(problem ?? "No return value is stored for this task. It may have expired.")
         }
+
         let redaction = monitor.redaction(for: meta)
         if let task = try await monitor.history.task(id), redaction.lacksSecrets(of: task) {
             throw APIError(.conflict, monitor.commands.completing(StoredResult.withheld))

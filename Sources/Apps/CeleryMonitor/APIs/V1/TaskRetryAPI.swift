@@ -23,7 +23,8 @@ enum TaskRetryAPI: API {
         ],
         schema: .schema([("id", "string"), ("message", "string")]),
         refusals: [
-            400: "the task is skipped, or needs a confirmation", 404: "the task is not in the history",
+            400: "the task is skipped, or needs a confirmation",
+            404: "the task is not in the history",
             503: "the broker did not confirm the new task; it is safe to call again",
         ]
     )
@@ -33,12 +34,15 @@ enum TaskRetryAPI: API {
     }
 
     static func answer(_ request: APIRequest, _ monitor: Monitor) async throws -> APIAnswer {
-        let (id, queue, consent) = (try request.parameter("id"), request.text("queue"), try consent(request))
+        let id = try request.parameter("id")
+        let queue = request.text("queue")
+        let consent = try consent(request)
+
         var retries = TaskRetries(monitor, ids: [id])
         let outcome = try await retries.retry(id, as: request.identity, queue: queue, consent: consent)
         switch outcome {
-        case .copied(_, let new), .step(_, let new):
-            return .json(["id": .string(new), "message": .string(outcome.text)])
+        case .copied(_, let newID), .step(_, let newID):
+            return .json(["id": .string(newID), "message": .string(outcome.text)])
         }
     }
 

@@ -3,20 +3,25 @@ import ChardAlerts
 import ChardStores
 
 extension Dependency {
-    /// If any periodic task is enabled: whether Chard's beat sends, alone and on time. Another beat is not judged.
+    /// Checks that Chard's beat sends the periodic tasks alone and on time, if any are enabled. Another beat is not
+    /// judged.
     static func beat(_ monitor: Monitor) -> Dependency {
         var dependency = Dependency(ID("beat"), "Beat") {
             let (listing, evidence) = try await monitor.withEvidence(try await BeatListing(monitor.celery))
             let active = listing.rows.filter { $0.entry.isEnabled && $0.pause == nil }
             guard !active.isEmpty else { return .unused }
+
             let owner = listing.ownership.owner()
             if !listing.knowsLeader, let lease = monitor.celery.configuration.beatLease, owner.takesChanges {
                 return .unknown("The monitor cannot read the Kubernetes Lease \(lease).")
             }
             guard let leader = listing.leader else { return evidence.condition(of: owner) }
             if let twice = evidence.condition(beside: leader) { return twice }
+
             let limit = monitor.now - SchedulesPage.patience
-            let overdue = active.filter { $0.next.map { $0.secondsSince1970 < limit } ?? false }.map(\.entry.name)
+            let overdue = active.filter { row in row.next.map { $0.secondsSince1970 < limit } ?? false }.map(
+                \.entry.name
+            )
             guard !overdue.isEmpty else { return .ok() }
             return .degraded(
                 "late",
@@ -33,7 +38,8 @@ extension Dependency {
 }
 
 extension BeatEvidence {
-    /// While no Chard beat is known to lead. That alone is no problem, because `celery beat` may send the tasks.
+    /// The condition while no Chard beat is known to lead. That alone is no problem, because `celery beat` may send the
+    /// tasks.
     func condition(of owner: ScheduleOwner) -> DependencyCondition {
         guard foreign.isEmpty else { return .ok("not Chard's") }
         switch owner {
@@ -50,7 +56,7 @@ extension BeatEvidence {
         }
     }
 
-    /// Nil unless another beat sends as well.
+    /// The condition while Chard's beat `leader` runs. It is nil unless another beat sends as well.
     func condition(beside leader: String) -> DependencyCondition? {
         guard !twice.isEmpty else { return nil }
         return .degraded(

@@ -17,6 +17,7 @@ extension Dependency {
             advice: "Check that \(isRedis ? "Redis" : "RabbitMQ") is running and that broker.url is correct."
         )
         let permissions = BrokerPermissions(configuration)
+
         var dependency = Dependency(.broker, "Broker", server: server) {
             do throws(BrokerError) {
                 if isRedis {
@@ -28,9 +29,10 @@ extension Dependency {
                 }
             } catch {
                 guard error.kind == .loginRefused || error.kind == .denied else { throw error }
+                let user = isRedis && url?.user == "" ? "default" : url?.user ?? ""
                 return .failing(
                     "access denied",
-                    "The broker denies access to the user \(isRedis && url?.user == "" ? "default" : url?.user ?? "").",
+                    "The broker denies access to the user \(user).",
                     advice: "Check the password, and grant the permissions in docs/security/permissions.md. "
                         + DependencyCondition.reason(error)
                 )
@@ -44,13 +46,13 @@ extension Dependency {
         return dependency
     }
 
-    /// `FindingRules` reports these problems in detail.
-    private static func condition(_ picture: BrokerPicture, expectsMetrics: Bool) -> DependencyCondition {
-        if !picture.alarms.isEmpty { return .failing("blocks publishers") }
-        if picture.queues.contains(where: { !$0.missing.isEmpty && !$0.hasMajority }) { return .degraded("no quorum") }
-        if picture.nodes.contains(where: { !$0.running }) { return .degraded("node down") }
-        if picture.nodes.contains(where: { $0.partitions?.isEmpty == false }) { return .degraded("partitioned") }
-        return expectsMetrics && picture.problem != nil ? .degraded("no metrics") : .ok()
+    /// Summarizes the broker's problems. `FindingRules` reports them in detail.
+    private static func condition(_ snapshot: BrokerPicture, expectsMetrics: Bool) -> DependencyCondition {
+        if !snapshot.alarms.isEmpty { return .failing("blocks publishers") }
+        if snapshot.queues.contains(where: { !$0.missing.isEmpty && !$0.hasMajority }) { return .degraded("no quorum") }
+        if snapshot.nodes.contains(where: { !$0.running }) { return .degraded("node down") }
+        if snapshot.nodes.contains(where: { $0.partitions?.isEmpty == false }) { return .degraded("partitioned") }
+        return expectsMetrics && snapshot.problem != nil ? .degraded("no metrics") : .ok()
     }
 }
 
@@ -63,7 +65,8 @@ private final class BrokerPermissions: Sendable {
 
     private let events: Binding
     private let configured: [Binding]
-    /// The monitor may have a user of its own, so only the loss of a permission on a task queue is a problem.
+    /// The bindings of `configured` that the first check found to be allowed. The monitor may have a user of its own,
+    /// so only the loss of a permission on a task queue is a problem.
     private let granted = Mutex<[Binding]?>(nil)
 
     init(_ configuration: WorkerConfiguration) {
@@ -74,12 +77,13 @@ private final class BrokerPermissions: Sendable {
     }
 
     func check(_ calls: any BrokerClient) async throws(BrokerError) {
-        let known = granted.withLock { $0 }
-        for binding in [events] + (known ?? []) { try await Self.test(binding, calls) }
-        guard known == nil else { return }
-        var found: [Binding] = []
-        for binding in configured where (try? await Self.test(binding, calls)) != nil { found.append(binding) }
-        granted.withLock { [found] in $0 = found }
+        let previouslyGranted = granted.withLock { $0 }
+        for binding in [events] + (previouslyGranted ?? []) { try await Self.test(binding, calls) }
+        guard previouslyGranted == nil else { return }
+
+        var allowed: [Binding] = []
+        for binding in configured where (try? await Self.test(binding, calls)) != nil { allowed.append(binding) }
+        granted.withLock { [allowed] in $0 = allowed }
     }
 
     private static func test(_ binding: Binding, _ calls: any BrokerClient) async throws(BrokerError) {

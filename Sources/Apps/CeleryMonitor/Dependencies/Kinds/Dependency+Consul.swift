@@ -6,11 +6,11 @@ extension Dependency {
     static func consul(_ monitor: Monitor) -> Dependency? {
         guard monitor.services.agent != nil else { return nil }
         var dependency = Dependency(ID("consul"), "Consul") {
-            let picture = monitor.services.picture
-            if picture.problem != nil { return .degraded("not responding") }
-            if picture.time == 0 { return .unknown("It has not been checked yet.") }
-            if !picture.hasLeader { return .failing("no leader") }
-            return picture.servers.allSatisfy(\.isHealthy) ? .ok() : .degraded("server down")
+            let snapshot = monitor.services.picture
+            if snapshot.problem != nil { return .degraded("not responding") }
+            if snapshot.time == 0 { return .unknown("It has not been checked yet.") }
+            if !snapshot.hasLeader { return .failing("no leader") }
+            return snapshot.servers.allSatisfy(\.isHealthy) ? .ok() : .degraded("server down")
         }
         dependency.link = Section.services.path
         dependency.isLocal = true

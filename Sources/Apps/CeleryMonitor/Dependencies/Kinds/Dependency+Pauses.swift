@@ -10,11 +10,13 @@ extension Dependency {
             let held = monitor.holds.current
             if let problem = held.problem { return .unknown("They cannot be read. Reason: \(problem).") }
             if held.time == 0, monitor.celery.resultClient != nil { return .unknown("They have not been read yet.") }
+
             let pauses = monitor.pauseFindings
             guard !pauses.isEmpty else { return .ok("none") }
             if held.pauses.contains(where: { monitor.ignoring($0.pause)?.isCertain == true }) {
                 return .degraded("ignored")
             }
+
             let count = pauses.reduce(0) { $0 &+ $1.messages }
             return .degraded(
                 count == 0 ? "\(Format.count(pauses.count)) active" : "\(Format.number(count, "task")) held"

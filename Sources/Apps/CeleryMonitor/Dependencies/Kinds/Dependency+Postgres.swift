@@ -5,7 +5,7 @@ import Logging
 import ProcessEngine
 
 extension Dependency {
-    /// What work needs in a PostgreSQL database.
+    /// The permissions that workers need in a PostgreSQL database.
     package struct Access: Sendable {
         /// A `LIKE` pattern for tables of the schema `chard`.
         var tables: String
@@ -22,7 +22,8 @@ extension Dependency {
             self.writes = writes
         }
 
-        /// For a read-only monitor, which may have a user or a replica of its own.
+        /// Access that needs only a connection. It suits a read-only monitor, which may have a user or a replica of its
+        /// own.
         package static let connect = Access(tables: "", privileges: [], writes: false)
     }
 
@@ -40,7 +41,7 @@ extension Dependency {
         )
     }
 
-    /// A connection for checks only, so that slow pages do not look like a failing server.
+    /// Makes a pool for checks only, so that slow pages do not look like a failing server.
     package static func pool(_ url: PostgresURL) -> PostgresPool {
         let limit = DependencyWatch.callTimeout
         let options = PostgresPoolOptions(
@@ -53,7 +54,11 @@ extension Dependency {
         return PostgresPool(url, options: options, logger: Logger(label: "checks") { _ in SwiftLogNoOpLogHandler() })
     }
 
-    /// A PostgreSQL database: whether it responds, accepts writes, and grants what work needs.
+    /// A PostgreSQL database: whether it responds, accepts writes, and grants `access`.
+    ///
+    /// - Parameters:
+    ///   - subject: How a sentence names the database, such as "The process database".
+    ///   - setting: The setting that has the database's URL.
     package static func postgres(
         _ id: ID,
         _ name: String,
@@ -79,6 +84,7 @@ extension Dependency {
                 let advice = "Check the user and password in \(setting). \(DependencyCondition.reason(error))"
                 return .failing("access denied", "\(subject) denies access.", advice: advice)
             }
+
             if access.writes, try row.bool(1) {
                 let advice = "Set \(setting) to the primary, or promote this server."
                 return .failing("read-only", "\(subject) is read-only.", advice: advice)
@@ -89,7 +95,7 @@ extension Dependency {
         }
     }
 
-    /// The user, whether the server is read-only, and the first missing grant. It reads only the catalog.
+    /// Selects the user, whether the server is read-only, and the first missing grant. It reads only the catalog.
     private static let statement = """
         SELECT quote_ident(current_user), pg_is_in_recovery() OR current_setting('transaction_read_only')::bool,
           coalesce(

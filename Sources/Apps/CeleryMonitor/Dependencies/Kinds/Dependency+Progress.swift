@@ -17,44 +17,40 @@ extension Dependency {
     }
 }
 
+/// The state of the progress check, which remembers between checks since when no task has finished.
 private final class ProgressWatch: Sendable {
     private let monitor: Monitor
-    /// Seconds.
+    /// The seconds without progress after which the check fails.
     private let limit: Double
     private let stall = Mutex(StallDetector())
 
-    init(monitor: Monitor, limit: Double) { (self.monitor, self.limit) = (monitor, limit) }
+    init(monitor: Monitor, limit: Double) {
+        self.monitor = monitor
+        self.limit = limit
+    }
 
     func check() -> DependencyCondition {
-        let picture = monitor.broker.picture
+        let snapshot = monitor.broker.picture
         let workers = monitor.fleet.workers
         let now = monitor.now
-        guard picture.time > 0, picture.problem == nil || picture.isPartial, monitor.fleet.isListening else {
+        guard snapshot.time > 0, snapshot.problem == nil || snapshot.isPartial, monitor.fleet.isListening else {
             stall.withLock { $0 = StallDetector() }
             return .unknown("The monitor has no current data from the broker.")
         }
-        let sample = StallDetector.Sample(picture.queues, workers)
+
+        let sample = StallDetector.Sample(snapshot.queues, workers)
         let duration = stall.withLock { $0.update(sample, now: now) }
-        // `WorkWatch` reports these in detail.
-        let rules = Set(monitor.work.findings.compactMap(\.alert?.rule))
-        let partial: DependencyCondition? =
-            if rules.contains(TaskStuckRule.name) {
-                .degraded("stuck tasks")
-            } else if rules.contains(QueueStalledRule.name) {
-                .degraded("stalled queue")
-            } else if sample.unserved > 0 {
-                .degraded("\(Format.count(sample.unserved)) without a worker")
-            } else {
-                nil
-            }
+        let degraded = degradedCondition(sample)
         guard duration >= limit, sample.waiting > 0 else {
-            return partial ?? .ok(sample.waiting == 0 && sample.running == 0 ? "idle" : "OK")
+            return degraded ?? .ok(sample.waiting == 0 && sample.running == 0 ? "idle" : "OK")
         }
+
+        // Running tasks explain the wait unless all are overdue. Without events, nothing says how long they should
+        // take.
         let running = sample.running == 0 ? [] : monitor.work.running
-        // Without events, nothing says how long the running tasks should take.
-        guard sample.running == 0 || !running.isEmpty && running.allSatisfy(\.isOverdue) else {
-            return partial ?? .ok("long tasks running")
-        }
+        let areAllOverdue = !running.isEmpty && running.allSatisfy(\.isOverdue)
+        guard sample.running == 0 || areAllOverdue else { return degraded ?? .ok("long tasks running") }
+
         let names = FindingRules.list(Set(running.map(\.name)).sorted())
         return .failing(
             "stalled",
@@ -64,5 +60,14 @@ private final class ProgressWatch: Sendable {
                 ? "The workers are connected but run nothing. Check their logs, /health endpoints and rate limits."
                 : "Running tasks take far longer than usual: \(names). Check the servers that they call."
         )
+    }
+
+    /// A problem that affects only some tasks, if there is one. `WorkWatch` reports these in detail.
+    private func degradedCondition(_ sample: StallDetector.Sample) -> DependencyCondition? {
+        let rules = Set(monitor.work.findings.compactMap(\.alert?.rule))
+        if rules.contains(TaskStuckRule.name) { return .degraded("stuck tasks") }
+        if rules.contains(QueueStalledRule.name) { return .degraded("stalled queue") }
+        if sample.unserved > 0 { return .degraded("\(Format.count(sample.unserved)) without a worker") }
+        return nil
     }
 }

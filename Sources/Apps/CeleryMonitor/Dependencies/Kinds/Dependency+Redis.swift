@@ -18,7 +18,8 @@ extension Dependency {
     /// A Redis server or cluster: whether it responds and accepts writes.
     ///
     /// - Parameters:
-    ///   - key: A key that does not exist, to test writing. nil for a read-only monitor, whose user may not write.
+    ///   - key: A key that does not exist, to test writing. It is nil for a read-only monitor, whose user may not
+    ///     write.
     ///   - missing: Returns further permissions that the user lacks.
     package static func redis(
         _ id: ID,
@@ -50,12 +51,13 @@ extension Dependency {
         }
     }
 
-    /// nil if the server did not respond.
+    /// The condition of a server that has rejected a command, or nil if the error means that it did not respond.
     static func rejection(_ error: RedisError, _ name: String, setting: String) -> DependencyCondition? {
         let reason = DependencyCondition.reason(error)
         if case .authenticationRefused = error { return denied(name, reason) }
         guard let reply = error.serverError else { return nil }
         if reply.isRefusal { return denied(name, reason) }
+
         let (summary, problem, fix) =
             switch reply.code {
             case "READONLY": ("read-only", "is a read-only replica", "Set \(setting) to the primary, or promote it.")

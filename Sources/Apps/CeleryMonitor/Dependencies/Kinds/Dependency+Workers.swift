@@ -14,6 +14,7 @@ extension Dependency {
                 return monitor.mayNotHaveHeardWorkers
                     ? .unknown("The monitor has just started, and waits for heartbeats.") : .failing("none online")
             }
+
             let lost = workers.count { $0.isLost(at: now) && !busy.contains($0.name) }
             let quiet = busy == monitor.busySoloWorkers ? "busy" : "without heartbeats"
             let online =
@@ -28,18 +29,22 @@ extension Dependency {
 }
 
 extension WorkerStatus {
-    /// Whether it has recently stopped sending heartbeats without shutting down. A late heartbeat does not count, nor
-    /// does a worker that is only known from the history.
+    /// Whether the worker has recently stopped sending heartbeats without shutting down. A late heartbeat does not
+    /// count, nor does a worker that is only known from the history.
     func isLost(at now: Double) -> Bool {
         let silence = now - lastHeard
         return !isAlive && !isOffline && frequency > 0 && silence > 2 * frequency + 4 && silence < WorkerLostRule.memory
     }
 
-    /// How many tasks it runs. Nil if it is silent without having shut down, or does not report the number.
-    var running: Int? { isAlive ? active.map { max(0, $0) } : isOffline ? 0 : nil }
+    /// How many tasks the worker runs. Nil if it is silent without having shut down, or does not report the number.
+    var running: Int? {
+        if isAlive { return active.map { max(0, $0) } }
+        return isOffline ? 0 : nil
+    }
 }
 
 extension Monitor {
+    /// The workers that send no heartbeats only because their solo pool is running a task.
     var busySoloWorkers: Set<String> {
         SilentWorkers(workers: fleet.workers, reports: inspector.known, broker: broker.picture).busy
     }
@@ -58,7 +63,8 @@ extension Monitor {
     /// Workers that are there although no heartbeat shows it: busy ones with the solo pool, and those that send none
     /// but reply to commands.
     var quietWorkers: Set<String> {
-        busySoloWorkers.union(inspector.known.filter { $0.value.missed == 0 && fleet.worker($0.key) == nil }.keys)
+        let replying = inspector.known.filter { name, report in report.missed == 0 && fleet.worker(name) == nil }
+        return busySoloWorkers.union(replying.keys)
     }
 
     /// Whether the monitor has started too recently for the workers in its history to have sent a heartbeat.

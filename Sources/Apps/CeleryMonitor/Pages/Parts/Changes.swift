@@ -12,28 +12,30 @@ struct Changes: Sendable {
         var path: String
     }
 
+    /// The lines that are always visible.
     var newest: [Line]
+    /// The lines that are collapsed below `olderText`.
     var older: [Line]
     var olderText: String
 
-    private static let shown = 4
+    private static let maxVisibleLines = 4
     private static let maxNames = 3
 
-    /// Nil if nothing has changed.
+    /// Reads the changes in a time range. Returns nil if nothing has changed.
     ///
-    /// - Parameter subject: A worker or a queue. Nil for all.
+    /// - Parameter subject: A worker or a queue, or nil for all.
     init?(_ monitor: Monitor, _ range: TimeRange, of subject: String? = nil, now: Double = Format.now) async throws {
         let (from, to) = range.bounds(now: now)
-        let found = try await monitor.history.annotations(from: from, to: to, of: subject)
-        self.init(found, step: range.step, now: now)
+        let annotations = try await monitor.history.annotations(from: from, to: to, of: subject)
+        self.init(annotations, step: range.step, now: now)
     }
 
     /// - Parameter step: Equal changes of several workers within this many seconds share one line.
     init?(_ annotations: [Annotation], step: Double, now: Double) {
         guard !annotations.isEmpty else { return nil }
         let lines = Self.grouped(Self.withoutReplacedWorkers(annotations), step: step).map { Self.line($0, now: now) }
-        newest = Array(lines.prefix(Self.shown))
-        older = Array(lines.dropFirst(Self.shown))
+        newest = Array(lines.prefix(Self.maxVisibleLines))
+        older = Array(lines.dropFirst(Self.maxVisibleLines))
         olderText = "\(Format.count(older.count)) more"
     }
 
@@ -41,9 +43,10 @@ struct Changes: Sendable {
     private static func withoutReplacedWorkers(_ annotations: [Annotation]) -> [Annotation] {
         let rollouts = annotations.filter { $0.kind == .version }.map(\.time)
         let routine: Set = ["came", "came back", "stopped", "restarted"]
-        return annotations.filter { one in
-            one.kind != .worker || !routine.contains(one.text)
-                || !rollouts.contains { (-30...300).contains(one.time - $0) }
+        return annotations.filter { annotation in
+            guard annotation.kind == .worker, routine.contains(annotation.text) else { return true }
+            let isPartOfRollout = rollouts.contains { (-30...300).contains(annotation.time - $0) }
+            return !isPartOfRollout
         }
     }
 
@@ -55,14 +58,14 @@ struct Changes: Sendable {
             var text: String
         }
         var groups: [[Annotation]] = []
-        var places: [Key: Int] = [:]
-        for one in annotations {
-            let key = Key(point: (one.time / step).rounded(.down), kind: one.kind, text: one.text)
-            if one.kind == .worker, let place = places[key] {
-                groups[place].append(one)
+        var groupIndices: [Key: Int] = [:]
+        for annotation in annotations {
+            let key = Key(point: (annotation.time / step).rounded(.down), kind: annotation.kind, text: annotation.text)
+            if annotation.kind == .worker, let index = groupIndices[key] {
+                groups[index].append(annotation)
             } else {
-                places[key] = groups.count
-                groups.append([one])
+                groupIndices[key] = groups.count
+                groups.append([annotation])
             }
         }
         return groups
@@ -70,29 +73,31 @@ struct Changes: Sendable {
 
     /// How the pages word the changes that the history stores under these texts.
     private static let wording = [
-        "came": "started", "came back": "started again", "fell silent": "stopped responding",
+        "came": "started",
+        "came back": "started again",
+        "fell silent": "stopped responding",
         "is heard of again": "resumed responding",
     ]
 
     private static func line(_ group: [Annotation], now: Double) -> Line {
-        let one = group[0]
+        let annotation = group[0]
         let text =
-            switch one.kind {
-            case .action: one.text
+            switch annotation.kind {
+            case .action: annotation.text
             case .version, .firstVersion:
-                "Deployed version \(one.text)\(one.subject.isEmpty ? "" : " of \(one.subject)")"
-            case .worker, .scaling: "\(names(group)) \(wording[one.text] ?? one.text)"
+                "Deployed version \(annotation.text)\(annotation.subject.isEmpty ? "" : " of \(annotation.subject)")"
+            case .worker, .scaling: "\(names(group)) \(wording[annotation.text] ?? annotation.text)"
             }
         return Line(
-            key: "\(one.kind.rawValue)-\(one.time)-\(one.subject)",
-            seconds: "\(one.time)",
-            time: Format.time(one.time, now: now),
+            key: "\(annotation.kind.rawValue)-\(annotation.time)-\(annotation.subject)",
+            seconds: "\(annotation.time)",
+            time: Format.time(annotation.time, now: now),
             text: Format.short(text, 200),
             path: path(group)
         )
     }
 
-    /// `a, b, c and 2 more`. A worker may appear more than once.
+    /// Lists the subjects of a group once each, as in `a, b, c and 2 more`.
     private static func names(_ group: [Annotation]) -> String {
         let names = Set(group.map(\.subject)).sorted()
         let shown = names.prefix(maxNames).joined(separator: ", ")

@@ -7,7 +7,7 @@ struct DependencyRow: Sendable {
     var dependencyName: String
     var dependencyPath: String
     var address: String
-    /// As in the API.
+    /// The state, with the same name as in the API.
     var state: String
     /// A class of style.css.
     var stateClass: String
@@ -25,8 +25,12 @@ struct DependencyRow: Sendable {
         state = condition.state.rawValue
         summary = condition.summary
         stateClass =
-            condition.state == .unknown || !condition.isChecked
-            ? "off" : condition.state == .ok ? "good" : Verdict.name(status.severity)
+            switch condition.state {
+            case _ where !condition.isChecked: "off"
+            case .unknown: "off"
+            case .ok: "good"
+            case .degraded, .failing, .unreachable, .unused: Verdict.name(status.severity)
+            }
         explanation = [condition.problem ?? "", condition.advice].filter { !$0.isEmpty }.joined(separator: " ")
         checked = Format.time(status.checked, now: now)
     }

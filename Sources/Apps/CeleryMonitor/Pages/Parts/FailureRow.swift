@@ -7,10 +7,10 @@ struct FailureRow: Sendable {
     var taskName: String
     var namePath: String?
     var exception: String
-    /// Final failures.
+    /// The number of tasks that failed for good.
     var count: String
     var hasFailed: Bool
-    /// Attempts that were retried.
+    /// The number of attempts that were retried.
     var retried: String
     var retriedPath: String?
     var first: FormattedTime
@@ -18,7 +18,7 @@ struct FailureRow: Sendable {
     var examplePath: String?
     var exampleText: String
     var tasksPath: String
-    /// The search for all of them, for the form.
+    /// The query that finds all of these tasks, without its `?`, for the form that retries them.
     var query: String
 
     /// - Parameter span: The raw value of the `TimeRange` that was searched.
@@ -28,16 +28,20 @@ struct FailureRow: Sendable {
         if !group.exception.isEmpty { fields.append(("exception", group.exception)) }
         fields.append(("since", span))
         let query = Format.query(fields)
+
         key = "\(group.name) \(group.exception)"
         taskName = group.name.isEmpty ? "unknown task" : group.name
         exception = group.exception.isEmpty ? "unknown" : group.exception
         namePath = group.name.isEmpty ? nil : TaskNamePage.link(group.name)
-        (count, hasFailed) = (Format.count(group.count), group.count > 0)
+        count = Format.count(group.count)
+        hasFailed = group.count > 0
         retried = Format.count(group.retried)
+
         // The search by exception does not look inside `Retry(…)`.
         let isWrapped = RetryCause.unwrapped(group.exampleText) != group.exampleText
         let retriedFields = fields.filter { $0.key != "state" && ($0.key != "exception" || !isWrapped) }
         retriedPath = group.retried > 0 ? "/tasks\(Format.query(retriedFields))" : nil
+
         first = Format.time(group.first, now: now)
         last = Format.time(group.last, now: now)
         examplePath = group.exampleID.isEmpty ? nil : "/tasks/\(Format.path(group.exampleID))"
@@ -48,13 +52,14 @@ struct FailureRow: Sendable {
         self.query = String(query.dropFirst())
     }
 
-    /// `3 failures and 120 retried attempts in the last hour`.
+    /// Sums up the groups, as in `3 failures and 120 retried attempts in the last hour`.
     ///
     /// - Parameter most: How many final failures were read at most.
     static func summary(_ groups: [FailureGroup], most: Int, _ range: TimeRange) -> String {
-        let (count, retried) = groups.reduce((0, 0)) { ($0.0 + $1.count, $0.1 + $1.retried) }
+        let count = groups.reduce(0) { $0 + $1.count }
+        let retried = groups.reduce(0) { $0 + $1.retried }
+        let qualifier = count >= most ? "the newest " : ""
         let attempts = retried > 0 ? " and \(Format.number(retried, "retried attempt"))" : ""
-        return
-            "\(count >= most ? "the newest " : "")\(Format.number(count, "failure"))\(attempts) in the \(range.words)"
+        return "\(qualifier)\(Format.number(count, "failure"))\(attempts) in the \(range.words)"
     }
 }

@@ -1,7 +1,9 @@
 import ChardAlerts
 import ChardMonitorModel
 
-/// What needs attention, one line for each cause: the most severe first, then root causes, then the newest. Pure.
+/// The problems that need attention, one for each cause, merged from findings and alerts.
+///
+/// The most severe come first, then root causes, then the newest. It reads no clock and does no I/O.
 struct Incidents: Sendable {
     /// A problem from a finding, an alert or both.
     struct Incident: Sendable, Hashable {
@@ -9,21 +11,22 @@ struct Incidents: Sendable {
         var text: String
         var advice: String
         var link: String?
-        /// Seconds since 1970. Nil if it has just begun, or if the time is unknown.
+        /// When the problem began, in seconds since 1970. Nil if it has just begun, or if the time is unknown.
         var since: Double?
-        /// The earliest time at which it is known to have existed.
+        /// The earliest time at which the problem is known to have existed.
         var onset: Double?
         var alert: AlertKey?
         var messages = 0
-        /// As in `Finding`.
+        /// This and the next three properties mean the same as in `Finding`.
         var explains: Set<String> = []
         var queues: Set<String> = []
         var fix: Finding.Fix?
         var example: String?
-        /// The incidents that it explains.
+        /// The incidents that this one explains.
         var effects: [Incident] = []
     }
 
+    /// The incidents to show, in order.
     private(set) var open: [Incident] = []
     /// The silenced alerts.
     private(set) var silent: [(incident: Incident, silence: AlertSilence)] = []
@@ -34,84 +37,97 @@ struct Incidents: Sendable {
     /// Rules whose findings say which failures the `error-rate` alert has counted.
     private static let failures: Set = [TaskFailingRule.name, WorkerFailingRule.name, TaskMemoryRule.name]
 
-    /// - Parameters:
-    ///   - alerts: The firing alerts that are not acknowledged.
+    /// - Parameter alerts: The firing alerts that are not acknowledged.
     init(findings: [Finding], alerts: [FiringAlert], silences: [AlertSilence], now: Double) {
+        func silence(of key: AlertKey) -> AlertSilence? { silences.first { $0.covers(key, at: now) } }
+
+        let all = Self.merged(findings, with: alerts) { silence(of: $0) != nil }
+        let keys = Set(all.compactMap(\.alert))
+        for incident in all where !Self.isConsequence(incident, ofAnyOf: keys) {
+            if let silence = incident.alert.flatMap(silence(of:)) {
+                silent.append((incident, silence))
+            } else {
+                open.append(incident)
+            }
+        }
+        open = Self.sorted(Self.grouped(Self.folded(Self.sorted(open))))
+    }
+
+    /// Makes one incident from each finding and its alerts, preceded by one for each alert without a finding.
+    private static func merged(
+        _ findings: [Finding],
+        with alerts: [FiringAlert],
+        isSilenced: (AlertKey) -> Bool
+    ) -> [Incident] {
         // The checks behind these rules are more current than their alerts.
         var unmatched = alerts.filter { ![DependencyRule.name, NoProgressRule.name].contains($0.rule) }
-        let errorRate = alerts.first { alert in
-            alert.rule == ErrorRateRule.name && !silences.contains { $0.covers(alert.key, at: now) }
-        }
-        var keys: Set<AlertKey> = []
-        var all = findings.filter { $0.alert.map { keys.insert($0).inserted } ?? true }.map { finding -> Incident in
+        let errorRate = alerts.first { $0.rule == ErrorRateRule.name && !isSilenced($0.key) }
+        var seenKeys: Set<AlertKey> = []
+        var incidents: [Incident] = []
+
+        for finding in findings {
+            if let key = finding.alert, !seenKeys.insert(key).inserted { continue }
             var incident = Incident(finding)
-            for alert in alerts where Self.isSame(finding, alert) {
+            for alert in alerts where isSame(finding, alert) {
                 incident.severity = max(incident.severity, alert.severity)
                 incident.since = finding.since ?? alert.since
                 incident.onset = min(incident.onset ?? alert.since, alert.since)
                 incident.alert = alert.key
                 unmatched.removeAll { $0 == alert }
             }
-            // A leak has no example, because its runs succeed.
-            if let errorRate, let key = finding.alert, Self.failures.contains(key.rule), finding.example != nil,
-                !silences.contains(where: { $0.covers(key, at: now) })
+
+            // A finding about failures explains the error rate. A leak has no example, because its runs succeed.
+            if let errorRate, let key = finding.alert, failures.contains(key.rule), finding.example != nil,
+                !isSilenced(key)
             {
                 incident.severity = max(incident.severity, errorRate.severity)
                 incident.since = incident.since ?? errorRate.since
                 unmatched.removeAll { $0 == errorRate }
             }
-            return incident
+            incidents.append(incident)
         }
-        all = unmatched.map { Incident($0) } + all
-        let known = Set(all.compactMap(\.alert))
-        for incident in all {
-            if let alert = incident.alert {
-                let cause = Self.consequences[alert.rule].map { AlertKey(rule: $0, subject: alert.subject) }
-                if let cause, known.contains(cause) { continue }
-                if let silence = silences.first(where: { $0.covers(alert, at: now) }) {
-                    silent.append((incident, silence))
-                    continue
-                }
-            }
-            open.append(incident)
-        }
-        open = Self.sorted(Self.grouped(Self.folded(Self.sorted(open))))
+        return unmatched.map { Incident($0) } + incidents
+    }
+
+    private static func isConsequence(_ incident: Incident, ofAnyOf keys: Set<AlertKey>) -> Bool {
+        guard let alert = incident.alert, let causeRule = consequences[alert.rule] else { return false }
+        return keys.contains(AlertKey(rule: causeRule, subject: alert.subject))
     }
 
     /// Moves each symptom below the first cause that explains it.
     private static func folded(_ sorted: [Incident]) -> [Incident] {
         var all: [Incident] = []
         for incident in sorted {
-            let cause = all.firstIndex { cause in
-                guard let alert = incident.alert, cause.explains.contains(alert.rule) else { return false }
-                return !incident.predates(cause)
-                    && (cause.queues.isEmpty || alert.subject.isEmpty || cause.queues.contains(alert.subject))
-            }
-            // Heartbeats pass through the broker, so during its outage their absence says nothing about workers.
-            if let cause, all[cause].severity == .critical, all[cause].explains.contains(Finding.noWorkers),
-                [WorkerLostRule.name, Finding.noWorkers].contains(incident.alert?.rule)
-            {
+            guard let index = all.firstIndex(where: incident.isExplained(by:)) else {
+                all.append(incident)
                 continue
             }
-            if let cause { all[cause].effects.append(incident) } else { all.append(incident) }
+            // Heartbeats pass through the broker, so during its outage their absence says nothing about workers.
+            let isBrokerOutage = all[index].severity == .critical && all[index].explains.contains(Finding.noWorkers)
+            let isAboutHeartbeats = [WorkerLostRule.name, Finding.noWorkers].contains(incident.alert?.rule)
+            if isBrokerOutage, isAboutHeartbeats { continue }
+            all[index].effects.append(incident)
         }
         for index in all.indices { all[index].effects = grouped(all[index].effects) }
         return all
     }
 
+    /// Sorts by severity, then by rank, then the newest first. Root causes keep their order, as do ties.
     static func sorted(_ incidents: [Incident]) -> [Incident] {
-        incidents.enumerated().sorted { one, other in
-            let a = one.element
-            let b = other.element
-            if a.severity != b.severity { return a.severity > b.severity }
-            if a.rank != b.rank { return a.rank < b.rank }
-            if a.rank == 0 { return one.offset < other.offset }
-            let since = a.since ?? .infinity
-            let otherSince = b.since ?? .infinity
-            return since == otherSince ? one.offset < other.offset : since > otherSince
+        incidents.enumerated().sorted { lhs, rhs in
+            let first = lhs.element
+            let second = rhs.element
+            if first.severity != second.severity { return first.severity > second.severity }
+            if first.rank != second.rank { return first.rank < second.rank }
+            if first.rank == .rootCause { return lhs.offset < rhs.offset }
+
+            let firstSince = first.since ?? .infinity
+            let secondSince = second.since ?? .infinity
+            return firstSince == secondSince ? lhs.offset < rhs.offset : firstSince > secondSince
         }.map(\.element)
     }
 
+    /// Whether a finding and an alert report the same problem.
     private static func isSame(_ finding: Finding, _ alert: FiringAlert) -> Bool {
         if finding.alert == alert.key || finding.text == alert.text {
             return true
@@ -123,37 +139,43 @@ struct Incidents: Sendable {
 
     /// Merges one rule's lines for several subjects, at the position of the first.
     private static func grouped(_ all: [Incident]) -> [Incident] {
-        let groups = Dictionary(grouping: all.filter { $0.alert?.subject.isEmpty == false && $0.rank > 0 }) {
-            $0.alert?.rule
-        }
+        let mergeable = all.filter { $0.alert?.subject.isEmpty == false && $0.rank != .rootCause }
+        let groups = Dictionary(grouping: mergeable) { $0.alert?.rule }
         return all.compactMap { incident in
             guard let rule = incident.alert?.rule, let group = groups[rule], group.count > 1,
                 group.contains(incident)
             else { return incident }
-            guard group.first == incident else { return nil }
-            let names = FindingRules.list(group.compactMap(\.alert?.subject))
-            let messages = group.reduce(0) { $0 + $1.messages }
-            var one = incident
-            one.severity = group.map(\.severity).max() ?? incident.severity
-            one.since = group.compactMap(\.since).min()
-            one.messages = messages
-            one.link = page(of: rule)
-            let waiting = Format.number(messages, "message")
-            switch rule {
-            case NoConsumerRule.name:
-                one.text = messages == 0 ? "\(names) have no consumer." : "\(names) have \(waiting) but no consumer."
-                one.advice = "Start workers with chard worker -Q QUEUE."
-            case DeadLettersRule.name:
-                one.text = "\(names) have grown\(messages == 0 ? "" : " by \(waiting)") in the last ten minutes."
-            case WorkerLostRule.name: one.text = "\(names) have stopped sending heartbeats."
-            default:
-                let text = incident.text.hasSuffix(".") ? String(incident.text.dropLast()) : incident.text
-                one.text = "\(text), and \(group.count - 1) more like it."
-            }
-            return one
+            return group.first == incident ? summary(of: group, rule: rule) : nil
         }
     }
 
+    /// One incident that stands for several of the same rule.
+    private static func summary(of group: [Incident], rule: String) -> Incident {
+        let names = FindingRules.list(group.compactMap(\.alert?.subject))
+        let messages = group.reduce(0) { $0 + $1.messages }
+        let waiting = Format.number(messages, "message")
+
+        var summary = group[0]
+        summary.severity = group.map(\.severity).max() ?? summary.severity
+        summary.since = group.compactMap(\.since).min()
+        summary.messages = messages
+        summary.link = page(of: rule)
+        switch rule {
+        case NoConsumerRule.name:
+            summary.text = messages == 0 ? "\(names) have no consumer." : "\(names) have \(waiting) but no consumer."
+            summary.advice = "Start workers with chard worker -Q QUEUE."
+        case DeadLettersRule.name:
+            summary.text = "\(names) have grown\(messages == 0 ? "" : " by \(waiting)") in the last ten minutes."
+        case WorkerLostRule.name:
+            summary.text = "\(names) have stopped sending heartbeats."
+        default:
+            let text = summary.text.hasSuffix(".") ? String(summary.text.dropLast()) : summary.text
+            summary.text = "\(text), and \(group.count - 1) more like it."
+        }
+        return summary
+    }
+
+    /// The path of the page that shows the problems of a rule.
     fileprivate static func page(of rule: String) -> String {
         switch rule {
         case NoConsumerRule.name, OldestMessageRule.name: Section.queues.path
@@ -170,18 +192,30 @@ struct Incidents: Sendable {
 }
 
 extension Incidents.Incident {
-    /// Whether it began too early to be an effect. Checks need up to half a minute to confirm a cause.
-    fileprivate func predates(_ cause: Self) -> Bool {
+    /// The order of incidents with the same severity.
+    fileprivate enum Rank: Comparable {
+        case rootCause
+        case stallWithUnknownCause
+        case failureWithCulprit
+        case other
+    }
+
+    fileprivate func isExplained(by cause: Self) -> Bool {
+        guard let alert, cause.explains.contains(alert.rule), !predates(cause) else { return false }
+        return cause.queues.isEmpty || alert.subject.isEmpty || cause.queues.contains(alert.subject)
+    }
+
+    /// Whether this incident began too early to be an effect. Checks need up to half a minute to confirm a cause.
+    private func predates(_ cause: Self) -> Bool {
         // A stall is reported only after it has lasted for a while.
         guard let onset, let began = cause.onset, cause.alert?.rule != NoProgressRule.name else { return false }
         return onset < began - 30
     }
 
-    /// 0 for a root cause, 1 for a stall with an unknown cause, 2 for failures with a named culprit, 3 for the rest.
-    fileprivate var rank: Int {
-        if alert?.rule == NoProgressRule.name { return 1 }
-        guard explains.isEmpty, alert?.rule != DependencyRule.name else { return 0 }
-        return example == nil ? 3 : 2
+    fileprivate var rank: Rank {
+        if alert?.rule == NoProgressRule.name { return .stallWithUnknownCause }
+        guard explains.isEmpty, alert?.rule != DependencyRule.name else { return .rootCause }
+        return example == nil ? .other : .failureWithCulprit
     }
 
     fileprivate init(_ finding: Finding) {
@@ -212,13 +246,17 @@ extension Incidents.Incident {
             onset: alert.since,
             alert: alert.key
         )
-        // The subject of these is an ID, which means nothing to a reader.
-        if alert.rule == StuckProcessRule.name {
+
+        // The subject of these rules is an ID, which means nothing to a reader.
+        switch alert.rule {
+        case StuckProcessRule.name:
             text = "Process \(alert.text)"
             link = "/processes/\(Format.path(alert.subject))"
             advice = "Retry, skip or resolve the step on the page of the process."
-        } else if alert.rule == ProcessDecisionRule.name {
+        case ProcessDecisionRule.name:
             text = "Step \(alert.text)"
+        default:
+            break
         }
     }
 }

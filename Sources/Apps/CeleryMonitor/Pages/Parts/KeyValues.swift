@@ -12,7 +12,7 @@ struct KeyValues: Sendable {
     }
 
     private(set) var valuePairs: [Pair] = []
-    /// `12 more values are not shown`.
+    /// A note such as `12 more values are not shown`.
     private(set) var valuesOmitted: String?
 
     static let maxPairs = 100
@@ -22,34 +22,37 @@ struct KeyValues: Sendable {
     private static let maxDepth = 4
     /// Lists and their elements stay on one line up to this length.
     private static let inlineLength = 80
+    /// The characters that fit into a table cell.
     private static let lineLength = 120
 
     /// Whether a value is missing or shortened.
     var isPartial: Bool { valuesOmitted != nil || valuePairs.contains { $0.valueText.hasSuffix("…") } }
 
-    /// From the reprs that events carry.
+    /// Reads the reprs that events carry. Like all initializers here, it returns nil if there is nothing to show.
     ///
     /// - Parameter parameters: The names of the positional arguments, as far as they are known.
     init?(args: String?, kwargs: String?, parameters: [String] = []) {
         self.init(Self.entries(args: args, kwargs: kwargs, parameters))
     }
 
-    /// From decoded arguments, which are redacted here.
+    /// Reads decoded arguments. Unlike the other initializers, it redacts them.
     init?(args: [CeleryValue], kwargs: CeleryMap, of task: String?, _ redaction: Redaction) {
         let args = LiteralText(.array(redaction.arguments(args, of: task)))
         let kwargs = LiteralText(redaction.value(.map(kwargs)))
         self.init(Self.entries(positional: args, redaction.parameters(of: task)) + Self.entries(kwargs))
     }
 
-    /// From a Python repr or JSON.
+    /// Reads a Python repr or JSON.
     init?(text: String?) { self.init(Self.entries(text.map(LiteralText.init(parsing:)))) }
 
     init?(value: CeleryValue?) { self.init(Self.entries(value.map { LiteralText($0) })) }
 
+    /// Flattens nested entries into pairs, depth first, up to the limits.
     private init?(_ entries: [Entry]) {
         guard !entries.isEmpty else { return nil }
         var bytes = 0
         var omitted = 0
+
         var pending = entries.reversed().map { (entry: $0, depth: 1) }
         while let (entry, depth) = pending.popLast() {
             guard valuePairs.count < Self.maxPairs, bytes < Self.maxTotalBytes else {
@@ -60,6 +63,7 @@ struct KeyValues: Sendable {
                 pending += children.reversed().map { ($0, depth + 1) }
                 continue
             }
+
             let text = entry.value.inline(limit: Self.maxValueLength)
             bytes += text.utf8.count
             let key = entry.key.isEmpty ? nil : Format.short(entry.key, 200)
@@ -80,15 +84,15 @@ struct KeyValues: Sendable {
 
     private static func line(_ entries: [Entry]) -> String {
         var parts: [String] = []
-        var room = lineLength
+        var remaining = lineLength
         for entry in entries {
-            guard room > 0 else {
+            guard remaining > 0 else {
                 parts.append("…")
                 break
             }
             let key = entry.isPositional ? "" : Format.short(entry.key, 40)
             let text = entry.value.inline(limit: entries.count == 1 ? lineLength : 48)
-            room -= key.count + text.count + 2
+            remaining -= key.count + text.count + 2
             let label = key.isEmpty ? "" : "<i>\(Sparkline.escape(key))</i> "
             parts.append("<span class=\"pair\">\(label)\(Sparkline.escape(text))</span>")
         }
@@ -97,14 +101,16 @@ struct KeyValues: Sendable {
 
     // MARK: Entries
 
+    /// A value with its path, which may still be split into several pairs.
     private struct Entry {
         var key: String
         var value: LiteralText
+        /// Whether the key is only a number, because the parameter's name is unknown.
         var isPositional = false
 
         var isString: Bool { if case .string = value { true } else { false } }
 
-        /// Nil if the value is shown in one row.
+        /// The entries of the value's parts, or nil if the value is shown in one row.
         var children: [Entry]? {
             let path = Format.short(key, 200)
             var isShort: Bool { value.inline(limit: inlineLength + 1).count <= inlineLength }

@@ -16,7 +16,7 @@ indirect enum LiteralText: Sendable {
     private static let maxDepth = 12
     private static let maxBytes = 65_536
 
-    /// Text that has no such structure becomes one word.
+    /// Parses a repr or JSON. Text that has no such structure becomes one word.
     init(parsing text: String) {
         var reader = Reader(bytes: Array(text.utf8.prefix(Self.maxBytes)))
         let value = reader.value(depth: 0)
@@ -38,14 +38,15 @@ indirect enum LiteralText: Sendable {
         }
     }
 
+    /// A recursive-descent parser that never fails: at the end of the text, it closes whatever is open.
     private struct Reader {
         let bytes: [UInt8]
-        var place = 0
+        var position = 0
 
-        var next: Unicode.Scalar? { place < bytes.count ? Unicode.Scalar(bytes[place]) : nil }
+        var next: Unicode.Scalar? { position < bytes.count ? Unicode.Scalar(bytes[position]) : nil }
 
         mutating func skipSpaces() {
-            while next == " " || next == "\n" || next == "\t" || next == "\r" { place += 1 }
+            while next == " " || next == "\n" || next == "\t" || next == "\r" { position += 1 }
         }
 
         mutating func value(depth: Int, isKey: Bool = false) -> LiteralText {
@@ -59,16 +60,17 @@ indirect enum LiteralText: Sendable {
             }
         }
 
+        /// Skips spaces, and consumes `scalar` if it comes next.
         private mutating func take(_ scalar: Unicode.Scalar) -> Bool {
             skipSpaces()
             guard next == scalar else { return false }
-            place += 1
+            position += 1
             return true
         }
 
-        /// Braces without any key are a set, which is shown as a list.
+        /// Reads a tuple, a list or a dictionary. Braces without any key are a set, which is shown as a list.
         private mutating func container(until end: Unicode.Scalar, depth: Int) -> LiteralText {
-            place += 1
+            position += 1
             var items: [(key: String?, value: LiteralText)] = []
             while !take(end), next != nil {
                 let first = value(depth: depth + 1, isKey: end == "}")
@@ -81,28 +83,31 @@ indirect enum LiteralText: Sendable {
                 _ = take(end)
                 break
             }
+
             let isMap = end == "}" && (items.isEmpty || items[0].key != nil)
             return isMap ? .map(items.map { ($0.key ?? "", $0.value) }) : .list(items.map(\.value))
         }
 
-        /// Celery's `saferepr` escapes only the single quote, so other escapes are decoded only in JSON strings.
+        /// Reads a quoted string. Celery's `saferepr` escapes only the single quote, so other escapes are decoded only
+        /// in JSON strings.
         private mutating func string() -> String {
-            let start = place
-            let quote = bytes[place]
+            let start = position
+            let quote = bytes[position]
             var content: [UInt8] = []
-            place += 1
-            while place < bytes.count, bytes[place] != quote {
-                if next == "\\", place + 1 < bytes.count {
-                    if bytes[place + 1] != quote { content.append(bytes[place]) }
-                    place += 1
+            position += 1
+            while position < bytes.count, bytes[position] != quote {
+                if next == "\\", position + 1 < bytes.count {
+                    if bytes[position + 1] != quote { content.append(bytes[position]) }
+                    position += 1
                 }
-                content.append(bytes[place])
-                place += 1
+                content.append(bytes[position])
+                position += 1
             }
-            guard place < bytes.count else { return String(decoding: content, as: UTF8.self) }
-            place += 1
+
+            guard position < bytes.count else { return String(decoding: content, as: UTF8.self) }
+            position += 1
             if quote == UInt8(ascii: "\""), content.contains(UInt8(ascii: "\\")),
-                let decoded = try? JSONDecoder().decode(String.self, from: Data(bytes[start..<place]))
+                let decoded = try? JSONDecoder().decode(String.self, from: Data(bytes[start..<position]))
             {
                 return decoded
             }
@@ -111,27 +116,28 @@ indirect enum LiteralText: Sendable {
 
         /// Reads up to the next separator that is outside of brackets and quotes.
         private mutating func word(isKey: Bool) -> String {
-            let start = place
-            var open = 0
+            let start = position
+            var depth = 0
             scan: while let scalar = next {
                 switch scalar {
                 case "'", "\"":
                     _ = string()
                     continue
-                case "(", "[", "{", "<": open += 1
+                case "(", "[", "{", "<": depth += 1
                 case ")", "]", "}", ",":
-                    if open == 0 { break scan }
-                    if scalar != "," { open -= 1 }
-                case ">": open = max(0, open - 1)
-                case ":" where isKey && open == 0: break scan
+                    if depth == 0 { break scan }
+                    if scalar != "," { depth -= 1 }
+                case ">": depth = max(0, depth - 1)
+                case ":" where isKey && depth == 0: break scan
                 default: break
                 }
-                place += 1
+                position += 1
             }
-            return String(decoding: bytes[start..<place], as: UTF8.self)
+            return String(decoding: bytes[start..<position], as: UTF8.self)
         }
     }
 
+    /// The value as the key of a dictionary.
     private var key: String {
         if case .string(let text) = self { return text }
         return inline(limit: 100)
@@ -144,6 +150,7 @@ indirect enum LiteralText: Sendable {
         return Format.short(text, limit)
     }
 
+    /// Appends the value, but stops soon after `text` has `limit` bytes, so that a large value costs little.
     private func append(to text: inout String, bytes limit: Int) {
         switch self {
         case .string(let string):
@@ -152,23 +159,24 @@ indirect enum LiteralText: Sendable {
         case .word(let word): text += String(word.unicodeScalars.prefix(limit))
         case .list(let items):
             text += "["
-            for (place, item) in items.enumerated() {
+            for (index, item) in items.enumerated() {
                 guard text.utf8.count <= limit else {
                     text += "…"
                     return
                 }
-                if place > 0 { text += ", " }
+                if index > 0 { text += ", " }
                 item.append(to: &text, bytes: limit)
             }
             text += "]"
         case .map(let pairs):
             text += "{"
-            for (place, pair) in pairs.enumerated() {
+            for (index, pair) in pairs.enumerated() {
                 guard text.utf8.count <= limit else {
                     text += "…"
                     return
                 }
-                text += (place > 0 ? ", " : "") + (pair.key.isEmpty ? "" : "\(Format.short(pair.key, 60)): ")
+                if index > 0 { text += ", " }
+                if !pair.key.isEmpty { text += "\(Format.short(pair.key, 60)): " }
                 pair.value.append(to: &text, bytes: limit)
             }
             text += "}"

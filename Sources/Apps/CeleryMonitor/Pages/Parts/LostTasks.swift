@@ -3,6 +3,7 @@ import ChardMonitorModel
 
 /// The lost tasks on the Failures page, for the partial `lost-tasks.html`.
 struct LostTasks: Sendable {
+    /// The lost tasks of one name.
     struct Row: Sendable {
         var taskName: String
         var namePath: String
@@ -14,12 +15,12 @@ struct LostTasks: Sendable {
 
     var lostRows: [Row]
     var lostCount: String
-    /// Limits the actions to the tasks that the reader has seen.
+    /// The time of the newest loss. The forms send it, to limit their actions to the tasks that the reader has seen.
     var lostUntil: String
     /// The workers that cannot be asked whether they still run the tasks.
     var silentWorkers: String?
 
-    /// Nil without lost tasks.
+    /// Returns nil if there are no lost tasks.
     init?(_ monitor: Monitor, now: Double) async throws {
         let groups = try await monitor.lostTasks()
         guard let last = groups.map(\.last).max() else { return nil }
@@ -33,6 +34,7 @@ struct LostTasks: Sendable {
                 last: Format.time(group.last, now: now)
             )
         }
+
         lostCount = Format.number(groups.reduce(0) { $0 + $1.count }, "task")
         lostUntil = "\(last)"
         let silent = Set(groups.flatMap(\.workers)).filter { monitor.fleet.worker($0)?.isAlive != true }

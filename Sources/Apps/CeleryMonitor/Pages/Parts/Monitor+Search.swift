@@ -5,11 +5,11 @@ import ChardMonitorModel
 extension Monitor {
     /// By task name, the parameters that can be passed by position. `*args` alone counts as unknown.
     var signatures: [String: [String]] {
-        let named = catalog.known.filter { !$0.parameters.isEmpty || !$0.isVariadic }
-        return Dictionary(named.map { ($0.name, $0.parameters) }) { $1 }
+        let named = catalog.descriptions.filter { !$0.parameters.isEmpty || !$0.isVariadic }
+        return Dictionary(named.map { ($0.name, $0.parameters) }) { _, last in last }
     }
 
-    /// - Parameter now: Seconds since 1970.
+    /// Turns a search into a filter for the history. `now` is in seconds since 1970.
     func filter(of search: TaskSearch, now: Double) throws(PageError) -> TaskFilter {
         try search.filter(now: now, redaction: redaction, signatures: signatures)
     }

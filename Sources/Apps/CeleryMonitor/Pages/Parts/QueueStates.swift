@@ -10,21 +10,22 @@ struct QueueStates: Sendable {
         var countTitle: String
         var countText: String
         var countPath: String
-        /// Classes of its cell.
+        /// The CSS classes of the count's cell.
         var countClass: String
     }
 
+    /// The phases that have a column, in order.
     static let phases: [TaskPhase] = [.scheduled, .queued, .paused, .waiting, .running, .retrying, .failed, .succeeded]
 
     let held: HeldCounts
     private let activity: QueueActivity
-    /// By queue: the phases in which it may have tasks whose queue is unknown.
-    private var unplaced: [String: Set<TaskPhase>] = [:]
-    /// The same for every queue, because the queues of those tasks' workers are unknown too.
-    private var unplacedAnywhere: Set<TaskPhase> = []
+    /// For each queue, the phases in which it may have tasks whose queue is unknown.
+    private var unattributed: [String: Set<TaskPhase>] = [:]
+    /// The phases in which any queue may have such tasks, because the queues of their workers are unknown too.
+    private var unattributedAnywhere: Set<TaskPhase> = []
     /// The queues of silent workers, which may run tasks without reporting them.
-    private let unheard: Set<String>
-    /// Messages in RabbitMQ's shared delay queues that the history does not know.
+    private let queuesOfSilentWorkers: Set<String>
+    /// The number of messages in RabbitMQ's shared delay queues that the history does not know.
     private var unseenDelayed = 0
     /// The queues of Celery workers that hold too many tasks to list them.
     private var unlisted: Set<String> = []
@@ -33,11 +34,11 @@ struct QueueStates: Sendable {
     init(held: HeldCounts, activity: QueueActivity, consumed: [String: [String]] = [:], silent: [String] = []) {
         self.held = held
         self.activity = activity
-        unheard = Set(silent.flatMap { consumed[$0] ?? [] })
+        queuesOfSilentWorkers = Set(silent.flatMap { consumed[$0] ?? [] })
         for (worker, counts) in activity.withoutQueue {
             let phases = counts.filter { $0.value > 0 }.keys
-            if consumed[worker] == nil { unplacedAnywhere.formUnion(phases) }
-            for queue in consumed[worker] ?? [] { unplaced[queue, default: []].formUnion(phases) }
+            if consumed[worker] == nil { unattributedAnywhere.formUnion(phases) }
+            for queue in consumed[worker] ?? [] { unattributed[queue, default: []].formUnion(phases) }
         }
     }
 
@@ -52,39 +53,45 @@ struct QueueStates: Sendable {
             consumed: monitor.inspector.known.compactMapValues(\.queueNames),
             silent: monitor.silentWorkers
         )
-        let known = (Array(self.activity.counts.values) + self.activity.withoutQueue.values).reduce(0) {
-            $0 + ($1[.scheduled] ?? 0) + ($1[.retrying] ?? 0)
-        }
+
         let crowded = monitor.inspector.known.values.filter { $0.stats.map(TaskCensus.holdsTooMany) == true }
         unlisted = Set(crowded.flatMap { $0.queueNames ?? [] })
-        unseenDelayed = monitor.broker.picture.queues.reduce(-known) {
-            $0 + ($1.delayed == nil ? $1.waitingForTime : 0)
+
+        let allCounts = Array(self.activity.counts.values) + self.activity.withoutQueue.values
+        let delayedInHistory = allCounts.reduce(0) { sum, counts in
+            sum + (counts[.scheduled] ?? 0) + (counts[.retrying] ?? 0)
         }
+        let sharedDelayQueues = monitor.broker.picture.queues.filter { $0.delayed == nil }
+        unseenDelayed = sharedDelayQueues.reduce(-delayedInHistory) { $0 + $1.waitingForTime }
     }
 
     /// Why some counts of these queues are incomplete. Nil if none is.
     func note(for queues: [QueuePicture]) -> String? {
         var reasons: [String] = []
-        if queues.contains(where: { queue in Self.phases.contains { hasUnplaced($0, in: queue) } }) {
+        if queues.contains(where: { queue in Self.phases.contains { hasUnattributed($0, in: queue) } }) {
             reasons.append(
                 "Celery workers do not report a task's queue. To count their tasks by queue, set "
                     + "task_send_sent_event = True in the apps that send them."
             )
         }
-        if queues.contains(where: { unheard.contains($0.name) }) {
+        if queues.contains(where: { queuesOfSilentWorkers.contains($0.name) }) {
             reasons.append("A worker that does not reply may be running tasks.")
         }
         if unseenDelayed > 0 || !unlisted.isEmpty { reasons.append("Scheduled tasks may predate the monitor.") }
         return reasons.isEmpty ? nil : "– means unknown, and + means at least. " + reasons.joined(separator: " ")
     }
 
-    private func hasUnplaced(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
-        unplacedAnywhere.contains(phase) || unplaced[queue.name]?.contains(phase) == true
+    private func hasUnattributed(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
+        unattributedAnywhere.contains(phase) || unattributed[queue.name]?.contains(phase) == true
     }
 
-    private func isUnheard(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
-        phase == .running && unheard.contains(queue.name)
-            || phase == .scheduled && (unseenDelayed > 0 || unlisted.contains(queue.name))
+    /// Whether the queue may have tasks in this phase that no event has reported.
+    private func hasUnreported(_ phase: TaskPhase, in queue: QueuePicture) -> Bool {
+        switch phase {
+        case .running: queuesOfSilentWorkers.contains(queue.name)
+        case .scheduled: unseenDelayed > 0 || unlisted.contains(queue.name)
+        default: false
+        }
     }
 
     func count(_ phase: TaskPhase, in queue: QueuePicture) -> Int {
@@ -96,33 +103,39 @@ struct QueueStates: Sendable {
             let isCounted = held.pauses.contains { $0.pause.isOf(queue: queue.name) }
             return counts.paused &+ (queue.isPaused && !isCounted ? queue.ready : 0)
         case .waiting: return counts.waitingForLimit
-        // The history lacks those that were delayed before the monitor started.
         case .scheduled:
+            // The history lacks the tasks that were delayed before the monitor started.
             return max(activity.counts[queue.name]?[phase] ?? 0, (queue.delayed ?? 0) - count(.retrying, in: queue))
         default: return activity.counts[queue.name]?[phase] ?? 0
         }
     }
 
+    /// The cells of a queue's row in a table.
     func cells(of queue: QueuePicture) -> [Count] {
         Self.phases.map { phase in
             let count = count(phase, in: queue)
-            let isComplete = !hasUnplaced(phase, in: queue) && !isUnheard(phase, in: queue)
+            let isComplete = !hasUnattributed(phase, in: queue) && !hasUnreported(phase, in: queue)
+            let emptyClass = isComplete ? "zero" : ""
             return Count(
                 countTitle: phase.label,
                 countText: text(count, phase, isComplete: isComplete),
                 countPath: Self.path(phase, queue: queue.name),
-                countClass: count > 0 ? Self.kind(phase) : isComplete ? "zero" : ""
+                countClass: count > 0 ? Self.kind(phase) : emptyClass
             )
         }
     }
 
-    /// - Parameter name: The queue that the figures link to; nil: all.
+    /// The totals of these queues, for the top of a page.
+    ///
+    /// - Parameter name: The queue that the figures link to, or nil for all queues.
     func figures(of queues: [QueuePicture], name: String? = nil) -> [Figure] {
         Self.phases.map { phase in
-            let rest = name == nil ? activity.withoutQueue.values.reduce(0) { $0 + ($1[phase] ?? 0) } : 0
+            let withoutQueue = name == nil ? activity.withoutQueue.values.reduce(0) { $0 + ($1[phase] ?? 0) } : 0
             let unseen = name == nil && phase == .scheduled ? max(0, unseenDelayed) : 0
-            let count = queues.reduce(rest + unseen) { $0 &+ self.count(phase, in: $1) }
-            let isComplete = !queues.contains { isUnheard(phase, in: $0) || name != nil && hasUnplaced(phase, in: $0) }
+            let count = queues.reduce(withoutQueue + unseen) { $0 &+ self.count(phase, in: $1) }
+            let isComplete = !queues.contains { queue in
+                hasUnreported(phase, in: queue) || (name != nil && hasUnattributed(phase, in: queue))
+            }
             return Figure(
                 phase.label,
                 text(count, phase, isComplete: isComplete),
@@ -138,13 +151,19 @@ struct QueueStates: Sendable {
         return Format.count(count) + (activity.isPartial && phase == .scheduled && count > 0 ? "+" : "")
     }
 
+    /// The period over which the tasks of a final phase were counted.
     private func span(_ phase: TaskPhase) -> String {
         let span = activity.spans[phase] ?? QueueActivity.longestSpan
         return span > QueueActivity.longestSpan - 1 ? "last hour" : "last \(Format.duration(span.rounded()))"
     }
 
+    /// The CSS class of a count above zero.
     private static func kind(_ phase: TaskPhase) -> String {
-        phase == .paused ? "warning" : phase == .failed ? "critical" : ""
+        switch phase {
+        case .paused: "warning"
+        case .failed: "critical"
+        default: ""
+        }
     }
 
     private static func path(_ phase: TaskPhase, queue: String?) -> String {

@@ -1,12 +1,15 @@
 import ChardMonitorModel
 
 extension RunUsage {
-    /// For the head of a task's page. Unknown figures are left out.
+    /// The facts for the head of a task's page. Those that are unknown are nil.
     var facts: [RunFact?] {
-        let growth = memoryGrowth.flatMap { $0 == 0 ? nil : " (\($0 < 0 ? "−" : "+")\(Format.bytes(abs($0))))" }
+        var growth = ""
+        if let memoryGrowth, memoryGrowth != 0 {
+            growth = " (\(memoryGrowth < 0 ? "−" : "+")\(Format.bytes(abs(memoryGrowth))))"
+        }
         return [
             RunFact("CPU time", Format.duration(cpuTime)),
-            RunFact("Child's memory", memory.map { Format.bytes($0) + (growth ?? "") }),
+            RunFact("Child's memory", memory.map { Format.bytes($0) + growth }),
             RunFact("Peak memory", memoryPeak.map(Format.bytes)),
         ]
     }

@@ -21,6 +21,7 @@ struct SessionWorkerRow: Sendable {
             let figures = reports[name]?.stats?["sessions"]?.mapValue
             let owned = (reports[name]?.queueNames ?? []).count { partitions?.partition(named: $0) != nil }
             guard figures != nil || owned > 0 else { return nil }
+
             // A reply can contain anything, and the sum below must not overflow.
             func figure(_ key: String) -> Int { min(max(figures?[key]?.intValue ?? 0, 0), 1 << 60) }
             let reads = figure("hits") + figure("misses")

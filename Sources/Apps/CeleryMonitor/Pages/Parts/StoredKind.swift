@@ -7,6 +7,7 @@ import ChardRedis
 enum StoredKind: String, Sendable {
     case session, agent
 
+    /// Reads the form field `kind`, whose default is `session`.
     init(field: String?) throws(PageError) {
         guard let kind = StoredKind(rawValue: field ?? "session") else {
             throw .badRequest("kind must be session or agent")
@@ -14,9 +15,19 @@ enum StoredKind: String, Sendable {
         self = kind
     }
 
-    var noun: String { self == .session ? "session" : "agent state" }
+    var noun: String {
+        switch self {
+        case .session: "session"
+        case .agent: "agent state"
+        }
+    }
 
-    func store(_ celery: Celery) -> DocumentStore { self == .session ? celery.sessions : celery.agents }
+    func store(_ celery: Celery) -> DocumentStore {
+        switch self {
+        case .session: celery.sessions
+        case .agent: celery.agents
+        }
+    }
 }
 
 extension Dependency.ID {

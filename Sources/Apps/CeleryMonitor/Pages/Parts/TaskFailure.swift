@@ -4,9 +4,9 @@ import ChardMonitorModel
 /// The exception and the traceback on a task's page.
 struct TaskFailure: Sendable {
     struct CodeLine: Sendable {
-        /// With its newline.
+        /// The line, including its newline.
         var code: String
-        /// Whether it is in a library.
+        /// Whether the line belongs to a frame in a library.
         var isForeign: Bool
     }
 
@@ -16,13 +16,14 @@ struct TaskFailure: Sendable {
 
     private static let maxTracebackBytes = 100_000
 
-    /// Nil without a failure. The exceptions of earlier attempts are in the timeline.
+    /// Returns nil if the task has not failed. The exceptions of earlier attempts are in the timeline.
     init?(_ task: TaskRecord, _ stored: ResultMeta?, _ redaction: Redaction) {
         guard task.state != "SUCCESS", !task.neverRan, let exception = task.exception, exception != "None" else {
             return nil
         }
         self.exception = exception
         traceback = task.traceback.flatMap { $0.isEmpty || $0 == "None" ? nil : $0 }
+
         // The result backend has the frames that the history has omitted.
         if traceback?.contains("…") == true, stored?.status.rawValue == task.state, let whole = stored?.traceback,
             !redaction.lacksSecrets(of: task)

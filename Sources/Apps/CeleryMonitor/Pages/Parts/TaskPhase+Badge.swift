@@ -2,13 +2,20 @@ import ChardHistory
 import ChardMonitorModel
 
 extension TaskPhase {
+    /// The phase's name in a badge.
     var title: String { self == .waiting ? "waiting for a limit" : rawValue }
 
-    /// For headings.
+    /// The title with a capital letter, for headings.
     var label: String { title.prefix(1).uppercased() + title.dropFirst() }
 
-    /// The class of its badge.
-    var style: String { self == .unknown ? "warning" : self == .lost ? "critical" : rawValue }
+    /// The CSS class of the phase's badge.
+    var style: String {
+        switch self {
+        case .unknown: "warning"
+        case .lost: "critical"
+        default: rawValue
+        }
+    }
 }
 
 extension Format {

@@ -6,30 +6,39 @@ import OrderedCollections
 /// A task's return value: from the result backend if possible, because events have only its beginning.
 struct TaskResult: Sendable {
     var resultValues: KeyValues?
-    /// For a value without parts, such as an empty list.
+    /// The result as text, for a value without parts, such as an empty list.
     var resultText: String?
     /// What is missing, and why.
     var resultNote: String?
     var downloadPath: String?
 
-    /// Nil if there is nothing to show.
+    /// Returns nil if there is nothing to show.
     init?(_ task: TaskRecord, _ lookup: ResultLookup, _ redaction: Redaction) {
         let meta = lookup.meta.flatMap { task.state == "SUCCESS" && $0.status == .success ? $0 : nil }
-        guard let meta, !redaction.lacksSecrets(of: task) else {
-            guard let text = task.result else { return nil }
-            resultValues = KeyValues(text: text)
-            resultText = resultValues == nil ? text : nil
-            guard text.contains("...") || text.hasSuffix("…") else { return }
-            let reason = meta == nil ? lookup.problem : "The rest may contain a redacted argument."
-            resultNote = "This is the shortened result from the task's event. \(reason ?? "")"
-            return
+        if let meta, !redaction.lacksSecrets(of: task) {
+            showStoredValue(redaction.value(meta.result), taskID: task.id)
+        } else if let text = task.result {
+            showEventText(text, reason: meta == nil ? lookup.problem : "The rest may contain a redacted argument.")
+        } else {
+            return nil
         }
-        let value = redaction.value(meta.result)
+    }
+
+    /// - Parameter reason: Why the stored result is not shown instead.
+    private mutating func showEventText(_ text: String, reason: String?) {
+        resultValues = KeyValues(text: text)
+        resultText = resultValues == nil ? text : nil
+        guard text.contains("...") || text.hasSuffix("…") else { return }
+        resultNote = "This is the shortened result from the task's event. \(reason ?? "")"
+    }
+
+    private mutating func showStoredValue(_ value: CeleryValue, taskID: String) {
         resultValues = value.isNull ? nil : KeyValues(value: value)
         resultText = resultValues == nil ? PythonRepr.repr(value) : nil
+
         let size = JSONWriter.bytes(value).count
         let isPartial = resultValues?.isPartial == true
-        if isPartial || size > 1024 { downloadPath = "/tasks/\(Format.path(task.id))/result" }
+        if isPartial || size > 1024 { downloadPath = "/tasks/\(Format.path(taskID))/result" }
         guard isPartial else { return }
         resultNote =
             "The page shows up to \(KeyValues.maxPairs) values of \(Format.count(KeyValues.maxValueLength)) "
@@ -58,6 +67,7 @@ struct ResultLookup: Sendable {
         }
     }
 
+    /// Explains why a task has no stored result.
     private static func absence(_ task: TaskRecord, _ monitor: Monitor) -> String {
         guard task.isEnded else { return "No result is stored yet." }
         if let ended = task.ended, let lifetime = monitor.celery.configuration.resultBackend.expires?.totalSeconds,

@@ -2,6 +2,7 @@ import ChardHistory
 import ChardMonitorModel
 
 extension TimeRange {
+    /// Reads the query parameter `range`, whose default is an hour.
     init(_ request: PageRequest) { self = request.value("range").flatMap(TimeRange.init(rawValue:)) ?? .hour }
 
     /// An entry of the range selector.
@@ -12,14 +13,16 @@ extension TimeRange {
         var isCurrent: Bool
     }
 
-    /// - Parameter fields: The other fields of the query.
+    /// The entries of the range selector, with this range as the current one.
+    ///
+    /// - Parameter fields: The other fields of the query, which each link keeps.
     func choices(keeping fields: [(key: String, value: String)] = []) -> [Choice] {
-        Self.allCases.map {
+        Self.allCases.map { range in
             Choice(
-                text: $0.rawValue,
-                words: $0.words,
-                query: Format.query(fields + [("range", $0.rawValue)]),
-                isCurrent: $0 == self
+                text: range.rawValue,
+                words: range.words,
+                query: Format.query(fields + [("range", range.rawValue)]),
+                isCurrent: range == self
             )
         }
     }
