@@ -57,7 +57,9 @@ package final class Engine: Sendable {
         )
         self.core = core
         core.pool.runners.connect(
-            handle: { entry, lane, task, next in await core.intake.handle(entry, lane: lane, in: task, before: next) },
+            handle: { entry, queueIndex, task, next in
+                await core.intake.handle(entry, lane: queueIndex, in: task, before: next)
+            },
             idle: {}
         )
     }
@@ -66,20 +68,20 @@ package final class Engine: Sendable {
 
     // MARK: The broker's side
 
-    /// Delivers a message of the queue with the index `lane`.
+    /// Delivers a message of the queue with the index `queueIndex`.
     package func deliver(
         _ message: BrokerMessage,
         redelivered: Bool,
         origin: BrokerDelivery.Origin = .queue,
         tag: UInt64,
-        lane: Int
+        lane queueIndex: Int
     ) {
         let lanes = core.pool.lanes.all
         let batch = DeliveryBatch.single(
             message,
             redelivered: redelivered,
             origin: origin,
-            channel: lanes[lane].channel,
+            channel: lanes[queueIndex].channel,
             tag: tag
         )
         core.intake.receive(batch, lanes: lanes)
@@ -98,11 +100,16 @@ package final class Engine: Sendable {
     package func lookAtWaiting() -> MonotonicTime { min(core.screening.look(), core.prefetchWatch.look()) }
 
     /// Handles a message in a child of the current Swift task, so that its body sees the caller's task-local values.
-    package func handle(_ message: BrokerMessage, redelivered: Bool, tag: UInt64, lane: Int) -> Task<Void, Never> {
-        let entry = entry(message, redelivered, tag, lane)
+    package func handle(
+        _ message: BrokerMessage,
+        redelivered: Bool,
+        tag: UInt64,
+        lane queueIndex: Int
+    ) -> Task<Void, Never> {
+        let entry = entry(message, redelivered, tag, queueIndex)
         let task = RunnerTask(isSuspended: true)
-        core.pool.runners.resumed(lane: lane)
-        let handle = Task { [core] in await core.intake.handle(entry, lane: lane, in: task, before: { nil }) }
+        core.pool.runners.resumed(lane: queueIndex)
+        let handle = Task { [core] in await core.intake.handle(entry, lane: queueIndex, in: task, before: { nil }) }
         task.belongs(to: handle)
         return handle
     }
@@ -215,9 +222,9 @@ package final class Engine: Sendable {
     package func returnWaitingTasks() async { await core.flow.waitingTasks.run() }
 
     /// Cancels a queue's consumer, as `cancel_consumer` does for a queue that is not paused.
-    package func cancelConsumer(lane: Int) async {
-        core.pool.cancel(core.pool.lanes[lane])
-        await core.flow.waitingTasks.run(afterCancelling: core.pool.lanes[lane])
+    package func cancelConsumer(lane queueIndex: Int) async {
+        core.pool.cancel(core.pool.lanes[queueIndex])
+        await core.flow.waitingTasks.run(afterCancelling: core.pool.lanes[queueIndex])
     }
 
     /// Stops all running tasks, as at the end of the grace period.

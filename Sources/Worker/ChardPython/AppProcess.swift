@@ -193,8 +193,11 @@ package final class AppProcess: Sendable {
     /// Sends a request, and returns the value of its reply.
     ///
     /// - Throws: `AppUnavailable` or `CeleryError.timedOut`.
-    package func ask(_ operation: String, _ arguments: CeleryMap, timeout: Duration? = nil) async throws -> CeleryValue
-    {
+    package func ask(
+        _ operation: String,
+        _ arguments: CeleryMap,
+        timeout: Duration? = nil
+    ) async throws -> CeleryValue {
         let timeout = timeout ?? self.timeout
         let (replies, reply) = AsyncThrowingStream<CeleryValue, any Error>.makeStream()
         let (child, number) = try state.withLock { state throws(AppUnavailable) in

@@ -25,8 +25,8 @@ extension WorkerCore {
     }
 
     private var allWaitingMessages: [TaskMessage] {
-        pool.runners.waitingEntries(limit: Self.maxListed).compactMap { entry, lane in
-            try? context.decode(Delivery(entry, lane: pool.lanes[lane]))
+        pool.runners.waitingEntries(limit: Self.maxListed).compactMap { entry, queueIndex in
+            try? context.decode(Delivery(entry, lane: pool.lanes[queueIndex]))
         }
     }
 

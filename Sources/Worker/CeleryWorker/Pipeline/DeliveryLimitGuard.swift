@@ -24,10 +24,10 @@ struct DeliveryLimitGuard: WorkerComponent {
     func indices(of batch: DeliveryBatch, lanes: [Lane]) -> Set<Int> {
         var nearLimit: Set<Int> = []
         for (index, delivery) in batch.deliveries.enumerated() where delivery.redelivered {
-            guard let lane = Lane.index(ofChannel: delivery.channel), lane < lanes.count,
+            guard let queueIndex = Lane.index(ofChannel: delivery.channel), queueIndex < lanes.count,
                 let count = Self.deliveryCount(of: batch.bytes[delivery.properties])
             else { continue }
-            if count >= (lanes[lane].isPartition ? Self.maxPartitionDeliveries : Self.maxDeliveries) {
+            if count >= (lanes[queueIndex].isPartition ? Self.maxPartitionDeliveries : Self.maxDeliveries) {
                 nearLimit.insert(index)
             }
         }
@@ -78,9 +78,9 @@ extension ConsumerLoop {
         let epochs = lanes.map { $0.epoch.load(ordering: .relaxed) }
         var deliveries: [Int: Delivery] = [:]
         for index in nearLimit {
-            guard let lane = Lane.index(ofChannel: batch.deliveries[index].channel) else { continue }
-            let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epochs[lane])
-            deliveries[index] = Delivery(entry, lane: lanes[lane])
+            guard let queueIndex = Lane.index(ofChannel: batch.deliveries[index].channel) else { continue }
+            let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epochs[queueIndex])
+            deliveries[index] = Delivery(entry, lane: lanes[queueIndex])
         }
 
         Task { [limitGuard = parts.worn, broker = parts.broker, deliveries] in
@@ -103,7 +103,9 @@ extension ConsumerLoop {
         }
 
         for (index, delivery) in renewed.batch.deliveries.enumerated() where !renewed.renewed.contains(index) {
-            guard let lane = Lane.index(ofChannel: delivery.channel), !closedQueues.contains(lane) else { continue }
+            guard let queueIndex = Lane.index(ofChannel: delivery.channel), !closedQueues.contains(queueIndex) else {
+                continue
+            }
             giveBack(delivery.deliveryTag, channel: delivery.channel)
         }
     }

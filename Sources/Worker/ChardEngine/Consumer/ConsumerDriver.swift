@@ -30,16 +30,18 @@ package final class ConsumerDriver {
         self.flow = flow
     }
 
-    package func isOpen(_ lane: Int) -> Bool { machines[lane]?.isOpen == true }
-    package func hasConsumer(_ lane: Int) -> Bool { machines[lane]?.hasConsumer == true }
+    package func isOpen(_ queueIndex: Int) -> Bool { machines[queueIndex]?.isOpen == true }
+    package func hasConsumer(_ queueIndex: Int) -> Bool { machines[queueIndex]?.hasConsumer == true }
 
     // MARK: Requests
 
     /// Carries out one request of the engine.
     ///
     /// - Parameter connection: Nil while there is no connection. The next one starts from the facts of that time.
-    package func carryOut(_ request: ConsumerHandle.Request, on connection: (any BrokerConnection)?) throws(BrokerError)
-    {
+    package func carryOut(
+        _ request: ConsumerHandle.Request,
+        on connection: (any BrokerConnection)?
+    ) throws(BrokerError) {
         switch request {
         case .adjust(let lane):
             let goal = goal(of: lane)
@@ -113,17 +115,24 @@ package final class ConsumerDriver {
 
     // MARK: Requeueing
 
-    package func requeue(_ tag: UInt64, lane: Int, on connection: (any BrokerConnection)?) throws(BrokerError) {
+    package func requeue(
+        _ tag: UInt64,
+        lane queueIndex: Int,
+        on connection: (any BrokerConnection)?
+    ) throws(BrokerError) {
         guard let connection else { return }
-        try connection.requeue(tag, channel: pool.lanes[lane].channel)
-        acknowledgements.trackers[lane].answered(tag)
+        try connection.requeue(tag, channel: pool.lanes[queueIndex].channel)
+        acknowledgements.trackers[queueIndex].answered(tag)
         if isDraining { broker.returnedCount.add(1, ordering: .relaxed) }
     }
 
     /// Requeues the messages that have not started, of one queue or of all. Returns their number.
     @discardableResult
-    package func requeueWaiting(lane: Int?, on connection: (any BrokerConnection)?) throws(BrokerError) -> Int {
-        let deliveries = intake.removeWaiting(lane: lane).filter(\.isCurrent)
+    package func requeueWaiting(
+        lane queueIndex: Int?,
+        on connection: (any BrokerConnection)?
+    ) throws(BrokerError) -> Int {
+        let deliveries = intake.removeWaiting(lane: queueIndex).filter(\.isCurrent)
         for delivery in deliveries {
             try requeue(delivery.frame.deliveryTag, lane: delivery.lane.index, on: connection)
         }
@@ -191,7 +200,7 @@ package final class ConsumerDriver {
         _ lane: Lane,
         _ connection: any BrokerConnection
     ) throws(BrokerError) -> Int {
-        let channel = LaneChannel(lane: lane, connection: connection, context: context)
+        let channel = ConsumerChannel(lane: lane, connection: connection, context: context)
         switch action {
         case .declareQueue: try connection.prepare(lane.queue)
         case .openChannel:

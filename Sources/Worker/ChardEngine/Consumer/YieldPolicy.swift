@@ -219,8 +219,8 @@ struct YieldPolicy {
         return actions
     }
 
-    /// Whether a stall should be checked although nothing waits. Such a consumer would get the messages that others
-    /// return.
+    /// Whether the window has room for more messages. A stalled consumer with room yields even if nothing waits,
+    /// because it would get the messages that others return.
     private func hasRoom(_ load: Load) -> Bool {
         load.running > 0 && (load.hasEarlyAcknowledgements || load.prefetch > load.slots)
     }

@@ -15,7 +15,7 @@ package final class FlowSupervisor: EngineComponent {
     private let finder: LineFinder
     private let partitionHeads: PartitionHeads
     /// The indices of the queues that were last reported to the scheduler as having rules.
-    private let lanesWithRules = Mutex<Set<Int>>([])
+    private let queuesWithRules = Mutex<Set<Int>>([])
 
     init(_ runs: Runs, _ parts: FlowComponents, _ partitionHeads: PartitionHeads) {
         resources = runs.resources
@@ -35,10 +35,10 @@ package final class FlowSupervisor: EngineComponent {
         let lanes = pool.lanes.all.filter { lane in
             lane.isShared && (lane.hasLineRules || rates.mayApply(in: [lane]) || !state.overrides.isEmpty)
         }
-        lanesWithRules.withLock { known in
+        queuesWithRules.withLock { known in
             let indices = Set(lanes.map(\.index))
             guard exchange(&known, with: indices) != indices || hasChanged else { return }
-            pool.runners.send(.rulesChanged(lanes: indices))
+            pool.runners.send(.rulesChanged(queues: indices))
         }
     }
 
@@ -58,7 +58,7 @@ package final class FlowSupervisor: EngineComponent {
 
     /// Resumes the lines of a queue that has a consumer again.
     package func didOpen(_ lane: Lane) {
-        pool.runners.send(.laneOpened(lane.index))
+        pool.runners.send(.queueOpened(lane.index))
         finder.lookSoon(at: lane)
     }
 

@@ -8,16 +8,16 @@ struct PartitionHeads: Sendable {
 
     /// Rechecks all heads after a change of the pauses or rules, which includes `chard flow release`.
     func reconsiderAll() {
-        for (_, lane) in runners.read(\.partitionHeads) { runners.send(.reconsider(lane: lane)) }
+        for (_, queueIndex) in runners.read(\.partitionHeads) { runners.send(.reconsider(lane: queueIndex)) }
     }
 
     /// Rechecks the heads that have expired, or were revoked or paused. Call it once a second.
     func look() async {
         let gates = intake.parts.gates
-        for (entry, lane) in runners.read(\.partitionHeads) {
-            guard let run = intake.slotlessRun(of: entry, lane: lane) else { continue }
+        for (entry, queueIndex) in runners.read(\.partitionHeads) {
+            guard let run = intake.slotlessRun(of: entry, lane: queueIndex) else { continue }
             let verdict = await intake.verdict(of: [gates.admission, gates.pause], run)
-            if !verdict.isPass { runners.send(.reconsider(lane: lane)) }
+            if !verdict.isPass { runners.send(.reconsider(lane: queueIndex)) }
         }
     }
 }

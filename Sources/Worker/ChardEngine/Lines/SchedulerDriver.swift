@@ -32,11 +32,11 @@ final class SchedulerDriver: Sendable {
         case .screen:
             // The runner that has screened a message can start it, without waking another thread.
             Task(executorPreference: pool.runners) { [screening] in await screening.run() }
-        case .turnAway(let entry, let lane):
-            broker.inBackground(clock) { [intake] in await intake.handleWithoutSlot(entry, lane: lane) }
+        case .turnAway(let entry, let queueIndex):
+            broker.inBackground(clock) { [intake] in await intake.handleWithoutSlot(entry, lane: queueIndex) }
         case .park(let entries, let key): parking.park(entries, in: key)
-        case .requeue(let entries, let lane):
-            for entry in entries { broker.giveBack(Delivery(entry, lane: pool.lanes[lane])) }
+        case .requeue(let entries, let queueIndex):
+            for entry in entries { broker.giveBack(Delivery(entry, lane: pool.lanes[queueIndex])) }
         case .fetchAhead(let fetch):
             broker.inBackground(clock) { [self] in
                 lines.add(.fetched(fetch, await lines.result(of: fetch)), to: pool.lanes[fetch.key.lane])
@@ -45,14 +45,14 @@ final class SchedulerDriver: Sendable {
         case .close(let key, let holdingQueue, let isShared):
             lines.listing.keep(newest: 0, of: key)
             broker.inBackground(clock) { await self.close(key, holdingQueue, isShared: isShared) }
-        case .free(let slot, let lane):
+        case .free(let slot, let queueIndex):
             slot.fate.isFreed.store(true, ordering: .releasing)
-            broker.inBackground(clock) { await self.free(slot, in: self.pool.lanes[lane]) }
-        case .changePrefetch(let count, let lane): pool.keeps(count, pool.lanes[lane])
-        case .changeHeld(let count, let inWindow, let lane):
+            broker.inBackground(clock) { await self.free(slot, in: self.pool.lanes[queueIndex]) }
+        case .changePrefetch(let count, let queueIndex): pool.keeps(count, pool.lanes[queueIndex])
+        case .changeHeld(let count, let inWindow, let queueIndex):
             pool.heldCount.add(count, ordering: .relaxed)
-            pool.lanes[lane].rateLimitedCount.add(inWindow, ordering: .relaxed)
-            if inWindow > 0 { noteWaitInWindow(of: pool.lanes[lane]) }
+            pool.lanes[queueIndex].rateLimitedCount.add(inWindow, ordering: .relaxed)
+            if inWindow > 0 { noteWaitInWindow(of: pool.lanes[queueIndex]) }
         case .wake(let time): setTimer(to: time)
         }
     }

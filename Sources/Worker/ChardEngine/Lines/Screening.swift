@@ -25,14 +25,14 @@ package struct Screening: Sendable {
         while let batch = pool.runners.change({ $0.nextBatch() }) {
             var findings: [Scheduler.Finding] = []
             for entry in batch.entries { findings.append(await finding(of: entry, in: batch)) }
-            pool.runners.send(.screened(batch, findings, intake.parts.lines.facts(of: pool.lanes[batch.lane])))
+            pool.runners.send(.screened(batch, findings, intake.parts.lines.facts(of: pool.lanes[batch.queueIndex])))
         }
         if pool.runners.read(\.nextScreening) != nil { intake.parts.broker.waker.wake() }
     }
 
     /// Screens one message. Errors are ignored, because the gates see the message again when it has a slot.
     private func finding(of entry: PriorityDispatch.Entry, in batch: Scheduler.Batch) async -> Scheduler.Finding {
-        guard let run = intake.slotlessRun(of: entry, lane: batch.lane) else { return Scheduler.Finding() }
+        guard let run = intake.slotlessRun(of: entry, lane: batch.queueIndex) else { return Scheduler.Finding() }
         var finding = Scheduler.Finding(message: run.message.isCheapToKeep(with: entry) ? run.message : nil)
         let gates = intake.parts.gates
         // A slot that an earlier version of Chard has reserved for the message is freed only after the gates.

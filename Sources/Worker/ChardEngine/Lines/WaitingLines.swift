@@ -15,9 +15,9 @@ struct WaitingLines: Sendable {
 
     private var clock: any EngineClock { permits.clock }
 
-    func facts(of lane: Lane) -> Scheduler.LaneFacts {
+    func facts(of lane: Lane) -> Scheduler.QueueTraits {
         let prefetch = lane.queue.prefetch
-        return Scheduler.LaneFacts(
+        return Scheduler.QueueTraits(
             window: Int(lane.window),
             widensFrom: lane.mayYield && (1..<Scheduler.widePlaces).contains(prefetch) ? prefetch : nil,
             // A pause parks a partition's messages too, so that those of other keys go on.
@@ -37,7 +37,7 @@ struct WaitingLines: Sendable {
         let lane = pool.lanes[turn.key.lane]
         let runners = pool.runners
         var permit = Permit()
-        var next = runners.send(isServed(lane) ? .slotTaken(turn) : .laneClosed(turn))
+        var next = runners.send(isServed(lane) ? .slotTaken(turn) : .queueClosed(turn))
         while let step = next {
             switch step {
             case .acquire(let request):

@@ -38,9 +38,9 @@ package final class Acknowledgements {
     /// Whether an acknowledgement waits for its confirmation, or a receipt for its removal.
     package var isConfirming: Bool { !confirmedReceipts.isEmpty || confirmations.contains { !$0.isEmpty } }
 
-    package func isConfirming(lane: Int) -> Bool {
-        let hasConfirmations = lane < confirmations.count && !confirmations[lane].isEmpty
-        return hasConfirmations || starts.keys.contains { $0.queueIndex == lane }
+    package func isConfirming(lane queueIndex: Int) -> Bool {
+        let hasConfirmations = queueIndex < confirmations.count && !confirmations[queueIndex].isEmpty
+        return hasConfirmations || starts.keys.contains { $0.queueIndex == queueIndex }
     }
 
     /// Takes the acks and nacks of messages whose results are stored. They take effect with `flush`.
@@ -81,9 +81,9 @@ package final class Acknowledgements {
 
     /// Sends the acknowledgements that are due, all in one go.
     package func flush(on connection: any ConsumerConnection) throws(BrokerError) {
-        for lane in trackers.indices where trackers[lane].hasAcknowledgements {
-            let channel = lanes[lane].channel
-            trackers[lane].takeAcknowledgements { tag, multiple in
+        for queueIndex in trackers.indices where trackers[queueIndex].hasAcknowledgements {
+            let channel = lanes[queueIndex].channel
+            trackers[queueIndex].takeAcknowledgements { tag, multiple in
                 connection.acknowledge(tag, multiple: multiple, channel: channel)
             }
         }

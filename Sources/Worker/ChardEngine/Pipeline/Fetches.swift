@@ -27,10 +27,10 @@ package final class Fetches: Sendable {
     package var isEmpty: Bool { count.load(ordering: .relaxed) == 0 }
 
     /// Registers a request, and returns its ID.
-    func add(lane: Int, _ continuation: CheckedContinuation<Reply, Never>) -> UInt32 {
+    func add(lane queueIndex: Int, _ continuation: CheckedContinuation<Reply, Never>) -> UInt32 {
         state.withLock { state in
             state.lastID &+= 1
-            state.waiters[state.lastID] = Waiter(queueIndex: lane, continuation: continuation)
+            state.waiters[state.lastID] = Waiter(queueIndex: queueIndex, continuation: continuation)
             count.store(state.waiters.count, ordering: .relaxed)
             return state.lastID
         }
@@ -48,9 +48,9 @@ package final class Fetches: Sendable {
     }
 
     /// Fails the requests on the channel of one queue, or all requests if `lane` is nil.
-    package func abandon(lane: Int?) {
+    package func abandon(lane queueIndex: Int?) {
         let ids = state.withLock { state in
-            state.waiters.filter { lane == nil || $0.value.queueIndex == lane }.keys.sorted()
+            state.waiters.filter { queueIndex == nil || $0.value.queueIndex == queueIndex }.keys.sorted()
         }
         for id in ids { answer(id, .unavailable) }
     }

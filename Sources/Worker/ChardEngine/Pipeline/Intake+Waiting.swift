@@ -12,14 +12,14 @@ extension Intake {
     package func receive(_ batch: DeliveryBatch, lanes: [Lane], without: Set<Int> = [], except: Set<Int> = []) {
         var except = except
         for (index, frame) in batch.deliveries.enumerated() where frame.origin != .queue && frame.origin != .due {
-            guard let lane = Lane.index(ofChannel: frame.channel), lane < lanes.count else { continue }
-            let epoch = lanes[lane].epoch.load(ordering: .relaxed)
+            guard let queueIndex = Lane.index(ofChannel: frame.channel), queueIndex < lanes.count else { continue }
+            let epoch = lanes[queueIndex].epoch.load(ordering: .relaxed)
             let entry = PriorityDispatch.Entry(batch: batch, index: index, epoch: epoch, receivedAt: clock.now)
-            let isSkipped = without.contains(lane) || except.contains(index)
+            let isSkipped = without.contains(queueIndex) || except.contains(index)
             if case .fetch(let id) = frame.origin {
                 guard parts.broker.fetches.answer(id, isSkipped ? .unavailable : .message(entry)) else { continue }
             } else if !isSkipped {
-                parts.broker.inBackground(clock) { await self.passOnDelayed(entry, lane: lane) }
+                parts.broker.inBackground(clock) { await self.passOnDelayed(entry, lane: queueIndex) }
             }
             except.insert(index)
         }
@@ -29,16 +29,16 @@ extension Intake {
 
     /// Removes the messages that have not started, of one queue or of all. The caller requeues them, unless the broker
     /// has done so.
-    package func removeWaiting(lane: Int?) -> [Delivery] {
-        parts.pool.runners.removeWaiting(lane: lane, isAll: true).map {
+    package func removeWaiting(lane queueIndex: Int?) -> [Delivery] {
+        parts.pool.runners.removeWaiting(lane: queueIndex, isAll: true).map {
             Delivery($0.entry, lane: parts.pool.lanes[$0.lane])
         }
     }
 
     /// The run of a message that has no slot. Nil if the message cannot be decoded, or names no task of this worker.
     /// Such a message is rejected when it gets a slot.
-    func slotlessRun(of entry: PriorityDispatch.Entry, lane: Int) -> TaskRun? {
-        let delivery = Delivery(entry, lane: parts.pool.lanes[lane], hasSlot: false)
+    func slotlessRun(of entry: PriorityDispatch.Entry, lane queueIndex: Int) -> TaskRun? {
+        let delivery = Delivery(entry, lane: parts.pool.lanes[queueIndex], hasSlot: false)
         guard let message = entry.message ?? (try? context.decode(delivery)),
             let known = parts.overrides.applied(to: delivery.lane.task(named: message.task))
         else { return nil }
@@ -49,8 +49,10 @@ extension Intake {
     }
 
     /// Applies the gates that acquire nothing. If they pass the message, it waits for a slot again.
-    func handleWithoutSlot(_ entry: PriorityDispatch.Entry, lane: Int) async {
-        guard let run = slotlessRun(of: entry, lane: lane) else { return parts.pool.runners.push(entry, lane: lane) }
+    func handleWithoutSlot(_ entry: PriorityDispatch.Entry, lane queueIndex: Int) async {
+        guard let run = slotlessRun(of: entry, lane: queueIndex) else {
+            return parts.pool.runners.push(entry, lane: queueIndex)
+        }
         let verdict = await verdict(of: parts.gates.withoutSlot, run)
         guard verdict.isPass else { return await parts.verdicts.handle(run, verdict) }
         run.state.withLock { $0.passed.isDebounced = true }
@@ -79,11 +81,11 @@ extension Intake {
     }
 
     /// Moves messages to the end of their queue, for other workers.
-    func giveAway(_ entries: [PriorityDispatch.Entry], lane: Int) async {
+    func giveAway(_ entries: [PriorityDispatch.Entry], lane queueIndex: Int) async {
         var runs: [TaskRun] = []
         for entry in entries {
-            guard let run = slotlessRun(of: entry, lane: lane) else {
-                parts.pool.runners.push(entry, lane: lane)
+            guard let run = slotlessRun(of: entry, lane: queueIndex) else {
+                parts.pool.runners.push(entry, lane: queueIndex)
                 continue
             }
             if await mayMove(run) { runs.append(run) }
@@ -105,9 +107,9 @@ extension Intake {
     }
 
     /// Delays a message from a delay queue again, or moves it to the turn queue, from where it passes all gates.
-    private func passOnDelayed(_ entry: PriorityDispatch.Entry, lane: Int) async {
-        guard let run = slotlessRun(of: entry, lane: lane) else {
-            return parts.broker.giveBack(Delivery(entry, lane: parts.pool.lanes[lane]))
+    private func passOnDelayed(_ entry: PriorityDispatch.Entry, lane queueIndex: Int) async {
+        guard let run = slotlessRun(of: entry, lane: queueIndex) else {
+            return parts.broker.giveBack(Delivery(entry, lane: parts.pool.lanes[queueIndex]))
         }
         if case .wait(.until(let eta)) = parts.gates.admission.check(run) {
             return await parts.verdicts.handle(run, .wait(.until(eta)))

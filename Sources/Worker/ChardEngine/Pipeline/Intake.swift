@@ -37,12 +37,12 @@ package final class Intake: WorkerComponent {
     /// its cost.
     package func handle(
         _ entry: PriorityDispatch.Entry,
-        lane: Int,
+        lane queueIndex: Int,
         in task: RunnerTask,
         before next: RunnerPool.Next
     ) async {
-        await handle(entry, lane: lane, in: task)
-        while !task.hasMoved, let (entry, lane) = next() { await handle(entry, lane: lane, in: task) }
+        await handle(entry, lane: queueIndex, in: task)
+        while !task.hasMoved, let (entry, queueIndex) = next() { await handle(entry, lane: queueIndex, in: task) }
     }
 
     /// Decodes a delivery, applies the gates, runs its task and settles it.
@@ -83,16 +83,16 @@ package final class Intake: WorkerComponent {
 
     /// Handles a line's turn that has got a slot. If the line can move, its first message runs in that slot.
     @inline(never)
-    private func handleTurn(_ request: PriorityDispatch.Entry, lane: Int, in task: RunnerTask) async {
+    private func handleTurn(_ request: PriorityDispatch.Entry, lane queueIndex: Int, in task: RunnerTask) async {
         if let turn = request.turn, var entry = await parts.lines.answer(turn) {
             entry.contest = request.contest
             if let start = request.contest?.start {
                 entry.contest?.unused = .nanoseconds(clock.now.nanoseconds(since: start))
             }
-            return await handle(entry, lane: lane, in: task)
+            return await handle(entry, lane: queueIndex, in: task)
         }
-        if let contest = request.contest { parts.pool.runners.charge(contest, lane: lane) }
-        parts.pool.runners.finished(lane: lane)
+        if let contest = request.contest { parts.pool.runners.charge(contest, lane: queueIndex) }
+        parts.pool.runners.finished(lane: queueIndex)
     }
 
     /// Registers the task as running, so that it can be stopped.
@@ -164,8 +164,8 @@ package final class Intake: WorkerComponent {
     /// they start.
     package func announceWaiting() {
         // The runners are blocked during this call, so it handles a limited number of messages.
-        parts.pool.runners.announceWaiting(limit: 200) { entry, lane in
-            let delivery = Delivery(entry, lane: parts.pool.lanes[lane])
+        parts.pool.runners.announceWaiting(limit: 200) { entry, queueIndex in
+            let delivery = Delivery(entry, lane: parts.pool.lanes[queueIndex])
             guard let message = try? context.decode(delivery) else { return }
             if message.isCheapToKeep(with: entry) { entry.message = message }
             guard delivery.lane.task(named: message.task)?.rules.sendsEvents == true else { return }

@@ -30,11 +30,13 @@ final class MoveWindow: Sendable {
     private let windows = Mutex<[Int: State]>([:])
 
     /// Waits for room, in the order of the calls. Returns for how many messages there is room, which is at least one.
-    func acquire(upTo wanted: Int, lane: Int) async -> Int {
+    func acquire(upTo wanted: Int, lane queueIndex: Int) async -> Int {
         await withCheckedContinuation { continuation in
             let granted = windows.withLock { windows in
-                let granted = windows[lane, default: State()].take(upTo: wanted)
-                if granted == 0 { windows[lane]?.waiters.append(Waiter(wanted: wanted, continuation: continuation)) }
+                let granted = windows[queueIndex, default: State()].take(upTo: wanted)
+                if granted == 0 {
+                    windows[queueIndex]?.waiters.append(Waiter(wanted: wanted, continuation: continuation))
+                }
                 return granted
             }
             if granted > 0 { continuation.resume(returning: granted) }
@@ -42,10 +44,10 @@ final class MoveWindow: Sendable {
     }
 
     /// Returns room to a queue's window, and resumes the callers that it is enough for.
-    func release(_ count: Int, lane: Int) {
+    func release(_ count: Int, lane queueIndex: Int) {
         let served = windows.withLock { windows in
-            guard var state = windows.removeValue(forKey: lane) else { return [(Waiter, Int)]() }
-            defer { windows[lane] = state }
+            guard var state = windows.removeValue(forKey: queueIndex) else { return [(Waiter, Int)]() }
+            defer { windows[queueIndex] = state }
             state.free += count
             var served: [(Waiter, Int)] = []
             while state.free > 0, let waiter = state.waiters.popFirst() {

@@ -39,7 +39,6 @@ package final class WorkerPool: WorkerComponent {
     package let prefetch: Int
     /// Whether more results wait for Redis than should be in memory.
     package let hasBacklog = Atomic<Bool>(false)
-    let hasFairLanes = Atomic<Bool>(false)
     private let suspended = Atomic<Bool>(false)
     private let broker: ConsumerHandle
     private let state: Mutex<Size>
@@ -249,7 +248,6 @@ package final class WorkerPool: WorkerComponent {
     func noteFairness(in lane: Lane) {
         guard !lane.isFair.load(ordering: .relaxed), lane.isShared, !lane.isFair.exchange(true, ordering: .relaxed)
         else { return }
-        hasFairLanes.store(true, ordering: .relaxed)
         // Parked messages would escape the queue's TTL, maximum length or single active consumer.
         if lane.mayYield { setReadsAhead(true, in: lane) }
     }

@@ -7,7 +7,7 @@ struct Deadlines {
     enum Subject: Hashable {
         case line(LineKey)
         case resource(FlowLine)
-        case lane(Int)
+        case queue(Int)
     }
 
     private struct Item: Comparable {

@@ -3,6 +3,7 @@ import DequeModule
 
 /// Identifies a ``Line`` by the index of its queue and by what its messages need.
 struct LineKey: Sendable, Hashable {
+    /// The index of the line's queue.
     var lane: Int
     var line: FlowLine
 }

@@ -3,33 +3,35 @@ import DequeModule
 
 /// Tracks which messages have been screened. In each queue, they are the front of `waiting`.
 extension PriorityDispatch {
-    func isScreened(lane: Int) -> Bool { lanes[lane].isScreened }
-    func requiresScreening(lane: Int) -> Bool { lanes[lane].access == .screened }
-    func screenedCount(lane: Int) -> Int { lanes[lane].screened }
+    func isScreened(lane queueIndex: Int) -> Bool { queues[queueIndex].isScreened }
+    func requiresScreening(lane queueIndex: Int) -> Bool { queues[queueIndex].access == .screened }
+    func screenedCount(lane queueIndex: Int) -> Int { queues[queueIndex].screened }
 
-    mutating func excludeFromScreening(lane: Int) { lanes[lane].isScreened = false }
+    mutating func excludeFromScreening(lane queueIndex: Int) { queues[queueIndex].isScreened = false }
 
     /// When the oldest message was received that has no free slot and has not been screened.
     var oldestUnscreened: MonotonicTime? {
-        lanes.indices.lazy.compactMap { freeSlots($0) == 0 ? firstUnscreened($0) : nil }.min()
+        queues.indices.lazy.compactMap { freeSlots($0) == 0 ? firstUnscreened($0) : nil }.min()
     }
 
     /// The most urgent queue with a message to screen. Unless the queue requires screening, that message must have been
     /// received by `time`, and have no free slot.
-    func laneToScreen(receivedBy time: MonotonicTime) -> Int? {
-        order.first { lane in
-            guard let received = firstUnscreened(lane) else { return false }
-            return lanes[lane].access == .screened || (received <= time && freeSlots(lane) == 0)
+    func queueToScreen(receivedBy time: MonotonicTime) -> Int? {
+        order.first { queueIndex in
+            guard let received = firstUnscreened(queueIndex) else { return false }
+            return queues[queueIndex].access == .screened || (received <= time && freeSlots(queueIndex) == 0)
         }
     }
 
-    private func firstUnscreened(_ lane: Int) -> MonotonicTime? {
-        guard lanes[lane].isScreened, lanes[lane].screened < lanes[lane].waiting.count else { return nil }
-        return lanes[lane].waiting[lanes[lane].screened].receivedAt ?? MonotonicTime(nanoseconds: 0)
+    private func firstUnscreened(_ queueIndex: Int) -> MonotonicTime? {
+        guard queues[queueIndex].isScreened, queues[queueIndex].screened < queues[queueIndex].waiting.count else {
+            return nil
+        }
+        return queues[queueIndex].waiting[queues[queueIndex].screened].receivedAt ?? MonotonicTime(nanoseconds: 0)
     }
 
-    func unscreened(_ limit: Int, lane: Int) -> [Entry] {
-        Array(lanes[lane].waiting[lanes[lane].screened...].prefix(limit))
+    func unscreened(_ limit: Int, lane queueIndex: Int) -> [Entry] {
+        Array(queues[queueIndex].waiting[queues[queueIndex].screened...].prefix(limit))
     }
 
     /// Marks messages as screened, and removes those that go elsewhere.
@@ -37,27 +39,27 @@ extension PriorityDispatch {
     /// - Parameters:
     ///   - numbers: The numbers of the entries from `unscreened`. Entries that have left meanwhile are skipped.
     ///   - stays: Called with an index into `numbers` and its entry. It returns whether the entry stays in the queue.
-    mutating func finishScreening(_ numbers: [Int], lane: Int, stays: (Int, inout Entry) -> Bool) {
-        let start = lanes[lane].screened
+    mutating func finishScreening(_ numbers: [Int], lane queueIndex: Int, stays: (Int, inout Entry) -> Bool) {
+        let start = queues[queueIndex].screened
         var end = start
         var kept: [Entry] = []
-        for (index, number) in numbers.enumerated() where end < lanes[lane].waiting.count {
-            guard lanes[lane].waiting[end].number == number else { continue }
-            var entry = lanes[lane].waiting[end]
+        for (index, number) in numbers.enumerated() where end < queues[queueIndex].waiting.count {
+            guard queues[queueIndex].waiting[end].number == number else { continue }
+            var entry = queues[queueIndex].waiting[end]
             end += 1
             if !stays(index, &entry) {
-                lanes[lane].count -= 1
+                queues[queueIndex].count -= 1
                 waitingCount -= 1
             } else if entry.rank == .due {
-                lanes[lane].due.append(entry)
+                queues[queueIndex].due.append(entry)
             } else {
                 kept.append(entry)
             }
         }
 
-        lanes[lane].waiting.replaceSubrange(start..<end, with: kept)
-        lanes[lane].screened += kept.count
-        if kept.count < end - start { lanes[lane].announced = min(lanes[lane].announced, start) }
+        queues[queueIndex].waiting.replaceSubrange(start..<end, with: kept)
+        queues[queueIndex].screened += kept.count
+        if kept.count < end - start { queues[queueIndex].announced = min(queues[queueIndex].announced, start) }
     }
 
     /// Marks all messages of a queue as not screened, after a change of the rules.
@@ -65,22 +67,22 @@ extension PriorityDispatch {
     /// - Parameters:
     ///   - entries: Messages that have left for a line. They return to their former positions.
     ///   - isRequired: Whether only screened messages start from now on.
-    mutating func screenAgain(adding entries: [Entry], isRequired: Bool, lane: Int) {
-        guard lanes[lane].isScreened else { return }
-        lanes[lane].access = isRequired ? .screened : .all
-        lanes[lane].screened = 0
+    mutating func screenAgain(adding entries: [Entry], isRequired: Bool, lane queueIndex: Int) {
+        guard queues[queueIndex].isScreened else { return }
+        queues[queueIndex].access = isRequired ? .screened : .all
+        queues[queueIndex].screened = 0
 
         var returning = entries
         if isRequired {
-            returning += lanes[lane].due.filter { $0.rank != .turn }
-            lanes[lane].due.removeAll { $0.rank != .turn }
+            returning += queues[queueIndex].due.filter { $0.rank != .turn }
+            queues[queueIndex].due.removeAll { $0.rank != .turn }
         }
         guard !returning.isEmpty else { return }
 
         for index in returning.indices { returning[index].needs = nil }
-        lanes[lane].waiting = Deque((lanes[lane].waiting + returning).sorted { $0.number < $1.number })
-        lanes[lane].announced = 0
-        lanes[lane].count += entries.count
+        queues[queueIndex].waiting = Deque((queues[queueIndex].waiting + returning).sorted { $0.number < $1.number })
+        queues[queueIndex].announced = 0
+        queues[queueIndex].count += entries.count
         waitingCount += entries.count
     }
 }

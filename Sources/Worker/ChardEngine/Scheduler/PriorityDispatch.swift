@@ -11,7 +11,7 @@ import Synchronization
 /// In kombu's order, messages start in the order of their fetches. Within one fetch, a message's own priority counts
 /// before that of its queue.
 ///
-/// A `lane` parameter is the index of a queue.
+/// Arguments with the label `lane` are the index of a queue.
 package struct PriorityDispatch {
     /// A delivery in its batch, or the turn of a line.
     package struct Entry: Sendable {
@@ -147,7 +147,7 @@ package struct PriorityDispatch {
     /// How many messages of a queue `announceWaiting` examines for each one that it may announce.
     private static let scansPerAnnouncement = 50
 
-    var lanes: [DispatchLane]
+    var queues: [QueueDispatch]
     /// The indices of the queues, from the highest priority to the lowest.
     private(set) var order: [Int] = []
     /// The scale of message priorities. Nil unless the queues are served in kombu's order.
@@ -158,152 +158,158 @@ package struct PriorityDispatch {
     private var startCount = 0
 
     /// - Parameters:
-    ///   - lanes: The priority (larger goes first) and the number of slots of each queue.
+    ///   - queues: The priority (larger goes first) and the number of slots of each queue.
     ///   - totalSlots: How many tasks may run at once in all queues together. Nil for no limit beyond their own.
     ///   - kombuOrder: The broker's settings, if the queues are served in kombu's order.
-    init(lanes: [(priority: Int, slots: Int)], totalSlots: Int? = nil, kombuOrder: RedisBrokerSettings? = nil) {
+    init(lanes queues: [(priority: Int, slots: Int)], totalSlots: Int? = nil, kombuOrder: RedisBrokerSettings? = nil) {
         self.kombuOrder = kombuOrder.map(PriorityScale.init)
         self.totalSlots = totalSlots ?? .max
-        self.lanes = lanes.map { DispatchLane(priority: $0.priority, slots: $0.slots) }
-        sortLanes()
+        self.queues = queues.map { QueueDispatch(priority: $0.priority, slots: $0.slots) }
+        sortQueues()
     }
 
     /// Adds a queue, which gets the next index.
     mutating func addLane(priority: Int, slots: Int) {
-        lanes.append(DispatchLane(priority: priority, slots: slots))
-        sortLanes()
+        queues.append(QueueDispatch(priority: priority, slots: slots))
+        sortQueues()
     }
 
-    private mutating func sortLanes() {
-        order = lanes.indices.sorted { (lanes[$0].priority, -$0) > (lanes[$1].priority, -$1) }
+    private mutating func sortQueues() {
+        order = queues.indices.sorted { (queues[$0].priority, -$0) > (queues[$1].priority, -$1) }
     }
 
-    mutating func add(_ entry: consuming Entry, lane: Int) {
+    mutating func add(_ entry: consuming Entry, lane queueIndex: Int) {
         waitingCount += 1
-        lanes[lane].add(entry)
+        queues[queueIndex].add(entry)
     }
 
     /// Puts messages back at the front of their queue. They keep their numbers.
-    mutating func prepend(_ entries: [Entry], lane: Int) {
-        lanes[lane].waiting.prepend(contentsOf: entries)
-        lanes[lane].count += entries.count
-        lanes[lane].announced = 0
+    mutating func prepend(_ entries: [Entry], lane queueIndex: Int) {
+        queues[queueIndex].waiting.prepend(contentsOf: entries)
+        queues[queueIndex].count += entries.count
+        queues[queueIndex].announced = 0
         waitingCount += entries.count
     }
 
     /// Removes the turn of a line whose messages have left memory. Returns false if the turn has a slot already.
     mutating func removeTurn(of key: LineKey) -> Bool {
-        guard lanes[key.lane].removeTurn(of: key) else { return false }
+        guard queues[key.lane].removeTurn(of: key) else { return false }
         waitingCount -= 1
         return true
     }
 
     /// Returns the next entry number of a queue, for a message that waits elsewhere.
-    mutating func nextNumber(lane: Int) -> Int {
-        lanes[lane].added += 1
-        return lanes[lane].added
+    mutating func nextNumber(lane queueIndex: Int) -> Int {
+        queues[queueIndex].added += 1
+        return queues[queueIndex].added
     }
 
     /// Whether a line may keep a free slot, because only queued entries are waiting, and its turn may pass them.
     func mayKeepSlot(for turn: Turn) -> Bool {
-        let own = lanes[turn.key.lane]
+        let own = queues[turn.key.lane]
         if let first = own.firstQueued, turn.lead(over: first) < 0 { return false }
         if own.queuedTurns.contains(where: { $0.turn?.key == turn.key }) { return false }
-        return lanes.allSatisfy { other in
+        return queues.allSatisfy { other in
             let passable = other.priority > own.priority ? 0 : other.waiting.count + other.queuedTurns.count
             return other.count == passable
         }
     }
 
-    func freeSlots(_ lane: Int) -> Int {
-        max(0, min(lanes[lane].slots - lanes[lane].running, totalSlots - runningCount))
+    func freeSlots(_ queueIndex: Int) -> Int {
+        max(0, min(queues[queueIndex].slots - queues[queueIndex].running, totalSlots - runningCount))
     }
 
     func load(lane index: Int) -> LaneLoad {
-        // This runs in every iteration of the consumer loop, so it avoids copying the `DispatchLane`.
-        let isFull = lanes[index].running >= lanes[index].slots
+        // This runs in every iteration of the consumer loop, so it avoids copying the `QueueDispatch`.
+        let isFull = queues[index].running >= queues[index].slots
         return LaneLoad(
             waiting: waiting(lane: index),
-            oldest: lanes[index].count == 0 ? nil : lanes[index].oldestArrival,
-            running: lanes[index].running,
+            oldest: queues[index].count == 0 ? nil : queues[index].oldestArrival,
+            running: queues[index].running,
             freeSlots: freeSlots(index),
-            starts: lanes[index].starts,
-            progress: isFull ? lanes[index].starts : startCount
+            starts: queues[index].starts,
+            progress: isFull ? queues[index].starts : startCount
         )
     }
 
     /// Whether `next` would return something.
     var hasNext: Bool {
-        waitingCount > 0 && runningCount < totalSlots && lanes.contains { $0.canStart }
+        waitingCount > 0 && runningCount < totalSlots && queues.contains { $0.canStart }
     }
 
     /// Removes the delivery that starts now, and takes a slot of its queue.
     mutating func next(now: () -> MonotonicTime = { .now }) -> (entry: Entry, lane: Int)? {
         guard waitingCount > 0, runningCount < totalSlots else { return nil }
-        if lanes.count > 1, let kombuOrder { rankLanes(by: kombuOrder) }
-        guard let lane = choose() else { return nil }
+        if queues.count > 1, let kombuOrder { rankQueues(by: kombuOrder) }
+        guard let queueIndex = choose() else { return nil }
 
-        for other in lanes.indices {
-            let step = lanes[other].count > 0 ? 1 : 0
-            lanes[other].passedOver += step
-            lanes[other].outranked = lanes[other].rank == lanes[lane].rank ? 0 : lanes[other].outranked + step
+        for other in queues.indices {
+            let step = queues[other].count > 0 ? 1 : 0
+            queues[other].passedOver += step
+            queues[other].outranked = queues[other].rank == queues[queueIndex].rank ? 0 : queues[other].outranked + step
         }
 
-        lanes[lane].passedOver = 0
-        lanes[lane].running += 1
-        lanes[lane].starts += 1
+        queues[queueIndex].passedOver = 0
+        queues[queueIndex].running += 1
+        queues[queueIndex].starts += 1
         waitingCount -= 1
         runningCount += 1
         startCount += 1
-        return (lanes[lane].removeNext(now: now, slots: min(lanes[lane].slots, totalSlots)), lane)
+        return (queues[queueIndex].removeNext(now: now, slots: min(queues[queueIndex].slots, totalSlots)), queueIndex)
     }
 
     /// Charges a task's time in its slot to the shares that it has competed for.
-    mutating func charge(_ contest: Entry.Contest, lane: Int, now: MonotonicTime) {
-        if let isDue = contest.isDue { lanes[lane].share.charge(now.nanoseconds(since: contest.start), isDue: isDue) }
+    mutating func charge(_ contest: Entry.Contest, lane queueIndex: Int, now: MonotonicTime) {
+        if let isDue = contest.isDue {
+            queues[queueIndex].share.charge(now.nanoseconds(since: contest.start), isDue: isDue)
+        }
         guard let share = contest.share else { return }
-        let waiting = lanes[lane].count
-        lanes[lane].shares.end(share, unused: contest.unused, waiting: waiting, at: now)
+        let waiting = queues[queueIndex].count
+        queues[queueIndex].shares.end(share, unused: contest.unused, waiting: waiting, at: now)
     }
 
     /// The index of the share that would get a slot first.
-    func first(of shares: [Share], lane: Int, now: MonotonicTime) -> Int? {
-        lanes[lane].shares.first(of: shares, at: now)
+    func first(of shares: [Share], lane queueIndex: Int, now: MonotonicTime) -> Int? {
+        queues[queueIndex].shares.first(of: shares, at: now)
     }
 
     /// Frees a slot.
-    mutating func finished(lane: Int) {
-        lanes[lane].running -= 1
+    mutating func finished(lane queueIndex: Int) {
+        queues[queueIndex].running -= 1
         runningCount -= 1
     }
 
     /// Takes a slot for a run that had lent its own, even if none is free.
-    mutating func resumed(lane: Int) {
-        lanes[lane].running += 1
+    mutating func resumed(lane queueIndex: Int) {
+        queues[queueIndex].running += 1
         runningCount += 1
     }
 
     /// Keeps a partition's messages from passing one that waits in a line. That line's turn still starts.
-    mutating func setHeldBack(_ isHeldBack: Bool, lane: Int) { lanes[lane].access = isHeldBack ? .none : .all }
+    mutating func setHeldBack(_ isHeldBack: Bool, lane queueIndex: Int) {
+        queues[queueIndex].access = isHeldBack ? .none : .all
+    }
 
-    mutating func setSlots(_ slots: Int, lane: Int) { lanes[lane].slots = max(1, slots) }
+    mutating func setSlots(_ slots: Int, lane queueIndex: Int) { queues[queueIndex].slots = max(1, slots) }
     mutating func setTotalSlots(_ slots: Int) { totalSlots = max(1, slots) }
 
-    var laneNumbers: Range<Int> { lanes.indices }
-    var turnCount: Int { lanes.reduce(0) { $0 + $1.turnCount } }
+    var queueIndices: Range<Int> { queues.indices }
+    var turnCount: Int { queues.reduce(0) { $0 + $1.turnCount } }
 
-    func waiting(lane: Int) -> Int { lanes[lane].count - lanes[lane].turnCount }
-    func turns(lane: Int) -> Int { lanes[lane].turnCount }
-    func fairTurns(lane: Int) -> Int { lanes[lane].fairTurns.count }
-    func slots(lane: Int) -> Int { lanes[lane].slots }
-    func running(lane: Int) -> Int { lanes[lane].running }
+    func waiting(lane queueIndex: Int) -> Int { queues[queueIndex].count - queues[queueIndex].turnCount }
+    func turns(lane queueIndex: Int) -> Int { queues[queueIndex].turnCount }
+    func fairTurns(lane queueIndex: Int) -> Int { queues[queueIndex].fairTurns.count }
+    func slots(lane queueIndex: Int) -> Int { queues[queueIndex].slots }
+    func running(lane queueIndex: Int) -> Int { queues[queueIndex].running }
 
     /// The messages that have not started, queue by queue. Due messages come first, and then the others in their order.
     func waitingEntries(limit: Int) -> [(entry: Entry, lane: Int)] {
         var entries: [(entry: Entry, lane: Int)] = []
-        for lane in lanes.indices where entries.count < limit {
-            entries += lanes[lane].due.lazy.filter { $0.rank != .turn }.prefix(limit - entries.count).map { ($0, lane) }
-            entries += lanes[lane].waiting.prefix(limit - entries.count).map { ($0, lane) }
+        for queueIndex in queues.indices where entries.count < limit {
+            entries += queues[queueIndex].due.lazy.filter { $0.rank != .turn }.prefix(limit - entries.count).map {
+                ($0, queueIndex)
+            }
+            entries += queues[queueIndex].waiting.prefix(limit - entries.count).map { ($0, queueIndex) }
         }
         return entries
     }
@@ -312,21 +318,22 @@ package struct PriorityDispatch {
     /// examines a limited number of messages in each queue, because a million may be waiting.
     mutating func announceWaiting(limit: Int, _ announce: (inout Entry, _ lane: Int) -> Void) {
         var count = 0
-        for lane in lanes.indices {
+        for queueIndex in queues.indices {
             // In a queue that requires screening, `Screening` announces some messages itself.
-            let end = lanes[lane].access == .screened ? lanes[lane].screened : lanes[lane].waiting.count
-            for index in (min(lanes[lane].announced, end)..<end).prefix(Self.scansPerAnnouncement * limit) {
-                if !lanes[lane].waiting[index].isAnnounced {
-                    guard lanes[lane].waiting[index].wasSeen else {
-                        lanes[lane].waiting[index].wasSeen = true
+            let end =
+                queues[queueIndex].access == .screened ? queues[queueIndex].screened : queues[queueIndex].waiting.count
+            for index in (min(queues[queueIndex].announced, end)..<end).prefix(Self.scansPerAnnouncement * limit) {
+                if !queues[queueIndex].waiting[index].isAnnounced {
+                    guard queues[queueIndex].waiting[index].wasSeen else {
+                        queues[queueIndex].waiting[index].wasSeen = true
                         continue
                     }
                     guard count < limit else { return }
                     count += 1
-                    lanes[lane].waiting[index].isAnnounced = true
-                    announce(&lanes[lane].waiting[index], lane)
+                    queues[queueIndex].waiting[index].isAnnounced = true
+                    announce(&queues[queueIndex].waiting[index], queueIndex)
                 }
-                if index == lanes[lane].announced { lanes[lane].announced += 1 }
+                if index == queues[queueIndex].announced { queues[queueIndex].announced += 1 }
             }
         }
     }
@@ -334,44 +341,48 @@ package struct PriorityDispatch {
     /// Removes the messages that have not started, of one queue or of all. Turns stay.
     mutating func removeWaiting(lane only: Int?) -> [(entry: Entry, lane: Int)] {
         var removed: [(entry: Entry, lane: Int)] = []
-        for lane in lanes.indices where only == nil || only == lane {
-            removed += (lanes[lane].due.filter { $0.rank != .turn } + lanes[lane].waiting).map { ($0, lane) }
-            lanes[lane].due.removeAll { $0.rank != .turn }
-            lanes[lane].waiting = []
-            lanes[lane].count = lanes[lane].turnCount
-            lanes[lane].announced = 0
-            lanes[lane].screened = 0
+        for queueIndex in queues.indices where only == nil || only == queueIndex {
+            removed += (queues[queueIndex].due.filter { $0.rank != .turn } + queues[queueIndex].waiting).map {
+                ($0, queueIndex)
+            }
+            queues[queueIndex].due.removeAll { $0.rank != .turn }
+            queues[queueIndex].waiting = []
+            queues[queueIndex].count = queues[queueIndex].turnCount
+            queues[queueIndex].announced = 0
+            queues[queueIndex].screened = 0
         }
         waitingCount -= removed.count
         return removed
     }
 
     /// Updates the rank of each queue's next task, and whether the queue must wait for an earlier fetch.
-    private mutating func rankLanes(by scale: PriorityScale) {
-        let oldest = lanes.lazy.filter(\.canStart).map(\.firstArrival).min()
-        for lane in lanes.indices where lanes[lane].canStart {
-            lanes[lane].taskRank = lanes[lane].nextTaskRank(on: scale)
-            lanes[lane].isBehind = lanes[lane].firstArrival != oldest && !lanes[lane].mayPass
+    private mutating func rankQueues(by scale: PriorityScale) {
+        let oldest = queues.lazy.filter(\.canStart).map(\.firstArrival).min()
+        for queueIndex in queues.indices where queues[queueIndex].canStart {
+            queues[queueIndex].taskRank = queues[queueIndex].nextTaskRank(on: scale)
+            queues[queueIndex].isBehind = queues[queueIndex].firstArrival != oldest && !queues[queueIndex].mayPass
         }
     }
 
     /// Whether a queue goes before one that is earlier in `order`. Queues of the same rank take turns, and share one
     /// starvation limit.
-    private func passes(_ lane: Int, _ earlier: Int) -> Bool {
-        if lanes[lane].rank == lanes[earlier].rank { return lanes[lane].passedOver > lanes[earlier].passedOver }
-        return lanes[lane].rank < lanes[earlier].rank
-            ? isOverdue(lane, beside: earlier) : !isOverdue(earlier, beside: lane)
+    private func passes(_ queueIndex: Int, _ earlier: Int) -> Bool {
+        if queues[queueIndex].rank == queues[earlier].rank {
+            return queues[queueIndex].passedOver > queues[earlier].passedOver
+        }
+        return queues[queueIndex].rank < queues[earlier].rank
+            ? isOverdue(queueIndex, beside: earlier) : !isOverdue(earlier, beside: queueIndex)
     }
 
     private func isOverdue(_ lower: Int, beside higher: Int) -> Bool {
-        lanes[lower].outranked >= Self.patience && lanes[higher].outranked < Self.patience
+        queues[lower].outranked >= Self.patience && queues[higher].outranked < Self.patience
     }
 
     /// The queue whose entry starts next.
     private func choose() -> Int? {
         var best: Int?
-        for lane in order where lanes[lane].canStart && !lanes[lane].isBehind {
-            if best.map({ passes(lane, $0) }) ?? true { best = lane }
+        for queueIndex in order where queues[queueIndex].canStart && !queues[queueIndex].isBehind {
+            if best.map({ passes(queueIndex, $0) }) ?? true { best = queueIndex }
         }
         return best
     }

@@ -6,19 +6,19 @@ extension Scheduler {
         /// Messages were added to `dispatch`, or have waited there long enough to be screened.
         case delivered
         /// A batch has been screened, with one finding for each message.
-        case screened(Batch, [Finding], LaneFacts)
+        case screened(Batch, [Finding], QueueTraits)
         /// A message joins a line after it had a slot, because it was not screened, or has turned out to have other
         /// needs.
-        case arrived(Entry, lane: Int, LaneFacts)
+        case arrived(Entry, lane: Int, QueueTraits)
         /// A message has had its turn, but could not start.
-        case putBack(Entry, LineKey, isFetched: Bool, Refusal, LaneFacts)
+        case putBack(Entry, LineKey, isFetched: Bool, Refusal, QueueTraits)
         /// The store lists parked messages of a line.
-        case found(LineKey, holdingQueue: Int, LaneFacts)
+        case found(LineKey, holdingQueue: Int, QueueTraits)
 
         /// A turn has a slot of the worker.
         case slotTaken(Turn)
         /// A turn has a slot, but its queue is paused or no longer consumed.
-        case laneClosed(Turn)
+        case queueClosed(Turn)
         /// A permit was granted, with a slot if the line has a concurrency limit.
         case granted(Request, Holds.Slot?)
         case refused(Request, Refusal)
@@ -29,7 +29,7 @@ extension Scheduler {
         /// No task uses this concurrency slot any more.
         case released(Holds.Slot, lane: Int)
         /// The store has freed a concurrency slot, and has named the holding queue of its line.
-        case freed(Holds.Slot, lane: Int, holdingQueue: Int?, LaneFacts)
+        case freed(Holds.Slot, lane: Int, holdingQueue: Int?, QueueTraits)
         /// A rate limit's token or a throttle's charge was refunded.
         case refunded(FlowLine)
 
@@ -42,11 +42,11 @@ extension Scheduler {
         case emptied(Fetch)
 
         /// The rules have changed. The set has the queues in which a message may have needs now.
-        case rulesChanged(lanes: Set<Int>)
+        case rulesChanged(queues: Set<Int>)
         /// The messages in a partition's lines are to pass the gates again.
         case reconsider(lane: Int)
         /// A queue is consumed again.
-        case laneOpened(Int)
+        case queueOpened(Int)
         /// The time of the last `wake` action has come.
         case deadline
     }
@@ -128,7 +128,7 @@ extension Scheduler {
 
     /// Messages to be screened. They keep their positions in the queue meanwhile.
     struct Batch {
-        let lane: Int
+        let queueIndex: Int
         let entries: [Entry]
         let rulesVersion: Int
         /// Whether none of the messages can start before it is screened.
@@ -147,7 +147,7 @@ extension Scheduler {
     }
 
     /// The settings of a queue that the scheduler depends on, which may change.
-    struct LaneFacts {
+    struct QueueTraits {
         /// How many messages the queue prefetches now, or 0 for no limit.
         var window = 0
         /// The queue's configured prefetch, if its window may be widened while messages are parked.

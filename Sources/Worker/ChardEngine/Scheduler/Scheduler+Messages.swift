@@ -7,9 +7,9 @@ extension Scheduler {
     /// are more.
     var waitingCount: Int { dispatch.waitingCount + (readyCount == 0 ? 0 : max(0, readyCount - dispatch.turnCount)) }
 
-    func load(lane: Int) -> PriorityDispatch.LaneLoad {
-        var load = dispatch.load(lane: lane)
-        load.waiting += lanes[lane]?.counts.forSlot ?? 0
+    func load(lane queueIndex: Int) -> PriorityDispatch.LaneLoad {
+        var load = dispatch.load(lane: queueIndex)
+        load.waiting += queues[queueIndex]?.counts.forSlot ?? 0
         return load
     }
 
@@ -25,18 +25,18 @@ extension Scheduler {
     /// Removes the messages of one queue or of all, and returns them in their order.
     ///
     /// - Parameter isAll: Whether to also remove fetched messages, and those that wait for a limit.
-    mutating func removeWaiting(lane: Int?, isAll: Bool) -> [(entry: Entry, lane: Int)] {
-        var removed = dispatch.removeWaiting(lane: lane)
+    mutating func removeWaiting(lane queueIndex: Int?, isAll: Bool) -> [(entry: Entry, lane: Int)] {
+        var removed = dispatch.removeWaiting(lane: queueIndex)
         guard !lines.isEmpty || !resources.isEmpty else { return removed }
 
-        for key in keys(in: lane) where isAll || lines[key]?.counts.forSlot ?? 0 > 0 {
+        for key in keys(in: queueIndex) where isAll || lines[key]?.counts.forSlot ?? 0 > 0 {
             var line = take(key)
             let entries = isAll ? removeMessages(of: &line) : Array(exchange(&line.held, with: []))
             removed += entries.map { ($0, key.lane) }
             if isAll { line.keepsSlotUntil = now }
             settle(line)
         }
-        if isAll, lane == nil {
+        if isAll, queueIndex == nil {
             for name in resourceNames { freeSpares(of: name) }
         }
         return removed.sorted { ($0.lane, $0.entry.number) < ($1.lane, $1.entry.number) }
@@ -49,22 +49,22 @@ extension Scheduler {
     }
 
     /// Takes a partition's messages out of their lines, and puts them at the front of its queue.
-    mutating func returnHeld(lane: Int) {
+    mutating func returnHeld(lane queueIndex: Int) {
         var entries: [Entry] = []
-        for key in keys(in: lane) {
+        for key in keys(in: queueIndex) {
             var line = take(key)
             entries += exchange(&line.held, with: [])
             line.retryAt = now
             settle(line)
         }
         for index in entries.indices { entries[index].needs = nil }
-        dispatch.prepend(entries.sorted { $0.number < $1.number }, lane: lane)
+        dispatch.prepend(entries.sorted { $0.number < $1.number }, lane: queueIndex)
     }
 
     /// Removes the newest messages of each line that waits in the queue's prefetch window, keeping the fraction `part`.
-    mutating func removeFromWindow(lane: Int, keeping part: Double) -> [Entry] {
+    mutating func removeFromWindow(lane queueIndex: Int, keeping part: Double) -> [Entry] {
         var removed: [Entry] = []
-        for key in keys(in: lane) where lines[key]?.counts.inWindow ?? 0 > 0 {
+        for key in keys(in: queueIndex) where lines[key]?.counts.inWindow ?? 0 > 0 {
             var line = take(key)
             let leaving = line.held.count - Int((Double(line.held.count) * part).rounded(.up))
             removed += line.held.suffix(leaving)
@@ -75,8 +75,8 @@ extension Scheduler {
     }
 
     /// The name of a task that waits for its rate limit in the queue's prefetch window.
-    func taskInWindow(lane: Int) -> String? {
-        for key in keys(in: lane) where lines[key]?.counts.inWindow ?? 0 > 0 {
+    func taskInWindow(lane queueIndex: Int) -> String? {
+        for key in keys(in: queueIndex) where lines[key]?.counts.inWindow ?? 0 > 0 {
             if case .rate(let task, _) = key.line { return task }
         }
         return nil
@@ -92,8 +92,8 @@ extension Scheduler {
     }
 
     /// The holding queues of the queue's fair lines that no limit holds up.
-    func fairBacklog(lane: Int) -> [Int] {
-        keys(in: lane).compactMap { key in
+    func fairBacklog(lane queueIndex: Int) -> [Int] {
+        keys(in: queueIndex).compactMap { key in
             guard let line = lines[key], line.isFair else { return nil }
             if case .waiting = line.state { return nil }
             return line.holdingQueue

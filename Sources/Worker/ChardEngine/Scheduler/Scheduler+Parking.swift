@@ -59,7 +59,7 @@ extension Scheduler {
             let number = sequence()
             line.review = (number, now)
             watchBacklog(of: line.key.lane)
-            lanes[line.key.lane]?.backlog?.parkable.append((line.key, number))
+            queues[line.key.lane]?.backlog?.parkable.append((line.key, number))
         }
     }
 
@@ -73,34 +73,35 @@ extension Scheduler {
     }
 
     private func isDueForParking(_ line: Line) -> Bool {
-        let lane = line.key.lane
-        let facts = facts(of: lane)
+        let queueIndex = line.key.lane
+        let facts = facts(of: queueIndex)
         guard now >= parksAgainAt || facts.isOrdered else { return false }
         // Messages behind parked ones must not pass them.
         if line.isParked || line.key.line.isPause || !facts.hasTurns { return true }
         if line.isLimited, waitsTooLong(line) { return true }
 
-        guard let state = lanes[lane], let backlog = state.backlog, backlog.isSlow else { return false }
+        guard let state = queues[queueIndex], let backlog = state.backlog, backlog.isSlow else { return false }
         return blocksWindow(line, state, facts) || dominatesBacklog(line, backlog, facts)
     }
 
     /// Whether a limited line keeps other tasks out of the prefetch window.
-    private func blocksWindow(_ line: Line, _ state: LaneState, _ facts: LaneFacts) -> Bool {
-        let lane = line.key.lane
+    private func blocksWindow(_ line: Line, _ state: QueueState, _ facts: QueueTraits) -> Bool {
+        let queueIndex = line.key.lane
         let isClogged = facts.window > 0 && state.counts.forLimit * 2 >= facts.window
         guard line.isLimited, isClogged else { return false }
         let leavesSlotIdle =
-            dispatch.freeSlots(lane) > 0 && dispatch.waiting(lane: lane) + dispatch.turns(lane: lane) == 0
+            dispatch.freeSlots(queueIndex) > 0
+            && dispatch.waiting(lane: queueIndex) + dispatch.turns(lane: queueIndex) == 0
         return line.joined >= Self.longLine || leavesSlotIdle
     }
 
     /// Whether a fair line has so much of a busy queue's backlog that it hides the messages of other keys.
-    private func dominatesBacklog(_ line: Line, _ backlog: Backlog, _ facts: LaneFacts) -> Bool {
-        let lane = line.key.lane
-        guard line.isFair, facts.readsAhead, dispatch.freeSlots(lane) == 0 else { return false }
+    private func dominatesBacklog(_ line: Line, _ backlog: Backlog, _ facts: QueueTraits) -> Bool {
+        let queueIndex = line.key.lane
+        guard line.isFair, facts.readsAhead, dispatch.freeSlots(queueIndex) == 0 else { return false }
         let waited = backlog.waited[line.share.key] ?? .zero
         return waited + Self.reviewInterval * line.held.count >= Self.longWait
-            && dispatch.fairTurns(lane: lane) < Self.maxFairLines
+            && dispatch.fairTurns(lane: queueIndex) < Self.maxFairLines
     }
 
     private func waitsTooLong(_ line: Line) -> Bool {
@@ -110,22 +111,22 @@ extension Scheduler {
     }
 
     mutating func park(_ entries: [Entry], _ line: inout Line) {
-        let lane = line.key.lane
+        let queueIndex = line.key.lane
         line.parkingCount += entries.count
         actions.append(.park(entries, line.key))
-        watchBacklog(of: lane)
-        lanes[lane]?.backlog?.parkingCount += entries.count
-        lanes[lane]?.backlog?.hasParked = true
-        if line.isFair { lanes[lane]?.backlog?.waited[line.share.key] = nil }
+        watchBacklog(of: queueIndex)
+        queues[queueIndex]?.backlog?.parkingCount += entries.count
+        queues[queueIndex]?.backlog?.hasParked = true
+        if line.isFair { queues[queueIndex]?.backlog?.waited[line.share.key] = nil }
         guard line.key.line.isPerKey else { return }
-        lanes[lane]?.backlog?.parkedCount += entries.count
+        queues[queueIndex]?.backlog?.parkedCount += entries.count
     }
 
     /// Records that messages are no longer on their way to a holding queue.
     mutating func parked(_ key: LineKey, count: Int, in holdingQueue: Int?) {
         var line = take(key)
         line.parkingCount -= count
-        lanes[key.lane]?.backlog?.parkingCount -= count
+        queues[key.lane]?.backlog?.parkingCount -= count
         // A partition's messages start only from its own queue. See `PartitionLines`.
         if let holdingQueue, !facts(of: key.lane).isOrdered {
             line.holdingQueue = holdingQueue
@@ -141,47 +142,52 @@ extension Scheduler {
         parksAgainAt = now.advanced(by: Self.parkingRetryDelay)
         var line = take(key)
         line.parkingCount -= entries.count
-        lanes[key.lane]?.backlog?.parkingCount -= entries.count
+        queues[key.lane]?.backlog?.parkingCount -= entries.count
         for entry in entries { line.hold(entry) }
         settle(line)
     }
 
     // MARK: Reviews
 
-    private mutating func watchBacklog(of lane: Int) {
-        guard lanes[lane]?.backlog == nil else { return }
-        lanes[lane, default: LaneState()].backlog = Backlog(time: now, starts: dispatch.load(lane: lane).starts)
-        deadlines.set(.lane(lane), to: now.advanced(by: Self.reviewInterval))
+    private mutating func watchBacklog(of queueIndex: Int) {
+        guard queues[queueIndex]?.backlog == nil else { return }
+        queues[queueIndex, default: QueueState()].backlog = Backlog(
+            time: now,
+            starts: dispatch.load(lane: queueIndex).starts
+        )
+        deadlines.set(.queue(queueIndex), to: now.advanced(by: Self.reviewInterval))
     }
 
     /// Updates a queue's backlog, reviews some of its lines, and schedules the next review if one is needed.
-    mutating func reviewBacklog(of lane: Int) {
-        guard var previous = lanes[lane]?.backlog else { return }
+    mutating func reviewBacklog(of queueIndex: Int) {
+        guard var previous = queues[queueIndex]?.backlog else { return }
         // The copy drops its references to the two collections, so that the changes below do not copy them.
         let count = exchange(&previous.parkable, with: []).count
         let hasManyKeys = exchange(&previous.waited, with: [:]).count > Self.maxCountedKeys
 
-        let starts = dispatch.load(lane: lane).starts
+        let starts = dispatch.load(lane: queueIndex).starts
         let wasParking = previous.hasParked || previous.parkingCount > 0
-        if previous.isWide, !wasParking || isFull(lane) { setWide(false, lane: lane) }
-        lanes[lane]?.backlog?.isSlow = now > previous.time.advanced(by: Self.moveTime * (starts - previous.starts))
-        lanes[lane]?.backlog?.time = now
-        lanes[lane]?.backlog?.starts = starts
-        lanes[lane]?.backlog?.hasParked = false
-        if hasManyKeys { lanes[lane]?.backlog?.waited = [:] }
+        if previous.isWide, !wasParking || isFull(queueIndex) { setWide(false, lane: queueIndex) }
+        queues[queueIndex]?.backlog?.isSlow =
+            now > previous.time.advanced(by: Self.moveTime * (starts - previous.starts))
+        queues[queueIndex]?.backlog?.time = now
+        queues[queueIndex]?.backlog?.starts = starts
+        queues[queueIndex]?.backlog?.hasParked = false
+        if hasManyKeys { queues[queueIndex]?.backlog?.waited = [:] }
 
         var reviewed = 0
         for _ in 0..<count where reviewed < Self.linesPerReview {
-            guard let next = lanes[lane]?.backlog?.parkable.popFirst(), lines[next.key]?.review?.number == next.number
+            guard let next = queues[queueIndex]?.backlog?.parkable.popFirst(),
+                lines[next.key]?.review?.number == next.number
             else { continue }
             reviewed += 1
             review(next.key)
         }
 
-        if wasParking || reviewed > 0 || lanes[lane]?.backlog?.parkable.isEmpty == false {
-            deadlines.set(.lane(lane), to: now.advanced(by: Self.reviewInterval))
+        if wasParking || reviewed > 0 || queues[queueIndex]?.backlog?.parkable.isEmpty == false {
+            deadlines.set(.queue(queueIndex), to: now.advanced(by: Self.reviewInterval))
         } else {
-            lanes[lane]?.backlog = nil
+            queues[queueIndex]?.backlog = nil
         }
     }
 
@@ -191,27 +197,30 @@ extension Scheduler {
         let time = Duration.nanoseconds(now.nanoseconds(since: line.review.take()?.time ?? now))
         settle(line)
         guard let line = lines[key], line.isFair, !line.held.isEmpty else { return }
-        lanes[key.lane]?.backlog?.waited[line.share.key, default: .zero] += time * line.held.count
+        queues[key.lane]?.backlog?.waited[line.share.key, default: .zero] += time * line.held.count
     }
 
     // MARK: The wide window
 
     /// Widens a queue's window once a whole window of its messages has been parked.
-    private mutating func widenIfStreaming(_ lane: Int) {
-        guard let backlog = lanes[lane]?.backlog, !backlog.isWide, let prefetch = facts(of: lane).widensFrom else {
+    private mutating func widenIfStreaming(_ queueIndex: Int) {
+        guard let backlog = queues[queueIndex]?.backlog, !backlog.isWide,
+            let prefetch = facts(of: queueIndex).widensFrom
+        else {
             return
         }
-        if backlog.parkedCount >= prefetch, !isFull(lane) { setWide(true, lane: lane) }
+        if backlog.parkedCount >= prefetch, !isFull(queueIndex) { setWide(true, lane: queueIndex) }
     }
 
     /// Whether as many messages wait for a slot as a normal window holds.
-    private func isFull(_ lane: Int) -> Bool {
-        dispatch.screenedCount(lane: lane) + (lanes[lane]?.counts.forSlot ?? 0) >= facts(of: lane).widensFrom ?? 0
+    private func isFull(_ queueIndex: Int) -> Bool {
+        dispatch.screenedCount(lane: queueIndex) + (queues[queueIndex]?.counts.forSlot ?? 0) >= facts(of: queueIndex)
+            .widensFrom ?? 0
     }
 
-    private mutating func setWide(_ isWide: Bool, lane: Int) {
-        lanes[lane]?.backlog?.isWide = isWide
-        lanes[lane]?.backlog?.parkedCount = 0
-        actions.append(.changePrefetch(by: isWide ? Self.widePlaces : -Self.widePlaces, lane: lane))
+    private mutating func setWide(_ isWide: Bool, lane queueIndex: Int) {
+        queues[queueIndex]?.backlog?.isWide = isWide
+        queues[queueIndex]?.backlog?.parkedCount = 0
+        actions.append(.changePrefetch(by: isWide ? Self.widePlaces : -Self.widePlaces, lane: queueIndex))
     }
 }

@@ -29,13 +29,13 @@ extension Scheduler {
         let waiter = Resource.Waiter(key: line.key, share: line.share, place: place.number)
         update(name) { $0.add(waiter) }
         // The line competes for the resource by its run time, as a turn does for a slot.
-        if line.isFair { dispatch.lanes[line.key.lane].shares.addTurn(of: waiter.share, at: now) }
+        if line.isFair { dispatch.queues[line.key.lane].shares.addTurn(of: waiter.share, at: now) }
     }
 
     mutating func removeWaiter(_ line: inout Line) {
         guard case .waiting(let name) = line.state else { return }
         line.state = .idle
-        if line.isFair { dispatch.lanes[line.key.lane].shares.removeTurn(of: line.share) }
+        if line.isFair { dispatch.queues[line.key.lane].shares.removeTurn(of: line.share) }
         update(name) { [key = line.key] resource in
             if let index = resource.waiters.firstIndex(where: { $0.key == key }) { resource.waiters.remove(at: index) }
         }
@@ -104,14 +104,14 @@ extension Scheduler {
     /// Wakes one line, which wakes the next when its request has a reply. If the line's queue has no free slot, a line
     /// of another queue is woken too, so that the first does not hold it up.
     mutating func wakeWaiters(of name: FlowLine) {
-        var busyLanes: Set<Int> = []
-        while let key = nextWaiter(of: name, besides: busyLanes) {
+        var busyQueues: Set<Int> = []
+        while let key = nextWaiter(of: name, besides: busyQueues) {
             var line = take(key)
             removeWaiter(&line)
             settle(line)
             guard lines[key]?.state == .ready else { continue }
             if dispatch.freeSlots(key.lane) > 0 { break }
-            busyLanes.insert(key.lane)
+            busyQueues.insert(key.lane)
         }
         // Another task may take the woken line's slot first, so the resource is checked again later.
         if let resource = resources[name], resource.isAvailable, !resource.waiters.isEmpty {
@@ -121,45 +121,47 @@ extension Scheduler {
 
     /// The line to wake next. Queues take turns. Within a queue, due tasks go before their rate limit's backlog, and
     /// then priority and fairness decide.
-    private func nextWaiter(of name: FlowLine, besides lanes: Set<Int>) -> LineKey? {
+    private func nextWaiter(of name: FlowLine, besides busyQueues: Set<Int>) -> LineKey? {
         guard let resource = resources[name], resource.isAvailable,
-            let lane = resource.waiters.first(where: { !lanes.contains($0.key.lane) })?.key.lane
+            let queueIndex = resource.waiters.first(where: { !busyQueues.contains($0.key.lane) })?.key.lane
         else { return nil }
 
-        let rivals = Array(resource.waiters.lazy.filter { $0.key.lane == lane }.prefix(PriorityDispatch.maxRivals))
+        let rivals = Array(
+            resource.waiters.lazy.filter { $0.key.lane == queueIndex }.prefix(PriorityDispatch.maxRivals)
+        )
         let due = rivals.first { waiter in
             guard case .rate(_, let isDue) = waiter.key.line else { return false }
             return isDue
         }
         if let due { return due.key }
-        let winner = dispatch.first(of: rivals.map(\.share), lane: lane, now: now) ?? 0
+        let winner = dispatch.first(of: rivals.map(\.share), lane: queueIndex, now: now) ?? 0
         return rivals[winner].key
     }
 
     // MARK: Concurrency slots
 
     /// Frees a concurrency slot, or keeps it for a message that can use it, which saves two requests to the store.
-    mutating func release(_ slot: Holds.Slot, lane: Int) {
+    mutating func release(_ slot: Holds.Slot, lane queueIndex: Int) {
         let resource = resources[slot.line]
         let isWanted =
             resource?.waiters.isEmpty == false
-            || lines[LineKey(lane: lane, line: slot.line)]?.wantsTurn(at: now) == true
-        let mayPass = now < Self.expiry(of: slot) && slot.taken?.limit == resource?.limit && isOpen(lane)
-        guard isWanted, mayPass else { return actions.append(.free(slot, lane: lane)) }
+            || lines[LineKey(lane: queueIndex, line: slot.line)]?.wantsTurn(at: now) == true
+        let mayPass = now < Self.expiry(of: slot) && slot.taken?.limit == resource?.limit && isOpen(queueIndex)
+        guard isWanted, mayPass else { return actions.append(.free(slot, lane: queueIndex)) }
 
         update(slot.line) { resource in
             resource.tokens.insert(slot.token)
-            resource.spares.append((slot, lane))
+            resource.spares.append((slot, queueIndex))
         }
         deadlines.set(.resource(slot.line), to: Self.expiry(of: slot))
         toWake.append(slot.line)
     }
 
     /// Wakes the waiters of a slot that the store has freed.
-    mutating func freed(_ slot: Holds.Slot, lane: Int, holdingQueue: Int?) {
+    mutating func freed(_ slot: Holds.Slot, lane queueIndex: Int, holdingQueue: Int?) {
         update(slot.line) { $0.tokens.remove(slot.token) }
         reopen(slot.line)
-        let key = LineKey(lane: lane, line: slot.line)
+        let key = LineKey(lane: queueIndex, line: slot.line)
         if let holdingQueue, now >= lines[key]?.emptyUntil ?? now { found(key, in: holdingQueue) }
     }
 

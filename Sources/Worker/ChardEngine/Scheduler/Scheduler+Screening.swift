@@ -28,7 +28,7 @@ extension Scheduler {
     var nextScreening: MonotonicTime? { screening.isRunning ? nil : dispatch.oldestUnscreened?.advanced(by: delay) }
 
     mutating func startScreeningIfDue() {
-        guard !screening.isRunning, dispatch.laneToScreen(receivedBy: now.advanced(by: .zero - delay)) != nil else {
+        guard !screening.isRunning, dispatch.queueToScreen(receivedBy: now.advanced(by: .zero - delay)) != nil else {
             return
         }
         screening.isRunning = true
@@ -37,13 +37,18 @@ extension Scheduler {
 
     /// The next messages to screen. Returning nil ends the screening until the next `screen` action.
     mutating func nextBatch() -> Batch? {
-        guard let lane = dispatch.laneToScreen(receivedBy: now.advanced(by: .zero - delay)) else {
+        guard let queueIndex = dispatch.queueToScreen(receivedBy: now.advanced(by: .zero - delay)) else {
             screening.isRunning = false
             return nil
         }
-        let entries = dispatch.unscreened(Self.batchSize, lane: lane)
-        let isRequired = dispatch.requiresScreening(lane: lane)
-        return Batch(lane: lane, entries: entries, rulesVersion: screening.rulesVersion, isRequired: isRequired)
+        let entries = dispatch.unscreened(Self.batchSize, lane: queueIndex)
+        let isRequired = dispatch.requiresScreening(lane: queueIndex)
+        return Batch(
+            queueIndex: queueIndex,
+            entries: entries,
+            rulesVersion: screening.rulesVersion,
+            isRequired: isRequired
+        )
     }
 
     /// Sends each screened message to its line or to the gates, or leaves it in its queue.
@@ -51,7 +56,7 @@ extension Scheduler {
         guard batch.rulesVersion == screening.rulesVersion else { return }
         var joining: [Entry] = []
         var turnedAway: [Entry] = []
-        dispatch.finishScreening(batch.entries.map(\.number), lane: batch.lane) { index, entry in
+        dispatch.finishScreening(batch.entries.map(\.number), lane: batch.queueIndex) { index, entry in
             let finding = findings[index]
             entry.message = entry.message ?? finding.message
             entry.needs = finding.needs
@@ -65,14 +70,14 @@ extension Scheduler {
         }
 
         screening.hasTurnedAway = !turnedAway.isEmpty
-        actions += turnedAway.map { .turnAway($0, lane: batch.lane) }
-        join(joining, lane: batch.lane)
+        actions += turnedAway.map { .turnAway($0, lane: batch.queueIndex) }
+        join(joining, lane: batch.queueIndex)
     }
 
     /// Forgets what is known about resources, and has all messages in memory screened again.
-    mutating func changeRules(of lanesWithRules: Set<Int>) {
+    mutating func changeRules(of queuesWithRules: Set<Int>) {
         screening.rulesVersion += 1
-        screening.isRequired = !lanesWithRules.isEmpty
+        screening.isRequired = !queuesWithRules.isEmpty
 
         for name in resourceNames {
             freeSpares(of: name)
@@ -89,8 +94,12 @@ extension Scheduler {
             settle(line)
         }
 
-        for lane in dispatch.laneNumbers {
-            dispatch.screenAgain(adding: returning[lane] ?? [], isRequired: lanesWithRules.contains(lane), lane: lane)
+        for queueIndex in dispatch.queueIndices {
+            dispatch.screenAgain(
+                adding: returning[queueIndex] ?? [],
+                isRequired: queuesWithRules.contains(queueIndex),
+                lane: queueIndex
+            )
         }
     }
 }

@@ -28,7 +28,8 @@ extension Scheduler {
     private mutating func request(for line: inout Line) -> Request {
         var request = Request(key: line.key, cost: line.first?.needs?.cost, sequence: sequence())
         request.catchesUpFrom = line.catchesUpFrom
-        request.isFirst = line.isLimited || line.isParked || now < line.emptyUntil || facts(of: line.key.lane).isOrdered
+        request.isFirst =
+            line.isLimited || line.isParked || now < line.emptyUntil || facts(of: line.key.lane).isOrdered
         line.asking += 1
         for name in line.resources { update(name) { $0.asking += 1 } }
 

@@ -10,13 +10,13 @@ import DequeModule
 ///
 /// No future time is booked, so new workers, new limits and purges simply take effect.
 ///
-/// A `lane` parameter is the index of a queue.
+/// Arguments with the label `lane` are the index of a queue.
 struct Scheduler {
     typealias Entry = PriorityDispatch.Entry
 
     /// What the scheduler knows about one queue.
-    struct LaneState {
-        var facts = LaneFacts()
+    struct QueueState {
+        var facts = QueueTraits()
         var counts = Line.Counts()
         /// The queue's lines get no turn before this time, unless the queue is opened.
         var closedUntil = MonotonicTime(nanoseconds: 0)
@@ -27,7 +27,7 @@ struct Scheduler {
     var dispatch: PriorityDispatch
     var lines: [LineKey: Line] = [:]
     var resources: [FlowLine: Resource] = [:]
-    var lanes: [Int: LaneState] = [:]
+    var queues: [Int: QueueState] = [:]
     var deadlines = Deadlines()
     var screening = ScreeningState()
     /// The turns whose slots stay free for their lines.
@@ -72,34 +72,34 @@ struct Scheduler {
         switch event {
         case .delivered: break
         case .screened(let batch, let findings, let facts):
-            lanes[batch.lane, default: LaneState()].facts = facts
+            queues[batch.queueIndex, default: QueueState()].facts = facts
             finishScreening(batch, findings)
-        case .arrived(let entry, let lane, let facts):
-            lanes[lane, default: LaneState()].facts = facts
-            join([entry], lane: lane)
+        case .arrived(let entry, let queueIndex, let facts):
+            queues[queueIndex, default: QueueState()].facts = facts
+            join([entry], lane: queueIndex)
         case .putBack(let entry, let key, let isFetched, let refusal, let facts):
-            lanes[key.lane, default: LaneState()].facts = facts
+            queues[key.lane, default: QueueState()].facts = facts
             putBack(entry, key, isFetched: isFetched, refusal)
         case .found(let key, let holdingQueue, let facts):
-            lanes[key.lane, default: LaneState()].facts = facts
+            queues[key.lane, default: QueueState()].facts = facts
             found(key, in: holdingQueue)
         case .slotTaken(let turn): begin(turn)
-        case .laneClosed(let turn): closeLane(of: turn)
+        case .queueClosed(let turn): closeQueue(of: turn)
         case .granted(let request, let slot): grant(request, slot)
         case .refused(let request, let refusal): refuse(request, refusal)
         case .fetched(let fetch, let result): receive(result, of: fetch)
         case .finished(let key, let wasFetched, let time): finish(key, wasFetched: wasFetched, after: time)
-        case .released(let slot, let lane): release(slot, lane: lane)
-        case .freed(let slot, let lane, let holdingQueue, let facts):
-            lanes[lane, default: LaneState()].facts = facts
-            freed(slot, lane: lane, holdingQueue: holdingQueue)
+        case .released(let slot, let queueIndex): release(slot, lane: queueIndex)
+        case .freed(let slot, let queueIndex, let holdingQueue, let facts):
+            queues[queueIndex, default: QueueState()].facts = facts
+            freed(slot, lane: queueIndex, holdingQueue: holdingQueue)
         case .refunded(let resource): reopen(resource)
         case .parked(let key, let count, let holdingQueue): parked(key, count: count, in: holdingQueue)
         case .parkingFailed(let key, let entries): keepInMemory(entries, key)
         case .emptied(let fetch): emptied(fetch, isShared: true)
-        case .rulesChanged(let lanes): changeRules(of: lanes)
-        case .reconsider(let lane): returnHeld(lane: lane)
-        case .laneOpened(let lane): openLane(lane)
+        case .rulesChanged(let queues): changeRules(of: queues)
+        case .reconsider(let queueIndex): returnHeld(lane: queueIndex)
+        case .queueOpened(let queueIndex): openQueue(queueIndex)
         case .deadline: passDeadlines()
         }
     }
@@ -111,7 +111,7 @@ struct Scheduler {
             case .line(let key):
                 if lines[key] != nil { settle(take(key)) }
             case .resource(let resource): passDeadline(of: resource)
-            case .lane(let lane): reviewBacklog(of: lane)
+            case .queue(let queueIndex): reviewBacklog(of: queueIndex)
             }
         }
     }
@@ -122,7 +122,7 @@ struct Scheduler {
         return counter
     }
 
-    func facts(of lane: Int) -> LaneFacts { lanes[lane]?.facts ?? LaneFacts() }
+    func facts(of queueIndex: Int) -> QueueTraits { queues[queueIndex]?.facts ?? QueueTraits() }
 
     // MARK: Lines
 
@@ -150,10 +150,10 @@ struct Scheduler {
     }
 
     /// Adds messages to the lines that their needs name. Each entry must have needs.
-    mutating func join(_ entries: [Entry], lane: Int) {
+    mutating func join(_ entries: [Entry], lane queueIndex: Int) {
         var remaining = entries[...]
         while let name = remaining.first?.needs?.line {
-            var line = take(LineKey(lane: lane, line: name))
+            var line = take(LineKey(lane: queueIndex, line: name))
             while remaining.first?.needs?.line == name { line.hold(remaining.removeFirst()) }
             settle(line)
         }
@@ -161,15 +161,17 @@ struct Scheduler {
 
     /// Lets the line wait for the first resource that is unavailable, or else for a slot of the worker.
     private mutating func advance(_ line: inout Line) {
-        let lane = line.key.lane
-        guard line.state == .idle, line.wantsTurn(at: now), facts(of: lane).hasTurns, isOpen(lane) else { return }
+        let queueIndex = line.key.lane
+        guard line.state == .idle, line.wantsTurn(at: now), facts(of: queueIndex).hasTurns, isOpen(queueIndex) else {
+            return
+        }
         line.catchesUpFrom = line.catchesUpFrom ?? now
         if let resource = obstacle(of: line) { return addWaiter(&line, to: resource) }
 
         line.state = .ready
-        let turn = Turn(line, scale: facts(of: lane).scale, at: now)
+        let turn = Turn(line, scale: facts(of: queueIndex).scale, at: now)
         line.hasPlaceOfMessage = turn.place != .parked && turn.place != .fair
-        dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: lane)
+        dispatch.add(Entry(turn, receivedAt: line.first?.receivedAt), lane: queueIndex)
     }
 
     /// Clears the history of a line that has become empty.
@@ -184,31 +186,33 @@ struct Scheduler {
 
     /// Updates the totals that include a line's messages, and reports the changes.
     private mutating func recount(_ line: inout Line) {
-        let lane = line.key.lane
+        let queueIndex = line.key.lane
         let new = line.counts
         let old = exchange(&line.counted, with: new)
         guard new != old else { return }
 
         readyCount += new.forSlot - old.forSlot
-        lanes[lane, default: LaneState()].counts.forSlot += new.forSlot - old.forSlot
-        lanes[lane, default: LaneState()].counts.forLimit += new.forLimit - old.forLimit
-        if facts(of: lane).isOrdered, let counts = lanes[lane]?.counts {
-            dispatch.setHeldBack(counts.forSlot + counts.forLimit > 0, lane: lane)
+        queues[queueIndex, default: QueueState()].counts.forSlot += new.forSlot - old.forSlot
+        queues[queueIndex, default: QueueState()].counts.forLimit += new.forLimit - old.forLimit
+        if facts(of: queueIndex).isOrdered, let counts = queues[queueIndex]?.counts {
+            dispatch.setHeldBack(counts.forSlot + counts.forLimit > 0, lane: queueIndex)
         }
         guard new.forLimit != old.forLimit || new.inWindow != old.inWindow else { return }
-        actions.append(.changeHeld(by: new.forLimit - old.forLimit, inWindow: new.inWindow - old.inWindow, lane: lane))
+        actions.append(
+            .changeHeld(by: new.forLimit - old.forLimit, inWindow: new.inWindow - old.inWindow, lane: queueIndex)
+        )
     }
 
     /// The next time at which a line must be settled again.
     private func deadline(of line: Line) -> MonotonicTime? {
-        let closedUntil = line.isEmpty ? nil : lanes[line.key.lane]?.closedUntil
+        let closedUntil = line.isEmpty ? nil : queues[line.key.lane]?.closedUntil
         let times = [line.retryAt, line.emptyUntil, line.keepsSlotUntil, closedUntil, expiry(ofFetchedIn: line)]
         return times.compactMap(\.self).filter { $0 > now }.min()
     }
 
     /// The keys of the lines of one queue or of all, in a repeatable order.
-    func keys(in lane: Int? = nil) -> [LineKey] {
-        let matching = lines.values.filter { lane == nil || $0.key.lane == lane }
+    func keys(in queueIndex: Int? = nil) -> [LineKey] {
+        let matching = lines.values.filter { queueIndex == nil || $0.key.lane == queueIndex }
         return matching.sorted { $0.number < $1.number }.map(\.key)
     }
 
@@ -217,28 +221,28 @@ struct Scheduler {
     /// A closed queue is tried again after this time, in case no event reports that it is open.
     private static let closedTime = Duration.seconds(1)
 
-    func isOpen(_ lane: Int) -> Bool { now >= lanes[lane]?.closedUntil ?? now }
+    func isOpen(_ queueIndex: Int) -> Bool { now >= queues[queueIndex]?.closedUntil ?? now }
 
     /// Stops giving turns to a queue that is paused or no longer consumed, and requeues the messages of the turn's
     /// line.
-    private mutating func closeLane(of turn: Turn) {
-        let lane = turn.key.lane
-        lanes[lane, default: LaneState()].closedUntil = now.advanced(by: Self.closedTime)
+    private mutating func closeQueue(of turn: Turn) {
+        let queueIndex = turn.key.lane
+        queues[queueIndex, default: QueueState()].closedUntil = now.advanced(by: Self.closedTime)
         var line = take(turn.key)
         line.state = .idle
         line.catchesUpFrom = nil
         // A partition's messages return together, when it is handed over.
-        if !facts(of: lane).isOrdered {
+        if !facts(of: queueIndex).isOrdered {
             let entries = removeMessages(of: &line)
-            if !entries.isEmpty { actions.append(.requeue(entries, lane: lane)) }
+            if !entries.isEmpty { actions.append(.requeue(entries, lane: queueIndex)) }
         }
         toWake += line.resources
         settle(line)
     }
 
-    private mutating func openLane(_ lane: Int) {
-        guard !isOpen(lane) else { return }
-        lanes[lane]?.closedUntil = now
-        for key in keys(in: lane) { settle(take(key)) }
+    private mutating func openQueue(_ queueIndex: Int) {
+        guard !isOpen(queueIndex) else { return }
+        queues[queueIndex]?.closedUntil = now
+        for key in keys(in: queueIndex) { settle(take(key)) }
     }
 }

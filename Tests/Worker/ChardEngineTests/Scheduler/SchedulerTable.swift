@@ -24,7 +24,7 @@ struct SchedulerTable {
     }
 
     private(set) var scheduler: Scheduler
-    private let facts: Scheduler.LaneFacts
+    private let facts: Scheduler.QueueTraits
     private var now = MonotonicTime(nanoseconds: 0)
     private var timer: MonotonicTime?
     private var requests: [Scheduler.Request] = []
@@ -37,9 +37,9 @@ struct SchedulerTable {
     private var tokens = 0
 
     /// - Parameter slots: Of each lane.
-    init(slots: [Int] = [4], _ change: (inout Scheduler.LaneFacts) -> Void = { _ in }) {
+    init(slots: [Int] = [4], _ change: (inout Scheduler.QueueTraits) -> Void = { _ in }) {
         scheduler = Scheduler(PriorityDispatch(lanes: slots.map { (5, $0) }))
-        var facts = Scheduler.LaneFacts(window: 16)
+        var facts = Scheduler.QueueTraits(window: 16)
         change(&facts)
         self.facts = facts
     }

@@ -257,7 +257,7 @@ struct SchedulerTests {
             (.arrive(1...1, Self.limit(5)), ""),
             (.arrive(2...2, nil), ""),
             (.arrive(3...3, Self.limit(5)), ""),
-            (.event(.rulesChanged(lanes: [0])), ""),
+            (.event(.rulesChanged(queues: [0])), ""),
             (.slot, "nothing"),
         ])
         var scheduler = table.scheduler

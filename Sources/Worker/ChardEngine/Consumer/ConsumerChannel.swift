@@ -1,7 +1,7 @@
 import Logging
 
 /// Sends the broker the commands that start and cancel the consumers of one queue.
-struct LaneChannel {
+struct ConsumerChannel {
     let lane: Lane
     let connection: any BrokerConnection
     let context: WorkerContext

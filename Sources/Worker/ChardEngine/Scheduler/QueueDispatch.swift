@@ -4,7 +4,7 @@ import DequeModule
 /// The entries that wait for the slots of one queue: messages without needs, and the turns of lines.
 ///
 /// ``PriorityDispatch`` chooses the queue, and this type then chooses the queue's next entry.
-struct DispatchLane {
+struct QueueDispatch {
     typealias Entry = PriorityDispatch.Entry
 
     /// Which messages in `waiting` may start.
