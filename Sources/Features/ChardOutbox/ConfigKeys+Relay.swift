@@ -1,6 +1,7 @@
 import CeleryWorker
 
 extension ConfigKeys {
+    /// The keys of the `relay` section of queues.yaml.
     enum Relay {
         static let url = ConfigKey(
             "url",

@@ -11,7 +11,7 @@ package enum OutboxCheck {
           has_table_privilege('chard.outbox', 'DELETE') AND has_table_privilege('chard.outbox_refused', 'INSERT')
         """
 
-    /// Empty if `relay.url` is not set.
+    /// Inspects the outbox. Returns no findings if `relay.url` is not set.
     package static func findings(_ configuration: WorkerConfiguration) async -> [Finding] {
         guard let url = configuration.section(RelaySettings.self).url else { return [] }
         let pool = PostgresPool(url, logger: CeleryLogHandler.logger(level: .critical))
@@ -28,19 +28,25 @@ package enum OutboxCheck {
 
     private static func inspect(_ table: OutboxTable) async throws -> [Finding] {
         let row = try await table.pool.query(query)[0]
-        guard try row.bool(2) else {
+        let isUpToDate = try row.bool(0)
+        let rejectedCount = try row.int(1)
+        let hasPermissions = try row.bool(2)
+        guard hasPermissions else {
             return [Finding(.problem, "outbox", "grant DELETE on chard.outbox and INSERT on chard.outbox_refused")]
         }
+
         let state = try await table.age().map { "the oldest row has waited \(Int($0)) s" } ?? "no rows are waiting"
         var findings = [Finding(.ok, "outbox", "\(table.pool.url.endpoint): \(state)")]
-        if try !row.bool(0) {
+        if !isUpToDate {
             findings.append(
                 Finding(.note, "outbox", "it was installed by 0.1.0; run chard relay install to upgrade it")
             )
         }
-        if case let count = try row.int(1), count > 0 {
+        if rejectedCount > 0 {
             let advice = "fix their reasons, then run SELECT chard.retry_refused()"
-            findings.append(Finding(.note, "outbox", "rejected tasks in chard.outbox_refused: \(count); \(advice)"))
+            findings.append(
+                Finding(.note, "outbox", "rejected tasks in chard.outbox_refused: \(rejectedCount); \(advice)")
+            )
         }
         return findings
     }

@@ -4,8 +4,10 @@ import ChardStores
 
 /// Remembers which topologies the relay has declared, so that most batches need no round trip.
 final class OutboxDeclarations {
-    private static let limit = 10_000
-    /// Short, so that rows retried after a fix are not refused for the old reason.
+    /// The cache is emptied when it has more topologies than this.
+    private static let maxTopologies = 10_000
+    /// How long a failed declaration is remembered. It is short, so that rows retried after a fix are not rejected for
+    /// the old reason.
     private static let errorLifetime = Duration.seconds(1)
 
     private let celery: Celery
@@ -18,10 +20,17 @@ final class OutboxDeclarations {
     ///
     /// - Throws: If the broker is unreachable.
     func prepare(_ tasks: [OutboxTask]) async throws {
-        if attempted.count > Self.limit { (attempted, errors) = ([], [:]) }
-        for task in tasks where attempted.insert(task.topology).inserted { _ = try await declare(task.topology) }
+        if attempted.count > Self.maxTopologies {
+            attempted = []
+            errors = [:]
+        }
+        for task in tasks where attempted.insert(task.topology).inserted {
+            _ = try await declare(task.topology)
+        }
     }
 
+    /// Declares a topology, unless its last declaration failed a moment ago.
+    ///
     /// - Returns: The broker's error, or nil if the topology exists now.
     /// - Throws: If the broker is unreachable.
     func declare(_ topology: MessageTopology) async throws -> BrokerError? {

@@ -4,10 +4,16 @@ import ChardIO
 import ChardStores
 import Logging
 
-/// The leader's work: publishes rows in order, and deletes each one after the broker's confirm.
+/// The work of the leading relay: it publishes the rows of the outbox in order, and deletes each row once the broker
+/// has confirmed its message.
 ///
-/// A row that fails affects only itself or its lane. It is set aside only for an error that is certainly its own.
+/// A row that fails affects only itself or its destination (see ``OutboxHolds``). It is moved to `chard.outbox_refused`
+/// only for an error that the row itself has certainly caused.
 final class OutboxDrain {
+    /// For each row, the messages that the Python app has built. They are nil if the app does not build that task.
+    private typealias AppResults = [Result<AppMessages?, AppRefusal>]
+
+    /// Tasks that were published together.
     private struct Batch {
         let tasks: [OutboxTask]
         /// Rows that could not become messages.
@@ -15,8 +21,16 @@ final class OutboxDrain {
         let confirms: PublishConfirms
     }
 
+    private struct PublishFailure {
+        let task: OutboxTask
+        let error: BrokerError
+    }
+
     /// A slow transaction commits rows with lower IDs than those already read, so the scan restarts this often.
     private static let batchesPerScan = 20
+    /// While a destination is held, the delay between two scans is this many times the duration of a scan.
+    private static let heldDelayFactor = 4
+    private static let maxHeldDelay = Duration.seconds(5)
 
     private let celery: Celery
     private let table: OutboxTable
@@ -26,17 +40,18 @@ final class OutboxDrain {
     private let declarations: OutboxDeclarations
     /// Batches that are published but not settled, oldest first.
     private var inFlight: [Batch] = []
-    /// The previous leader may have published the rows that were created before this time.
-    private var takeover = 0.0
-    /// Rows that failed, but may have arrived.
-    private var doubtful: Set<Int> = []
-    /// Rows that reached no queue. They get one more attempt after a new declaration.
+    /// When this relay became the leader, in seconds since 1970. The previous leader may have published older rows.
+    private var takeoverTime = 0.0
+    /// The IDs of rows whose publication failed, although their messages may have arrived.
+    private var possiblyDelivered: Set<Int> = []
+    /// The IDs of rows whose messages reached no queue. They get one more attempt after a new declaration.
     private var returned: Set<Int> = []
-    /// Rows that were unconfirmed when the broker closed the channel because of one of them.
+    /// Tasks that were unconfirmed when the broker closed the channel because of one of them.
     private var suspects: [OutboxTask] = []
+    /// Whether the current scan must stop, so that later rows do not overtake a row that is published again.
     private var needsNewScan = false
 
-    init(_ celery: Celery, _ table: OutboxTable, _ lock: RelayLock, _ status: RelayStatus, interval: Duration) {
+    init(celery: Celery, table: OutboxTable, lock: RelayLock, status: RelayStatus, interval: Duration) {
         self.celery = celery
         self.table = table
         self.lock = lock
@@ -45,56 +60,78 @@ final class OutboxDrain {
         declarations = OutboxDeclarations(celery)
     }
 
+    /// Publishes rows until the task is cancelled, the lock expires, or the database or the broker fails.
     func run() async throws {
-        takeover = try await table.takeOver()
+        takeoverTime = try await table.takeOver()
         do {
             while true {
                 let start = ContinuousClock.now
                 if try await scan() { continue }
                 status.recover()
-                // Each scan reads past the rows of held lanes. This bounds the load that many of them cause.
-                let pause = status.holds.lanes.isEmpty ? .zero : min(start.duration(to: .now) * 4, .seconds(5))
-                try await Task.sleep(for: max(interval, pause))
+                try await Task.sleep(for: delay(afterScanOf: start.duration(to: .now)))
             }
         } catch {
-            // The next leader would send these rows again.
-            while !inFlight.isEmpty { try? await settle(inFlight.removeFirst()) }
+            // The next leader would publish these rows again, so as many as possible are deleted first.
+            while !inFlight.isEmpty {
+                try? await settle(inFlight.removeFirst())
+            }
             throw error
         }
     }
 
-    /// Publishes from the oldest row on. Returns whether there were any rows.
+    /// The delay after a scan that found no rows.
+    ///
+    /// Each scan reads past the rows of held destinations. A longer delay bounds the load that many such rows cause.
+    private func delay(afterScanOf scanDuration: Duration) -> Duration {
+        guard !status.holds.destinations.isEmpty else { return interval }
+        return max(interval, min(scanDuration * Self.heldDelayFactor, Self.maxHeldDelay))
+    }
+
+    // MARK: Publishing
+
+    /// Publishes several batches, starting with the oldest row.
+    ///
+    /// - Returns: Whether there were any rows to publish.
     private func scan() async throws -> Bool {
-        var cursor: Int?
-        var held = status.holds.lanes
+        var hasReadRows = false
+        var lastID = Int.min
+        var skipped = status.holds.destinations
         needsNewScan = false
+
         for _ in 0..<Self.batchesPerScan {
             try Task.checkCancellation()
-            var rows = try await table.rows(after: cursor ?? .min, except: held)
+            var rows = try await table.rows(after: lastID, except: skipped)
             if rows.isEmpty { break }
-            let built = try await build(&rows)
-            // The app has failed, and the lane of its row is now held.
-            guard let last = rows.last else {
-                cursor = cursor ?? .min
-                break
-            }
-            cursor = last.id
+            hasReadRows = true
+
+            let built = try await buildWithApp(&rows)
+            // No row is left if the app has failed on the first one, whose destination is now held.
+            guard let lastRow = rows.last else { break }
+            lastID = lastRow.id
+
             // The broker works on this batch while the previous one is deleted and the next one is read.
             inFlight.append(try await publish(rows, built: built))
             if inFlight.count > 1 { try await settle(inFlight.removeFirst()) }
-            let lanes = status.holds.lanes
-            // A released lane continues with its oldest row.
-            if needsNewScan || !lanes.isSuperset(of: held) { break }
-            held = lanes
+
+            // A destination that was released must continue with its oldest row, which takes a new scan.
+            let held = status.holds.destinations
+            if needsNewScan || !held.isSuperset(of: skipped) { break }
+            skipped = held
         }
-        while !inFlight.isEmpty { try await settle(inFlight.removeFirst()) }
+
+        while !inFlight.isEmpty {
+            try await settle(inFlight.removeFirst())
+        }
         try await resendSuspects()
-        return cursor != nil
+        return hasReadRows
     }
 
-    /// Lets the app of `-A` build the first rows, and removes the others. A message must not wait for a slow app, because
-    /// its expiry has begun.
-    private func build(_ rows: inout [OutboxRow]) async throws -> [Result<AppMessages?, AppRefusal>]? {
+    /// Lets the Python app of `-A` build the messages of the first rows, and removes the other rows from `rows`.
+    ///
+    /// A message must not wait while a slow app builds the rest of the batch, because its expiry has begun.
+    ///
+    /// - Returns: nil if there is no app, or if it is unavailable. The rows that remain then do not need it.
+    private func buildWithApp(_ rows: inout [OutboxRow]) async throws -> AppResults? {
         guard let app = celery.appSender else { return nil }
         let calls = rows.map { OutboxTask.appCall(for: $0, celery) }
         do {
@@ -102,32 +139,37 @@ final class OutboxDrain {
             rows.removeSubrange(built.count...)
             return built
         } catch let error as AppUnavailable {
-            guard let first = calls.firstIndex(where: { $0 != nil }) else { throw error }
-            // Earlier rows of that lane go first.
-            if first == 0 { status.holds.hold(rows[0], after: error) }
-            rows.removeSubrange(first...)
+            guard let firstAppRow = calls.firstIndex(where: { $0 != nil }) else { throw error }
+            // Earlier rows may have the same destination, so it is held only once they are published.
+            if firstAppRow == 0 { status.holds.hold(rows[0], after: error) }
+            rows.removeSubrange(firstAppRow...)
             return nil
         }
     }
 
-    private func publish(_ rows: [OutboxRow], built: [Result<AppMessages?, AppRefusal>]?) async throws -> Batch {
+    /// Turns rows into tasks, declares their queues and starts publishing them.
+    private func publish(_ rows: [OutboxRow], built: AppResults?) async throws -> Batch {
         var tasks: [OutboxTask] = []
         var invalid: [OutboxTable.Refusal] = []
         tasks.reserveCapacity(rows.count)
-        for (place, row) in rows.enumerated() {
+        for (index, row) in rows.enumerated() {
             do {
-                var task = try OutboxTask(row, celery, built: try built?[place].get())
-                if row.created <= takeover || doubtful.contains(row.id) { task.markAsRepeat() }
+                var task = try OutboxTask(row, celery, built: try built?[index].get())
+                if row.created <= takeoverTime || possiblyDelivered.contains(row.id) { task.markAsRepeat() }
                 tasks.append(task)
             } catch  where !(error is SigningError) {
-                invalid.append(.init(id: row.id, label: row.label, reason: "\(error)"))
+                invalid.append(OutboxTable.Refusal(id: row.id, label: row.label, reason: "\(error)"))
             }
         }
+
         try await declarations.prepare(tasks)
-        for built in tasks.compactMap(\.built) { try await built.publishFurtherTasks(with: celery) }
+        for messages in tasks.compactMap(\.built) {
+            try await messages.publishFurtherTasks(with: celery)
+        }
         return try await publish(tasks, invalid: invalid)
     }
 
+    /// Starts publishing tasks, and does not wait for their confirms.
     private func publish(_ tasks: [OutboxTask], invalid: [OutboxTable.Refusal] = []) async throws -> Batch {
         try lock.check()
         let timeout = celery.configuration.broker.publishTimeout
@@ -135,6 +177,7 @@ final class OutboxDrain {
         return Batch(tasks: tasks, invalid: invalid, confirms: confirms)
     }
 
+    /// Publishes the suspects one at a time, which shows which of them the broker rejects.
     private func resendSuspects() async throws {
         let tasks = suspects
         suspects = []
@@ -145,21 +188,25 @@ final class OutboxDrain {
         }
     }
 
-    /// Waits for the confirms, and removes the rows that are sent or refused.
+    // MARK: Settling
+
+    /// Waits for the confirms of a batch, and removes the rows that were sent or rejected from the outbox.
     ///
     /// - Parameter isAlone: Whether no other message was in flight.
     private func settle(_ batch: Batch, isAlone: Bool = false) async throws {
-        let failures = await batch.confirms.failures.sorted { $0.index < $1.index }
-        let failed = Set(failures.map(\.index))
-        let sent = batch.tasks.indices.filter { !failed.contains($0) }.map { batch.tasks[$0] }
+        let errors = await batch.confirms.failures.sorted { $0.index < $1.index }
+        let failedIndexes = Set(errors.map(\.index))
+        let failures = errors.map { PublishFailure(task: batch.tasks[$0.index], error: $0.error) }
+        let sent = batch.tasks.indices.filter { !failedIndexes.contains($0) }.map { batch.tasks[$0] }
+
         let refused: [OutboxTable.Refusal]
         do {
-            refused = try await batch.invalid + triage(failures.map { (batch.tasks[$0.index], $0.error) }, isAlone)
+            refused = try await batch.invalid + handle(failures, isAlone: isAlone)
         } catch {
-            try await finish(sent, batch.invalid)
+            try await removeRows(sent: sent, refused: batch.invalid)
             throw error
         }
-        try await finish(sent, refused)
+        try await removeRows(sent: sent, refused: refused)
         status.recover()
     }
 
@@ -167,49 +214,62 @@ final class OutboxDrain {
     ///
     /// - Returns: The tasks that can never be published.
     /// - Throws: If the broker is unreachable, so that another relay can try.
-    private func triage(_ failures: [(OutboxTask, BrokerError)], _ isAlone: Bool) async throws -> [OutboxTable.Refusal]
-    {
-        if failures.contains(where: { $0.1.endsConnection }) { _ = try await celery.checkBroker() }
+    private func handle(_ failures: [PublishFailure], isAlone: Bool) async throws -> [OutboxTable.Refusal] {
+        if failures.contains(where: \.error.endsConnection) { _ = try await celery.checkBroker() }
+
         var refused: [OutboxTable.Refusal] = []
         var declared: Set<MessageTopology> = []
-        for (task, var error) in failures {
+        for failure in failures {
+            let task = failure.task
+            var error = failure.error
+            // The queue or exchange may have been deleted, so it is declared again and the row gets another attempt.
             if error.isMissingDestination, returned.insert(task.row.id).inserted {
                 if declared.contains(task.topology) { continue }
-                guard let failure = try await declarations.declare(task.topology) else {
+                guard let declarationError = try await declarations.declare(task.topology) else {
                     declared.insert(task.topology)
-                    // The queue was deleted. Later rows must not overtake these.
+                    // Later rows for the same queue must not overtake this one.
                     if task.message.exchange.isEmpty { needsNewScan = true }
                     continue
                 }
-                if failure.isRefusal {
-                    refused.append(task.refusal(failure))
+                if declarationError.isRefusal {
+                    refused.append(task.refusal(declarationError))
                     continue
                 }
                 returned.remove(task.row.id)
-                error = failure
+                error = declarationError
             }
-            if !error.isRefusal {
-                doubtful.insert(task.row.id)
-                status.holds.hold(task.row, after: error)
-            } else if isAlone || error.isAboutOneMessage {
-                refused.append(task.refusal(error))
-            } else {
-                doubtful.insert(task.row.id)
-                suspects.append(task)
-                needsNewScan = true
-            }
+            if let refusal = handle(error, of: task, isAlone: isAlone) { refused.append(refusal) }
         }
         return refused
     }
 
-    private func finish(_ sent: [OutboxTask], _ refused: [OutboxTable.Refusal]) async throws {
+    /// Holds the destination after a temporary error. After a permanent one, rejects the task or makes it a suspect.
+    ///
+    /// - Returns: A refusal if the task itself has certainly caused a permanent error.
+    private func handle(_ error: BrokerError, of task: OutboxTask, isAlone: Bool) -> OutboxTable.Refusal? {
+        guard error.isRefusal else {
+            possiblyDelivered.insert(task.row.id)
+            status.holds.hold(task.row, after: error)
+            return nil
+        }
+        if isAlone || error.isAboutOneMessage { return task.refusal(error) }
+
+        possiblyDelivered.insert(task.row.id)
+        suspects.append(task)
+        needsNewScan = true
+        return nil
+    }
+
+    /// Deletes the sent rows, moves the rejected ones, and reports both.
+    private func removeRows(sent: [OutboxTask], refused: [OutboxTable.Refusal]) async throws {
         let ids = sent.map(\.row.id)
         try await table.finish(sent: ids, refused: refused)
-        if !doubtful.isEmpty || !returned.isEmpty {
-            let gone = ids + refused.map(\.id)
-            doubtful.subtract(gone)
-            returned.subtract(gone)
+        if !possiblyDelivered.isEmpty || !returned.isEmpty {
+            let removed = ids + refused.map(\.id)
+            possiblyDelivered.subtract(removed)
+            returned.subtract(removed)
         }
+
         status.update {
             $0.sent += ids.count
             $0.refused += refused.count
@@ -229,7 +289,8 @@ extension BrokerError {
         kind == .unroutable || isMissingExchange
     }
 
-    /// For other errors that close the channel, the publisher fails all messages that may have caused it.
+    /// Whether the error names the message that caused it. For other errors that close the channel, the publisher fails
+    /// all messages that may have caused it.
     fileprivate var isAboutOneMessage: Bool {
         isMissingDestination || kind == .invalid || reason.contains("message size ")
     }

@@ -5,7 +5,7 @@ struct OutboxRow: Sendable {
     let id: Int
     let taskID: String
     let name: String
-    /// JSON. If it is nil, `kwargs` holds a `RecordedMessage`.
+    /// The positional arguments as JSON. If they are nil, `kwargs` holds a `RecordedMessage`.
     let args: [UInt8]?
     let kwargs: [UInt8]
     let queue: String?
@@ -14,12 +14,15 @@ struct OutboxRow: Sendable {
     let priority: Int
     let headers: [UInt8]
     let created: Double
-    let lane: String
+    /// The row's queue, or its task if it names no queue. See ``OutboxHolds``.
+    let destination: String
 
+    /// How the log names the row.
     var label: String { "\(name)[\(taskID)]" }
 }
 
 extension OutboxRow {
+    /// Reads the columns in the order in which ``OutboxTable`` selects them.
     init(_ row: PostgresRow) throws {
         id = try row.int(0)
         taskID = try row.text(1)
@@ -32,6 +35,6 @@ extension OutboxRow {
         priority = try row.int(8)
         headers = try row.bytes(9)
         created = try row.double(10)
-        lane = try row.text(11)
+        destination = try row.text(11)
     }
 }

@@ -1,5 +1,6 @@
 extension OutboxSchema {
-    /// `chard.enqueue` rejects, in the caller's transaction, the rows that ``OutboxTask`` would set aside later.
+    /// The function `chard.enqueue` and its helpers. It rejects, in the caller's transaction, the rows that
+    /// ``OutboxTask`` would reject later.
     static let enqueue = #"""
         -- An option such as countdown: seconds or an interval from now, or a timestamp.
         CREATE OR REPLACE FUNCTION chard.time_option(value text) RETURNS timestamptz LANGUAGE sql AS $function$

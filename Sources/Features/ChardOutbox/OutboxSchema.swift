@@ -49,8 +49,8 @@ package enum OutboxSchema {
         """
 
     /// PostgreSQL does not convert jsonb arguments to json, so each combination needs a function. Omitted arguments and
-    /// untyped literals fit several of them, and the domains break the tie: a domain is never an exact match. The winner
-    /// is the json function if it fits, and otherwise the one with the most jsonb parameters.
+    /// untyped literals fit several of them, and the domains break the tie: a domain is never an exact match. The
+    /// winner is the json function if it fits, and otherwise the one with the most jsonb parameters.
     private static let jsonbOverloads = [
         ("jsonb", "jsonb", "jsonb"),
         ("json", "chard.jsonb_argument", "chard.jsonb_argument"),
@@ -68,7 +68,7 @@ package enum OutboxSchema {
         """
     }
 
-    /// For `chard_worker.outbox`, which validates the messages.
+    /// The function that `chard_worker.outbox` calls. That module validates the messages, so the function does not.
     private static let enqueueMessages = """
         CREATE OR REPLACE FUNCTION chard.enqueue_messages(messages text) RETURNS void LANGUAGE sql AS $function$
           INSERT INTO chard.outbox (task_id, name, kwargs, queue, expires, priority, headers, created)
@@ -77,6 +77,7 @@ package enum OutboxSchema {
         $function$;
         """
 
+    /// The function with which an operator moves all rejected rows back into the outbox.
     private static let retryRefused = """
         CREATE OR REPLACE FUNCTION chard.retry_refused() RETURNS bigint LANGUAGE sql AS $function$
           WITH back AS (DELETE FROM chard.outbox_refused RETURNING *), tasks AS (

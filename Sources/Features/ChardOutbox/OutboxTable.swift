@@ -9,22 +9,22 @@ struct OutboxTable: Sendable {
         let reason: String
     }
 
-    private static let batchRows = 500
-    private static let batchBytes = 8 << 20
-    /// Rows with the same lane go to the same queue. See ``OutboxHolds``.
-    private static let lane = "coalesce('queue ' || queue, 'task ' || name)"
+    private static let maxBatchRows = 500
+    private static let maxBatchBytes = 8 << 20
+    /// The expression for a row's destination. Rows with the same destination go to the same queue.
+    private static let destination = "coalesce('queue ' || queue, 'task ' || name)"
     /// Times are floats, because a cast of `infinity` to an integer would fail the whole query.
     private static let columns = """
         id, task_id, name, args, kwargs, queue, date_part('epoch', eta), date_part('epoch', expires), priority, \
-        headers, date_part('epoch', created), \(lane)
+        headers, date_part('epoch', created), \(destination)
         """
     private static let selectBatch = """
         SELECT \(columns) FROM (
           SELECT *, sum(size) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - size AS bytes_before FROM (
             SELECT *, coalesce(pg_column_size(args), 0) + pg_column_size(kwargs) AS size FROM chard.outbox
-            WHERE id > $1 AND \(lane) <> ALL ($2::text[]) ORDER BY id LIMIT \(batchRows)
+            WHERE id > $1 AND \(destination) <> ALL ($2::text[]) ORDER BY id LIMIT \(maxBatchRows)
           ) oldest
-        ) sized WHERE bytes_before < \(batchBytes) ORDER BY id
+        ) sized WHERE bytes_before < \(maxBatchBytes) ORDER BY id
         """
     private static let moveRefused = """
         WITH gone AS (
@@ -32,7 +32,7 @@ struct OutboxTable: Sendable {
           WHERE outbox.id = refusal.id RETURNING outbox.*, refusal.reason
         ) INSERT INTO chard.outbox_refused SELECT * FROM gone
         """
-    /// A relay of 0.1.0 cannot read rows from Python, and sets them aside with this reason.
+    /// Restores the rows from Python that a relay of 0.1.0 could not read, and therefore rejected.
     private static let restoreUnread = """
         WITH back AS (
           DELETE FROM chard.outbox_refused WHERE args IS NULL AND reason LIKE '%column 3 is NULL%' RETURNING *
@@ -42,7 +42,7 @@ struct OutboxTable: Sendable {
 
     let pool: PostgresPool
 
-    /// Prepares a new leader's work.
+    /// Prepares the table for a new leader.
     ///
     /// - Returns: The database's time, in seconds since 1970.
     func takeOver() async throws -> Double {
@@ -62,8 +62,9 @@ struct OutboxTable: Sendable {
         return try await pool.query(sql).first?.double(0)
     }
 
-    func rows(after id: Int, except lanes: Set<String>) async throws -> [OutboxRow] {
-        try await pool.query(Self.selectBatch, [.int(id), ArrayText.of(lanes)]).map { try OutboxRow($0) }
+    /// The next batch of rows in the order of their IDs, without the rows of the given destinations.
+    func rows(after id: Int, except destinations: Set<String>) async throws -> [OutboxRow] {
+        try await pool.query(Self.selectBatch, [.int(id), ArrayText.of(destinations)]).map { try OutboxRow($0) }
     }
 
     func row(_ id: Int) async throws -> OutboxRow? {
@@ -76,6 +77,7 @@ struct OutboxTable: Sendable {
     /// No SELECT shares this transaction: a frozen relay would not read its result, and the rows would stay locked.
     func finish(sent: [Int], refused: [Refusal] = []) async throws {
         guard !sent.isEmpty || !refused.isEmpty else { return }
+        // An unstructured task does not inherit the relay's cancellation.
         try await Task {
             let delete = Self.delete(sent)
             if refused.isEmpty {
@@ -86,6 +88,7 @@ struct OutboxTable: Sendable {
             do {
                 _ = try await pool.pipeline([delete, PostgresStatement(Self.moveRefused, values)])
             } catch {
+                // The sent rows must be deleted even if the rejected ones cannot be moved.
                 _ = try? await pool.pipeline([delete])
                 throw error
             }

@@ -4,9 +4,11 @@ import ChardStores
 
 /// A row of the outbox as a message.
 ///
-/// RabbitMQ closes the channel or the connection for some invalid messages, and the confirms of their neighbours are lost.
+/// RabbitMQ closes the channel or the connection for some invalid messages, and the confirms of their neighbours are
+/// lost.
 /// Such rows are therefore rejected here, before they are published.
 struct OutboxTask: Sendable {
+    /// Why a row cannot become a message.
     struct Invalid: Error, CustomStringConvertible {
         let description: String
 
@@ -21,12 +23,16 @@ struct OutboxTask: Sendable {
     private static let largestProperties = 130_900
 
     let row: OutboxRow
+    /// The queue or exchange that must exist before the message is published.
     let topology: MessageTopology
-    /// For the `task-sent` event. Python apps put their own events into the outbox.
+    /// The task for the `task-sent` event. It is nil for messages from Python, whose apps send their own events.
     let outgoing: EncodedTask?
+    /// The messages that the Python app has built for the row, if any.
     let built: AppMessages?
     private(set) var message: BrokerMessage
 
+    /// Builds and validates the row's message.
+    ///
     /// - Parameter built: What the app of `-A` has built for the row's `appCall`.
     init(_ row: OutboxRow, _ celery: Celery, built: AppMessages? = nil) throws {
         self.row = row
@@ -49,18 +55,15 @@ struct OutboxTask: Sendable {
             topology = recorded.topology
             outgoing = nil
         }
-        guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
-            throw Invalid("the name of the queue or exchange is longer than 255 bytes")
-        }
-        guard message.properties.count <= Self.largestProperties else {
-            throw Invalid("the headers are larger than 128 KiB; pass large values as arguments")
-        }
+        try Self.checkLimits(of: message)
+
         // Every relay gives a row the same token.
         let name = MessageToken.name(from: "outbox", String(row.id), row.taskID, String(row.created))
         if message.mandatory { message.request(MessageToken(name: name)) }
     }
 
-    /// Nil unless the row comes from SQL, is valid, and names a task whose message the app builds.
+    /// The call for the Python app to build. It is nil unless the row comes from SQL, is valid, and names a task whose
+    /// message the app builds.
     static func appCall(for row: OutboxRow, _ celery: Celery) -> AppCall? {
         guard let args = row.args, celery.appSender?.builds(row.name) == true,
             let call = try? call(row, args: args, ttl: try timeToLive(row)),
@@ -69,11 +72,20 @@ struct OutboxTask: Sendable {
         return AppCall(call, id: call.options.id ?? row.taskID, headers: call.options.headers, queue: queue)
     }
 
-    /// An earlier attempt or relay may have sent it.
+    /// Marks the message as one that an earlier attempt or relay may have sent.
     mutating func markAsRepeat() { message.properties = TaskMessage.markedAsRepeat(message.properties) }
 
     func refusal(_ reason: any Error) -> OutboxTable.Refusal {
-        .init(id: row.id, label: row.label, reason: "\(reason)")
+        OutboxTable.Refusal(id: row.id, label: row.label, reason: "\(reason)")
+    }
+
+    private static func checkLimits(of message: BrokerMessage) throws {
+        guard message.routingKey.utf8.count < 256, message.exchange.utf8.count < 256 else {
+            throw Invalid("the name of the queue or exchange is longer than 255 bytes")
+        }
+        guard message.properties.count <= Self.largestProperties else {
+            throw Invalid("the headers are larger than 128 KiB; pass large values as arguments")
+        }
     }
 
     private static func timeToLive(_ row: OutboxRow) throws -> Duration? {
@@ -90,12 +102,9 @@ struct OutboxTask: Sendable {
         else { throw Invalid("args must be an array, and kwargs an object") }
         var options = SendOptions()
         options.headers = try JSONParser.parse(row.headers).mapValue ?? [:]
-        for name in ["CC", "BCC"] {
-            guard let keys = options.headers[name], keys.arrayValue?.allSatisfy({ $0.stringValue != nil }) != true
-            else { continue }
-            throw Invalid("RabbitMQ routes by the header \(name), so it must be an array of strings")
-        }
-        // The column task_id can only hold a UUID.
+        try checkRoutingHeaders(options.headers)
+
+        // The column `task_id` can only hold a UUID, so any other ID is in the header.
         options.id = options.headers["id"]?.stringValue ?? row.taskID
         options.queue = row.queue
         if let eta = row.eta {
@@ -107,10 +116,19 @@ struct OutboxTask: Sendable {
         if row.priority != 0 { options.priority = UInt8(clamping: row.priority) }
         return TaskCall(row.name, args: args, kwargs: kwargs, options)
     }
+
+    private static func checkRoutingHeaders(_ headers: CeleryMap) throws {
+        for name in ["CC", "BCC"] {
+            guard let value = headers[name] else { continue }
+            guard let routingKeys = value.arrayValue, routingKeys.allSatisfy({ $0.stringValue != nil }) else {
+                throw Invalid("RabbitMQ routes by the header \(name), so it must be an array of strings")
+            }
+        }
+    }
 }
 
 extension AppMessages {
-    /// An overridden `apply_async` may send further tasks, which have no row.
+    /// Publishes the further tasks that an overridden `apply_async` has sent. They have no row of their own.
     func publishFurtherTasks(with celery: Celery) async throws {
         guard messages.count > 1 else { return }
         try await celery.appSender?.declare(topologies, with: celery)

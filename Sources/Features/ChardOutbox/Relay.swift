@@ -12,7 +12,7 @@ package final class Relay: HealthSource {
     package let tags: [String] = []
     private let celery: Celery
     private let table: OutboxTable
-    /// Separate from the table's connection, so that no slow query delays a renewal.
+    /// The lock's connection. It is separate from the table's, so that no slow query delays a renewal.
     private let lockPool: PostgresPool
     private let interval: Duration
     private let status: RelayStatus
@@ -33,6 +33,7 @@ package final class Relay: HealthSource {
     package func run() async {
         logger.info("relay: Starting for \(lockPool.url.endpoint)")
         let watcher = Task { await watchAge() }
+
         while !Task.isCancelled {
             do {
                 try await lockPool.withConnection { try await self.leadIfFree($0) }
@@ -43,6 +44,7 @@ package final class Relay: HealthSource {
             }
             try? await Task.sleep(for: RelayLock.renewal)
         }
+
         status.update { $0.isStopping = true }
         watcher.cancel()
         await table.pool.close()
@@ -50,6 +52,7 @@ package final class Relay: HealthSource {
         logger.info("relay: Shutting down...")
     }
 
+    /// Leads until an error occurs. Returns at once if another relay holds the lock.
     private func leadIfFree(_ connection: PostgresConnection) async throws {
         guard let lock = try await RelayLock.acquire(on: connection) else { return status.recover() }
         logger.info("relay: Leading")
@@ -58,24 +61,33 @@ package final class Relay: HealthSource {
             status.update { $0.isLeading = false }
             status.holds.removeAll()
         }
-        let (celery, table, status, interval) = (celery, table, status, interval)
+
+        let probe = OutboxProbe(celery: celery, table: table, lock: lock, status: status)
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await lock.keep() }
-            group.addTask { try await OutboxDrain(celery, table, lock, status, interval: interval).run() }
-            group.addTask { try await OutboxProbe(celery: celery, table: table, lock: lock, status: status).run() }
+            group.addTask { [celery, table, status, interval] in
+                try await OutboxDrain(celery: celery, table: table, lock: lock, status: status, interval: interval)
+                    .run()
+            }
+            group.addTask { try await probe.run() }
             defer { group.cancelAll() }
             try await group.next()
         }
     }
 
-    /// Every relay measures the age, because a leader that is stuck cannot report it.
+    /// Measures the age of the oldest row every second. Every relay does this, because a leader that is stuck cannot
+    /// report it.
     private func watchAge() async {
         while !Task.isCancelled {
             do {
                 let age = try await table.age()
-                status.update { ($0.oldest, $0.knowsAge) = (age.map { WallClock.seconds - $0 }, true) }
+                let creationTime = age.map { WallClock.seconds - $0 }
+                status.update { state in
+                    state.oldestRowTime = creationTime
+                    state.isAgeKnown = true
+                }
             } catch {
-                status.update { $0.knowsAge = false }
+                status.update { $0.isAgeKnown = false }
                 logger.debug("relay: reading the age of the outbox: \(error)")
             }
             try? await Task.sleep(for: .seconds(1))

@@ -4,17 +4,19 @@ import Synchronization
 
 /// The advisory lock of the leading relay. Relays of 0.1.0 take the same lock for their session.
 ///
-/// The lock belongs to an open transaction. PostgreSQL therefore ends it if the leader freezes, and a transaction pooler
-/// keeps the leader on one server connection.
+/// The lock belongs to an open transaction. PostgreSQL therefore ends it if the leader freezes, and a transaction
+/// pooler keeps the leader on one server connection.
 final class RelayLock: Sendable {
     struct Expired: Error, CustomStringConvertible {
         let description = "the leader's lock was not renewed in time; this process or the database was stalled"
     }
 
+    /// The interval between two renewals, and between two attempts to take the lock.
     static let renewal = Duration.milliseconds(500)
-    /// The first letters of "chard outbox".
+    /// The ID of the advisory lock: "chou" in ASCII, for "chard outbox".
     private static let key = 0x63_68_6f_75
-    /// Shorter than the timeout in `begin`, so that a stalled leader stops before another one starts.
+    /// How long a renewal is valid. It is shorter than the timeout in `begin`, so that a stalled leader stops before
+    /// another one starts.
     private static let validity = Duration.seconds(8)
     /// READ COMMITTED keeps no snapshot that would delay vacuum. READ WRITE fails on a replica.
     private static let begin = """
@@ -27,14 +29,14 @@ final class RelayLock: Sendable {
         """
 
     private let connection: PostgresConnection
-    private let renewed: Mutex<MonotonicTime>
+    private let lastRenewal: Mutex<MonotonicTime>
 
     private init(_ connection: PostgresConnection, since start: MonotonicTime) {
         self.connection = connection
-        renewed = Mutex(start)
+        lastRenewal = Mutex(start)
     }
 
-    /// Returns nil if another relay leads. The lock ends with the connection's turn.
+    /// Takes the lock, or returns nil if another relay leads. The lock ends when the connection returns to its pool.
     static func acquire(on connection: PostgresConnection) async throws -> RelayLock? {
         let start = MonotonicTime.now
         try await connection.script(begin)
@@ -49,12 +51,13 @@ final class RelayLock: Sendable {
             let start = MonotonicTime.now
             // A cancelled renewal could leave the session lock on a pooler's connection.
             try await Task { [connection] in try await connection.script(Self.renew) }.value
-            renewed.withLock { $0 = start }
+            lastRenewal.withLock { $0 = start }
         }
     }
 
-    /// Call this before publishing: after a stall, another relay may have sent the same rows.
+    /// Throws if the lock was not renewed in time. Call this before publishing, because after a stall another relay may
+    /// have sent the same rows.
     func check() throws {
-        guard MonotonicTime.now < renewed.withLock({ $0 }).advanced(by: Self.validity) else { throw Expired() }
+        guard MonotonicTime.now < lastRenewal.withLock({ $0 }).advanced(by: Self.validity) else { throw Expired() }
     }
 }

@@ -8,8 +8,10 @@ package struct RelaySettings: SettingsSection {
     package static let key = ConfigKey("relay", "The relay of the transactional outbox.", isScalar: false)
     package static let known: [ConfigKey]? = ConfigKeys.Relay.all
 
+    /// The database with the outbox.
     package var url: PostgresURL?
     package let tls: TLSBlock
+    /// How often the relay polls an empty outbox.
     package var interval = Duration.milliseconds(20)
 
     package init(reading reader: SettingsReader) {

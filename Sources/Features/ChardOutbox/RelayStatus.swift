@@ -7,13 +7,15 @@ import Synchronization
 /// The state of a relay, for its health check, its metrics and its log.
 final class RelayStatus: Sendable {
     struct State {
+        /// The error that stops the whole relay, or nil if it works.
         var problem: String? = "not connected yet"
         var isLeading = false
         var isStopping = false
         /// When the oldest row was created, in seconds since 1970 by this machine's clock.
-        var oldest: Double?
-        /// Whether the last attempt to read `oldest` succeeded.
-        var knowsAge = false
+        var oldestRowTime: Double?
+        /// Whether the last attempt to read `oldestRowTime` succeeded.
+        var isAgeKnown = false
+        /// The numbers of rows that this relay has published and rejected.
         var sent = 0
         var refused = 0
     }
@@ -42,25 +44,24 @@ final class RelayStatus: Sendable {
         if isNew { logger.error("relay: \(problem)") }
     }
 
+    /// Clears the error that `fail(_:)` has recorded.
     func recover() { update { $0.problem = nil } }
 
     var health: ProcessHealth {
         let state = state.withLock { $0 }
-        return ProcessHealth(
-            checks: [.init("outbox", state.problem.map { .failing($0) } ?? holds.verdict)],
-            isStopping: state.isStopping
-        )
+        let verdict: ProcessHealth.Verdict = state.problem.map { .failing($0) } ?? holds.verdict
+        return ProcessHealth(checks: [.init("outbox", verdict)], isStopping: state.isStopping)
     }
 
     var metrics: [HealthMetric] {
         let state = state.withLock { $0 }
-        let age = state.oldest.map { max(0, WallClock.seconds - $0) } ?? 0
+        let age = state.oldestRowTime.map { max(0, WallClock.seconds - $0) } ?? 0
         return [
             HealthMetric("chard_relay_leading", "1 if this relay is the leader", state.isLeading ? 1 : 0),
             HealthMetric(
                 "chard_relay_age_seconds",
                 "Age of the oldest task in the outbox",
-                state.knowsAge ? [([], age)] : []
+                state.isAgeKnown ? [([], age)] : []
             ),
             HealthMetric(
                 "chard_relay_sent_total",

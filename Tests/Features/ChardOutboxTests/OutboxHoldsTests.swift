@@ -9,7 +9,7 @@ import Testing
 struct OutboxHoldsTests {
     private let holds = OutboxHolds(logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
 
-    private func fail(_ id: Int, in lane: String, _ kind: BrokerError.Kind) {
+    private func fail(_ id: Int, in destination: String, _ kind: BrokerError.Kind) {
         let row = OutboxRow(
             id: id,
             taskID: "id",
@@ -22,24 +22,24 @@ struct OutboxHoldsTests {
             priority: 0,
             headers: [],
             created: 0,
-            lane: lane
+            destination: destination
         )
         holds.hold(row, after: BrokerError(kind: kind, attempt: "publishing", reason: "test"))
     }
 
-    @Test func theFirstFailedRowOfEachLaneIsProbed() {
+    @Test func theFirstFailedRowOfEachDestinationIsProbed() {
         fail(1, in: "a", .rejected)
         fail(2, in: "a", .rejected)
         fail(3, in: "b", .timedOut)
-        #expect(holds.takeDue() == ["a": 1, "b": 3])
+        #expect(holds.takeDueProbes() == ["a": 1, "b": 3])
         holds.release("a")
-        #expect(holds.lanes == ["b"])
+        #expect(holds.destinations == ["b"])
     }
 
     @Test func anUnconfirmedProbeIsNotRepeatedAtOnce() {
         fail(1, in: "a", .timedOut)
         fail(1, in: "a", .timedOut)
-        #expect(holds.takeDue().isEmpty)
+        #expect(holds.takeDueProbes().isEmpty)
     }
 
     @Test func theOldestRowDecidesTheHealth() {
