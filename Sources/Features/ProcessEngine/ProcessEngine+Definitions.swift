@@ -8,7 +8,7 @@ package struct PublishedDefinition: Sendable {
     package var version: SemanticVersion
     package var publisher: String
     package var published: Timestamp
-    /// When it was retired.
+    /// When the version was retired, or nil if it may be started.
     package var retired: Timestamp?
     /// The number of its unfinished processes.
     package var open: Int
@@ -36,10 +36,12 @@ extension ProcessEngine {
         try await prepare()
         return try await pool.transaction { connection in
             var results = candidates.map { ($0.definition, isNew: false) }
-            // In one order, so that concurrent transactions cannot deadlock.
-            for place in candidates.indices.sorted(by: { results[$0].0.title < results[$1].0.title }) {
-                results[place] = try await candidates[place].publish(by: publisher, connection)
+            // All engines insert in the same order, so that concurrent transactions cannot deadlock.
+            let order = candidates.indices.sorted { candidates[$0].definition.title < candidates[$1].definition.title }
+            for index in order {
+                results[index] = try await candidates[index].publish(by: publisher, connection)
             }
+            // An earlier attempt may have committed without waiting for the replicas.
             if !results.contains(where: \.isNew) { _ = try await connection.pipeline([.waitForReplicas]) }
             return results
         }
@@ -50,7 +52,7 @@ extension ProcessEngine {
         _ name: String,
         _ version: SemanticVersion
     ) async throws -> (ProcessDefinition, yaml: String)? {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         guard let row = try await readers.query(Candidate.select, [.text(name), .text(version.description)]).first
         else { return nil }
         let yaml = try row.text(0)
@@ -72,7 +74,7 @@ extension ProcessEngine {
 
     /// The published definitions by name, the latest version first.
     ///
-    /// - Parameter name: nil for all names.
+    /// - Parameter name: The name of a process, or nil for all.
     package func definitions(_ name: String? = nil) async throws -> [PublishedDefinition] {
         let rows = try await readers.query(
             """
@@ -96,7 +98,7 @@ extension ProcessEngine {
                 open: try row.int(5)
             )
         }
-        return all.sorted { ($0.name, $1.version) < ($1.name, $0.version) }
+        return all.sorted { $0.name == $1.name ? $0.version > $1.version : $0.name < $1.name }
     }
 
     /// Prevents new starts of a version, or allows them again. Running processes continue.
@@ -119,7 +121,8 @@ private struct Candidate {
     let yaml: String
     let file: String
     let definition: ProcessDefinition
-    /// Set if only the first language accepts the text. It is then valid only if it is already published.
+    /// Why the current language rejects a text that language 1 accepts. Such a text is valid only if it is already
+    /// published.
     private var problems: (any Error)?
 
     init(_ yaml: String, file: String) throws {
@@ -128,12 +131,13 @@ private struct Candidate {
         do {
             definition = try DefinitionFile.read(yaml, file: file)
         } catch {
-            guard let earlier = try? DefinitionFile.read(yaml, file: file, language: .first) else { throw error }
-            definition = earlier
+            guard let legacy = try? DefinitionFile.read(yaml, file: file, language: .first) else { throw error }
+            definition = legacy
             problems = error
         }
     }
 
+    /// Inserts the definition, or returns the published one if it has the same content.
     func publish(
         by publisher: String,
         _ connection: PostgresConnection
@@ -149,20 +153,29 @@ private struct Candidate {
             )
             if !rows.isEmpty { return (definition, true) }
         }
+
         if let row = try await connection.query(Self.select, key).first {
             let source = try row.text(0)
             let language = try row.int(1)
-            let known = try DefinitionStore.read(source, language: language, title: definition.title)
-            // Earlier releases of the Python builder wrote the same f-string without a filter.
-            let earlier = yaml.replacing(" | str }}", with: " }}").replacing(" | repr }}", with: " }}")
-            let isKnown = { (text: String) in
-                (try? DefinitionStore.read(text, language: language, title: file)) == known
-            }
-            if source == yaml || isKnown(yaml) || earlier != yaml && isKnown(earlier) { return (known, false) }
+            let published = try DefinitionStore.read(source, language: language, title: definition.title)
+            if source == yaml || isEquivalent(to: published, language: language) { return (published, false) }
         }
-        throw problems
-            ?? ProcessRefusal(
-                "\(definition.title) is already published with different content; give \(file) a new version"
-            )
+
+        if let problems { throw problems }
+        throw ProcessRefusal(
+            "\(definition.title) is already published with different content; give \(file) a new version"
+        )
+    }
+
+    /// Whether the text means the same as a published definition, when it is read in that definition's language.
+    private func isEquivalent(to published: ProcessDefinition, language: Int) -> Bool {
+        func matches(_ text: String) -> Bool {
+            (try? DefinitionStore.read(text, language: language, title: file)) == published
+        }
+        if matches(yaml) { return true }
+
+        // Earlier releases of the Python builder wrote the same f-string without a filter.
+        let withoutFilters = yaml.replacing(" | str }}", with: " }}").replacing(" | repr }}", with: " }}")
+        return withoutFilters != yaml && matches(withoutFilters)
     }
 }

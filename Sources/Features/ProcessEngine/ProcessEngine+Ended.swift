@@ -6,11 +6,11 @@ extension ProcessEngine {
     /// The top-level processes that have ended since a time, newest first.
     ///
     /// - Parameters:
-    ///   - status: Their final status.
+    ///   - status: The final status to select.
     ///   - time: The earliest end.
-    ///   - names: Name patterns with `*`. Empty for all.
-    ///   - projects: Their projects. Empty for all.
-    ///   - limit: The maximum number.
+    ///   - names: Patterns for the names of the processes, in which `*` matches any text. Without any, all names match.
+    ///   - projects: The projects to select. Without any, all projects match.
+    ///   - limit: The maximum number of processes.
     package func ended(
         as status: ProcessState.Status,
         since time: Timestamp,
@@ -18,11 +18,8 @@ extension ProcessEngine {
         projects: Set<String> = [],
         limit: Int
     ) async throws -> [ProcessSummary] {
-        try await prepare(makes: false)
-        let patterns = names.map { name in
-            name.replacing("\\", with: "\\\\").replacing("%", with: "\\%").replacing("_", with: "\\_")
-                .replacing("*", with: "%")
-        }
+        try await prepare(createsTables: false)
+        let patterns = names.map(Self.likePattern)
         let rows = try await readers.query(
             """
             SELECT \(ProcessSummary.columns) FROM chard.processes
@@ -31,11 +28,22 @@ extension ProcessEngine {
             ORDER BY ended DESC LIMIT $5
             """,
             [
-                .int(time.microsecondsSince1970), .text(status.rawValue),
-                patterns.isEmpty ? .null : ArrayText.of(patterns), projects.isEmpty ? .null : ArrayText.of(projects),
+                .int(time.microsecondsSince1970),
+                .text(status.rawValue),
+                patterns.isEmpty ? .null : ArrayText.of(patterns),
+                projects.isEmpty ? .null : ArrayText.of(projects),
                 .int(limit),
             ]
         )
         return try rows.map(ProcessSummary.init)
+    }
+
+    /// Converts a pattern with `*` to one for SQL's `LIKE`.
+    private static func likePattern(_ pattern: String) -> String {
+        pattern
+            .replacing("\\", with: "\\\\")
+            .replacing("%", with: "\\%")
+            .replacing("_", with: "\\_")
+            .replacing("*", with: "%")
     }
 }

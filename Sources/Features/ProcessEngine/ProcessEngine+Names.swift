@@ -3,7 +3,7 @@ import ChardPostgres
 extension ProcessEngine {
     /// The sorted names of published processes, up to a limit.
     package func names(limit: Int = 1000) async throws -> [String] {
-        // Skips from one name to the next, because each name may have thousands of versions.
+        // The query skips from one name to the next, because each name may have thousands of versions.
         let rows = try await readers.query(
             """
             WITH RECURSIVE names (name) AS (

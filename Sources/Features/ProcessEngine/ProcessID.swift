@@ -1,7 +1,8 @@
 import CeleryWorker
 import ChardDurableProcesses
 
-/// The keys of processes and the IDs of their calls. A repetition gets the same ones.
+/// Derives the keys of processes and the IDs of their calls. They are deterministic, so a repetition gets the same
+/// ones.
 package enum ProcessID {
     /// The row key of the process with this ID. A key maps to itself.
     package static func of(task id: String) -> String { isUUID(id) ? id.lowercased() : TaskID.named("process.\(id)") }
@@ -9,10 +10,10 @@ package enum ProcessID {
     /// The ID of a task or subprocess that a process has called.
     package static func of(call: Int, by process: String) -> String { TaskID.named("\(process).\(call)") }
 
-    /// Sorts before every key.
-    static let least = "00000000-0000-0000-0000-000000000000"
+    /// The UUID that sorts before every key.
+    static let smallestKey = "00000000-0000-0000-0000-000000000000"
 
-    /// With its hyphens.
+    /// Whether the text is a UUID with its hyphens.
     package static func isUUID(_ text: String) -> Bool { text.utf8.count == 36 && TaskID.isUnique(text) }
 
     /// Rejects an ID that cannot be stored, or sent as a task ID.

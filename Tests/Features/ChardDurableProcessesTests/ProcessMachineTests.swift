@@ -47,7 +47,7 @@ struct ProcessMachineTests {
         let first = try #require(process.calls.keys.first)
         try process.answer("a", error: "no")
         process.now += 1000
-        try process.handle(.look)
+        try process.handle(.fireTimers)
         let before = process.state
         try process.handle(.failed(call: first, "no"))
         #expect(process.state == before && process.waiting == ["a()"])
@@ -71,7 +71,7 @@ struct ProcessMachineTests {
         try process.answer("undo-b", error: "later")
         #expect(process.waiting.isEmpty)
         process.now = try #require(process.state.due)
-        try process.handle(.look)
+        try process.handle(.fireTimers)
         try process.answer("undo-b")
         try process.answer("undo-a")
         #expect(
@@ -86,7 +86,7 @@ struct ProcessMachineTests {
         try process.answer("b", error: "no")
         for _ in 0..<ProcessMachine.maxUndoFailures {
             process.now = max(process.now, process.state.due ?? 0)
-            try process.handle(.look)
+            try process.handle(.fireTimers)
             try process.answer("undo", error: "down")
         }
         #expect(process.state.status == .stuck && process.others == [.alert("cannot compensate a: down")])
@@ -131,7 +131,7 @@ struct ProcessMachineTests {
         try other.handle(.reject(step: "b", by: "bob", comment: "too dear"))
         #expect(other.waiting == ["undo(null)"] && other.state.reason == "step b: rejected by bob: too dear")
         third.now += 3_600_000
-        try third.handle(.look)
+        try third.handle(.fireTimers)
         #expect(third.state.reason == "step b: no decision within 1h")
     }
 
@@ -142,7 +142,7 @@ struct ProcessMachineTests {
         try process.handle(.signal("paid", 7))
         #expect(process.state.due == process.now + 7_200_000)
         process.now += 7_200_000
-        try process.handle(.look)
+        try process.handle(.fireTimers)
         #expect(process.waiting == ["c(7)"] && process.isRebuilt, "a signal that came too early is not lost")
     }
 

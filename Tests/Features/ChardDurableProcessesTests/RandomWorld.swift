@@ -60,7 +60,7 @@ struct RandomWorld {
                 guard let next = times.min() else { return }
                 now = max(now + 1, next)
                 for (id, process) in processes where process.state.due ?? .max <= now {
-                    perform(.look, on: id)
+                    perform(.fireTimers, on: id)
                     if processes[id]?.state.due ?? .max <= now { spinning = id }
                 }
             }

@@ -86,7 +86,7 @@ struct TrialProcess {
 
     mutating func wait(seconds: Int) throws {
         now += seconds * 1000
-        try handle(.look)
+        try handle(.fireTimers)
     }
 
     func status(of step: String) -> JobState.Status { state[Job(step)].status }

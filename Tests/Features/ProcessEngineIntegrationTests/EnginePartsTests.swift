@@ -24,7 +24,7 @@ struct EnginePartsTests {
         var pending = RequestQueue()
         var startsLoop = [pending.add(request("a"))]
         let first = pending.next(after: []) ?? []
-        startsLoop += [pending.add(request("a")), pending.add(request("b")), pending.add(request("c", .look))]
+        startsLoop += [pending.add(request("a")), pending.add(request("b")), pending.add(request("c", .fireTimers))]
         #expect(startsLoop == [true, false, true, false])
         let second = pending.next(after: []) ?? []
         #expect(second.map(\.id) == ["c", "b"])

@@ -5,7 +5,7 @@ import Testing
 @Suite struct MissingStepsTests {
     private static let certain = MissingSteps.Finding.missing(isCertain: true)
     private static let doubtful = MissingSteps.Finding.missing(isCertain: false)
-    private static let day = MissingSteps.longestDoubt
+    private static let day = MissingSteps.uncertainTimeout
 
     /// The times of the searches that declare the step lost, with a grace of 100.
     private func verdicts(_ searches: KeyValuePairs<Int, MissingSteps.Finding>) -> [Int] {

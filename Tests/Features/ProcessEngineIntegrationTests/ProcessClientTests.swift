@@ -122,7 +122,7 @@ struct ProcessClientTests {
                 try #require(status == .running || round == 200)
             }
             // A round begins a millisecond after the last one, and no worker is here to fire that timer.
-            try await eventually { try await engines[0].perform(.look, on: "one") == .completed }
+            try await eventually { try await engines[0].perform(.fireTimers, on: "one") == .completed }
             let snapshot = try await engines[0].pool.query("SELECT snapshot FROM chard.processes")[0].int(0)
             #expect(snapshot > 100)
             #expect(try await engines[0].clear(HistoryFilter(olderThan: .zero)) == 1)

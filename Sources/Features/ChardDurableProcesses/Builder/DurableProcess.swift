@@ -36,9 +36,10 @@ public struct DurableProcess: Sendable {
         do {
             definition = try DefinitionFile.read(text.yaml, file: file)
         } catch {
-            // A program whose definition was published in language 1 must still start. Publishing a new version fails.
+            // A program whose definition was published in language 1 must still start. It cannot publish a new version
+            // until the problems are fixed.
             guard let released = try? DefinitionFile.read(text.yaml, file: file, language: .first) else {
-                throw DefinitionProblems(error.problems.map { text.placed($0, in: file, line) })
+                throw DefinitionProblems(error.problems.map { text.located($0, defaultFile: file, line: line) })
             }
             definition = released
         }

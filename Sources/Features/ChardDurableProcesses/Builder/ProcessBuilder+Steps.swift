@@ -47,7 +47,7 @@ extension ProcessBuilder {
     ) -> ProcessStep<CeleryValue> {
         var content = CeleryMap()
         if let role { content["role"] = .string(role) }
-        if let limit { content["within"] = Self.span(limit) }
+        if let limit { content["within"] = Self.durationValue(limit) }
         return step(name, ["approval": .map(content)], file, line)
     }
 
@@ -68,7 +68,7 @@ extension ProcessBuilder {
         line: Int = #line
     ) -> ProcessStep<CeleryValue> {
         var content: CeleryMap = ["signal": .string(signal)]
-        if let limit { content["within"] = Self.span(limit) }
+        if let limit { content["within"] = Self.durationValue(limit) }
         return step(name, ["wait": .map(content)], file, line)
     }
 
@@ -82,7 +82,7 @@ extension ProcessBuilder {
     @discardableResult
     public func wait(_ name: String, for time: Duration, file: String = #fileID, line: Int = #line) -> ProcessStep<Void>
     {
-        step(name, ["wait": Self.span(time)], file, line)
+        step(name, ["wait": Self.durationValue(time)], file, line)
     }
 
     /// Waits until a time.

@@ -3,6 +3,7 @@ import OrderedCollections
 
 /// Collects the inputs and steps of a ``DurableProcess``.
 public final class ProcessBuilder {
+    /// A step as it would appear in a definition file, and where the Swift source adds it.
     struct Step {
         var name: String
         var content: CeleryMap
@@ -59,7 +60,8 @@ public final class ProcessBuilder {
         try define()
     }
 
-    /// A value that is calculated when the process runs, as in `process.expression("input.net * 1.19", as: Double.self)`.
+    /// A value that is calculated when the process runs, as in `process.expression("input.net * 1.19", as:
+    /// Double.self)`.
     ///
     /// - Parameters:
     ///   - source: An expression without the surrounding `{{` and `}}`.
@@ -84,16 +86,17 @@ public final class ProcessBuilder {
     ///
     /// - Parameters:
     ///   - name: Its key in the input.
-    ///   - standard: The value to use if the input is missing or null.
+    ///   - defaultValue: The value to use if the input is missing or null.
     @discardableResult
     public func input<Value: ProcessInputType & ProcessArgument>(
         _ name: String,
-        default standard: Value
+        default defaultValue: Value
     ) -> ProcessValue<Value> {
-        inputs.append((name, ["type": .string(Value.processInputType), "default": standard.processArgument]))
+        inputs.append((name, ["type": .string(Value.processInputType), "default": defaultValue.processArgument]))
         return ProcessValue(path: "input.\(name)")
     }
 
+    /// Adds a step whose keys are `content`.
     package func step<Result>(
         _ name: String,
         _ content: CeleryMap,
@@ -101,12 +104,15 @@ public final class ProcessBuilder {
         _ line: Int
     ) -> ProcessStep<Result> {
         steps.append(Step(name: name, content: content, file: file, line: line, isFinally: isInFinally))
-        return ProcessStep(builder: self, place: steps.count - 1, name: name)
+        return ProcessStep(builder: self, index: steps.count - 1, name: name)
     }
 
-    static func span(_ time: Duration) -> CeleryValue {
+    /// A duration as a definition writes it, such as `90s`.
+    static func durationValue(_ time: Duration) -> CeleryValue {
         let (seconds, attoseconds) = time.components
-        return .string(TimeSpan.text(Int(seconds) * 1000 + Int(attoseconds / 1_000_000_000_000_000)))
+        let attosecondsPerMillisecond: Int64 = 1_000_000_000_000_000
+        let milliseconds = Int(seconds) * 1000 + Int(attoseconds / attosecondsPerMillisecond)
+        return .string(TimeSpan.text(milliseconds))
     }
 
     /// The keys of a task step or an `undo`.
@@ -123,7 +129,8 @@ public final class ProcessBuilder {
         return content
     }
 
+    /// Named arguments as a map. Of two pairs with the same key, the last one counts.
     static func map(_ pairs: KeyValuePairs<String, any ProcessArgument>) -> CeleryMap {
-        CeleryMap(pairs.map { ($0.key, $0.value.processArgument) }) { $1 }
+        CeleryMap(pairs.map { ($0.key, $0.value.processArgument) }) { _, last in last }
     }
 }

@@ -2,13 +2,13 @@ import CeleryProtocol
 
 /// A condition for a step or a loop, as in `amount > 1000 && note != nil`.
 public struct ProcessCondition: Sendable {
-    /// Its form in a definition.
+    /// The condition as a definition writes it.
     let text: String
 
     init(_ text: String) { self.text = text }
 
-    fileprivate init(_ left: String, _ sign: String, _ right: some ProcessArgument) {
-        text = "\(left) \(sign) \(Self.text(right.processArgument))"
+    fileprivate init(_ left: String, _ comparison: String, _ right: some ProcessArgument) {
+        text = "\(left) \(comparison) \(Self.text(right.processArgument))"
     }
 
     public static func && (left: ProcessCondition, right: ProcessCondition) -> ProcessCondition {
@@ -23,7 +23,8 @@ public struct ProcessCondition: Sendable {
         ProcessCondition("not (\(condition.text))")
     }
 
-    /// Strings in conditions have no escapes, so one with both kinds of quotes is rejected when the definition is read.
+    /// A value as an operand of a condition. Strings in conditions have no escapes, so a string with both kinds of
+    /// quotes is rejected when the definition is read.
     private static func text(_ value: CeleryValue) -> String {
         switch value {
         case .string(let text) where text.hasPrefix("{{") && text.hasSuffix("}}"): text
@@ -50,8 +51,8 @@ extension ProcessValue where Value: ProcessArgument {
     public static func > (left: Self, right: Self) -> ProcessCondition { .init("\(left)", ">", right) }
     public static func >= (left: Self, right: Self) -> ProcessCondition { .init("\(left)", ">=", right) }
 
-    /// Whether it is one of these.
+    /// A condition that is true if the value is one of `values`.
     ///
-    /// - Parameter values: In any order.
+    /// - Parameter values: The values to compare with, in any order.
     public func isIn(_ values: [Value]) -> ProcessCondition { .init("\(self)", "in", values) }
 }

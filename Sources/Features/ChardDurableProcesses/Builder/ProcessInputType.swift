@@ -2,7 +2,7 @@ public import CeleryProtocol
 
 /// A type that inputs of processes can have.
 public protocol ProcessInputType {
-    /// Its name in a definition, followed by `?` if it is optional.
+    /// The type's name in a definition, followed by `?` if it is optional.
     static var processInputType: String { get }
 }
 

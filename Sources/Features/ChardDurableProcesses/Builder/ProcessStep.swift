@@ -4,20 +4,22 @@ import OrderedCollections
 /// A step of a ``DurableProcess``. Its methods change the step in place, until the process is defined.
 public struct ProcessStep<Result>: ProcessStepReference {
     let builder: ProcessBuilder
-    let place: Int
+    /// The step's position in the builder's steps.
+    let index: Int
     public let name: String
 
-    /// The value that it returned.
+    /// The value that the step returned.
     public var result: ProcessValue<Result> { ProcessValue(path: "\(name).result") }
-    /// Its error message, or null if it did not fail.
+    /// The step's error message, or null if it did not fail.
     public var error: ProcessValue<String?> { ProcessValue(path: "\(name).error") }
     /// The type of its error, such as `CardDeclined` or `Timeout`, or null if it did not fail.
     public var errorType: ProcessValue<String?> { ProcessValue(path: "\(name).error_type") }
     /// `done`, `failed` or `skipped`. In `finally` it can also be `undone` or `pending`.
     public var status: ProcessValue<String> { ProcessValue(path: "\(name).status") }
 
+    /// Sets a key of the step's definition.
     private func with(_ key: String, _ value: CeleryValue) -> Self {
-        builder.steps[place].content[key] = value
+        builder.steps[index].content[key] = value
         return self
     }
 
@@ -26,8 +28,8 @@ public struct ProcessStep<Result>: ProcessStepReference {
     /// - Parameter steps: In any order.
     @discardableResult
     public func after(_ steps: any ProcessStepReference...) -> Self {
-        let known = builder.steps[place].content["after"]?.arrayValue ?? []
-        return with("after", .array(known + steps.map { .string($0.name) }))
+        let existing = builder.steps[index].content["after"]?.arrayValue ?? []
+        return with("after", .array(existing + steps.map { .string($0.name) }))
     }
 
     /// Skips the step if the condition is false. Its result is then null.
@@ -54,7 +56,7 @@ public struct ProcessStep<Result>: ProcessStepReference {
     @discardableResult
     public func retries(_ count: Int, backoff: Duration = .seconds(1)) -> Self {
         _ = with("retries", .int(count))
-        return with("backoff", ProcessBuilder.span(backoff))
+        return with("backoff", ProcessBuilder.durationValue(backoff))
     }
 
     /// Names errors that ``retries(_:backoff:)`` does not retry.
@@ -62,8 +64,8 @@ public struct ProcessStep<Result>: ProcessStepReference {
     /// - Parameter errors: Exception classes, as `Class` or `module.Class`. Subclasses do not match.
     @discardableResult
     public func noRetry(_ errors: String...) -> Self {
-        let known = builder.steps[place].content["no_retry"]?.arrayValue ?? []
-        return with("no_retry", .array(known + errors.map(CeleryValue.string)))
+        let existing = builder.steps[index].content["no_retry"]?.arrayValue ?? []
+        return with("no_retry", .array(existing + errors.map(CeleryValue.string)))
     }
 
     /// Runs another step instead of failing the process. Steps that come only after this one are then skipped.
@@ -78,7 +80,7 @@ public struct ProcessStep<Result>: ProcessStepReference {
     ///   - handler: Runs only if one of these errors was caught. It can serve only one step.
     @discardableResult
     public func `catch`(_ errors: String..., with handler: some ProcessStepReference) -> Self {
-        var branches = builder.steps[place].content["catch"]?.mapValue ?? [:]
+        var branches = builder.steps[index].content["catch"]?.mapValue ?? [:]
         for error in errors.isEmpty ? [ErrorType.any] : errors where branches[error] == nil {
             branches[error] = .string(handler.name)
         }
@@ -109,7 +111,7 @@ public struct ProcessStep<Result>: ProcessStepReference {
     ) -> Self {
         var loop: CeleryMap = ["until": .string(until(ProcessValue(path: "result")).text), "max": .int(limit)]
         if let start { loop["from"] = .string(start.name) }
-        if interval != .zero { loop["every"] = ProcessBuilder.span(interval) }
+        if interval != .zero { loop["every"] = ProcessBuilder.durationValue(interval) }
         return with("repeat", .map(loop))
     }
 
@@ -117,7 +119,7 @@ public struct ProcessStep<Result>: ProcessStepReference {
     ///
     /// - Parameter limit: The attempt fails after this time.
     @discardableResult
-    public func within(_ limit: Duration) -> Self { with("within", ProcessBuilder.span(limit)) }
+    public func within(_ limit: Duration) -> Self { with("within", ProcessBuilder.durationValue(limit)) }
 
     /// Names the task that compensates the step if the process fails later.
     ///
@@ -143,7 +145,7 @@ public struct ProcessStep<Result>: ProcessStepReference {
     public func each(_ list: some ProcessArgument, atOnce: Int? = nil) -> ProcessStep<[Result]> {
         _ = with("each", list.processArgument)
         if let atOnce { _ = with("at_once", .int(atOnce)) }
-        return ProcessStep<[Result]>(builder: builder, place: place, name: name)
+        return ProcessStep<[Result]>(builder: builder, index: index, name: name)
     }
 }
 

@@ -6,6 +6,7 @@ import OrderedCollections
 /// You can interpolate it in a string, as in `"order \(id)"`.
 @dynamicMemberLookup
 public struct ProcessValue<Value>: Sendable, CustomStringConvertible {
+    /// The reference as an expression writes it, such as `reserve.result.id`.
     let path: String
 
     public var description: String { "{{\(path)}}" }
@@ -21,12 +22,12 @@ public struct ProcessValue<Value>: Sendable, CustomStringConvertible {
     }
 
     /// An item of a list. The first is 0.
-    public subscript(place: Int) -> ProcessValue<CeleryValue> { ProcessValue<CeleryValue>(path: "\(path).\(place)") }
+    public subscript(index: Int) -> ProcessValue<CeleryValue> { ProcessValue<CeleryValue>(path: "\(path).\(index)") }
 }
 
 /// An argument of a step: a ``ProcessValue`` or a constant.
 public protocol ProcessArgument {
-    /// Its form in a definition.
+    /// The argument as a definition writes it.
     var processArgument: CeleryValue { get }
 }
 
@@ -65,6 +66,7 @@ extension Array: ProcessArgument where Element: ProcessArgument {
 /// The keys are sorted, so that the same code always produces the same definition.
 extension Dictionary: ProcessArgument where Key == String, Value: ProcessArgument {
     public var processArgument: CeleryValue {
-        .map(CeleryMap(uniqueKeysWithValues: sorted { $0.key < $1.key }.map { ($0.key, $0.value.processArgument) }))
+        let pairs = sorted { $0.key < $1.key }.map { key, value in (key, value.processArgument) }
+        return .map(CeleryMap(uniqueKeysWithValues: pairs))
     }
 }

@@ -9,24 +9,37 @@ package enum DefinitionCheck {
     /// Adds to each step's `after` the steps that it depends on implicitly.
     package static func linked(_ steps: [StepDefinition]) -> [StepDefinition] {
         let names = Set(steps.map(\.name))
-        var linked = steps.map { step in
-            var step = step
-            for other in steps where other.catches.contains(where: { $0.step == step.name }) { step.link(other.name) }
-            for name in step.candidates { step.link(name) }
-            for path in step.paths + (step.loop?.until.paths ?? [])
-            where names.contains(path.root) && path.root != step.name {
-                step.link(path.root, onlyObserves: path.keys.first != "result")
-            }
-            return step
-        }
+        var linked = steps.map { linking($0, among: steps, names: names) }
+
         // A step outside a loop must not use the results of a round that may be repeated.
-        for (last, body) in StepGraph(linked).bodies.sorted(by: { $0.key < $1.key }) {
-            for place in linked.indices
-            where !body.contains(linked[place].name) && linked[place].after.contains(where: body.contains) {
-                linked[place].link(last, onlyObserves: true)
+        for (lastStep, body) in StepGraph(linked).bodies.sorted(by: { $0.key < $1.key }) {
+            for index in linked.indices {
+                let step = linked[index]
+                guard !body.contains(step.name), step.after.contains(where: body.contains) else { continue }
+                linked[index].link(lastStep, onlyObserves: true)
             }
         }
         return linked
+    }
+
+    /// Makes a step depend on the steps whose errors it handles, on its candidates, and on the steps that it refers to.
+    private static func linking(
+        _ step: StepDefinition,
+        among steps: [StepDefinition],
+        names: Set<String>
+    ) -> StepDefinition {
+        var step = step
+        for other in steps where other.hasHandler(step.name) {
+            step.link(other.name)
+        }
+        for candidate in step.candidates {
+            step.link(candidate)
+        }
+        let paths = step.paths + (step.loop?.until.paths ?? [])
+        for path in paths where names.contains(path.root) && path.root != step.name {
+            step.link(path.root, onlyObserves: path.keys.first != "result")
+        }
+        return step
     }
 
     /// All mistakes of a definition whose steps are linked.
@@ -35,17 +48,21 @@ package enum DefinitionCheck {
         var findings = definition.steps.flatMap { step in
             // A chain of `+` takes the compiler half a minute here.
             let problems: [[String]] = [
-                dependencies(of: step, definition), catches(of: step, definition), race(of: step, definition),
-                loop(of: step, definition), paths.problems(of: step),
+                dependencyProblems(of: step, in: definition),
+                catchProblems(of: step, in: definition),
+                raceProblems(of: step, in: definition),
+                loopProblems(of: step, in: definition),
+                paths.problems(of: step),
             ]
             return problems.joined().map { Finding(step: step.name, text: $0) }
         }
         findings += paths.problemsOfOutput.map { Finding(step: nil, text: "output: \($0)") }
+
         var seen: Set<Finding> = []
         return findings.filter { seen.insert($0).inserted }
     }
 
-    private static func dependencies(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+    private static func dependencyProblems(of step: StepDefinition, in definition: ProcessDefinition) -> [String] {
         var problems: [String] = []
         for name in step.after {
             guard let other = definition[name] else {
@@ -56,6 +73,8 @@ package enum DefinitionCheck {
                 problems.append("depends on \(name), which is in finally and runs after all other steps")
             }
         }
+
+        // Only one step of a cycle reports it.
         if let cycle = cycle(from: step.name, definition), cycle.min() == step.name {
             problems.append("depends on itself: \((cycle + [step.name]).joined(separator: " after "))")
         }
@@ -65,26 +84,27 @@ package enum DefinitionCheck {
         return problems
     }
 
-    private static func catches(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+    private static func catchProblems(of step: StepDefinition, in definition: ProcessDefinition) -> [String] {
         var problems: [String] = []
-        for (place, branch) in step.catches.enumerated() {
+        for (index, branch) in step.catches.enumerated() {
             if definition[branch.step] == nil {
                 problems.append("catch: \(branch.step) is not a step. \(definition.knownSteps)")
             } else if definition[branch.step]?.isFinally == true {
                 problems.append("catch: \(branch.step) is in finally, so it runs in any case")
             }
-            if step.catches[..<place].contains(where: { $0.pattern == ErrorType.any }) {
+            if step.catches[..<index].contains(where: { $0.pattern == ErrorType.any }) {
                 problems.append("catch: \(branch.pattern) never matches, because \"*\" comes before it")
             }
         }
-        let handled = definition.steps.filter { $0.catches.contains { $0.step == step.name } }.map(\.name)
+
+        let handled = definition.steps.filter { $0.hasHandler(step.name) }.map(\.name)
         if handled.count > 1 {
             problems.append("handles the errors of \(handled.joined(separator: " and ")). Give each its own handler")
         }
         return problems
     }
 
-    private static func race(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+    private static func raceProblems(of step: StepDefinition, in definition: ProcessDefinition) -> [String] {
         guard case .first(let names) = step.work else { return [] }
         var problems = Set(names).count < 2 ? ["first: list at least two different steps"] : []
         if step.condition != nil { problems.append("cannot have when, because its candidates start without it") }
@@ -108,17 +128,21 @@ package enum DefinitionCheck {
         return problems
     }
 
-    private static func loop(of step: StepDefinition, _ definition: ProcessDefinition) -> [String] {
+    private static func loopProblems(of step: StepDefinition, in definition: ProcessDefinition) -> [String] {
         guard let loop = step.loop, let body = definition.graph.bodies[step.name] else { return [] }
         let graph = definition.graph
         var problems: [String] = []
         if let from = loop.from, from != step.name, !graph.ancestors(of: step.name).contains(from) {
             problems.append("repeat: from must name an earlier step, but \(step.name) does not come after \(from)")
         }
-        for (other, steps) in graph.bodies
-        where other < step.name && min(steps.count, body.count) > 1 && !steps.isDisjoint(with: body) {
+
+        // Of two loops that overlap, only the one with the later name reports it. A loop of one step may be in another
+        // loop.
+        for (other, otherBody) in graph.bodies where other < step.name {
+            guard body.count > 1, otherBody.count > 1, !otherBody.isDisjoint(with: body) else { continue }
             problems.append("repeat: its loop overlaps the loop of \(other). Move one of them into a subprocess")
         }
+
         for name in body.sorted() {
             if let race = graph.races[name], !body.contains(race) {
                 problems.append("repeat: \(name) is a candidate of \(race), so the loop must include \(race)")
@@ -130,26 +154,27 @@ package enum DefinitionCheck {
         return problems
     }
 
-    /// The shortest path from a step back to itself.
+    /// The shortest path from a step back to itself, found by a breadth-first search.
     private static func cycle(from start: String, _ definition: ProcessDefinition) -> [String]? {
         guard definition.graph.order.count < definition.steps.count else { return nil }
-        var ways = [[start]]
+        var paths = [[start]]
         var seen: Set<String> = []
-        while !ways.isEmpty {
+        while !paths.isEmpty {
             var next: [[String]] = []
-            for way in ways {
-                for name in definition[way[way.count - 1]]?.after ?? [] {
-                    if name == start { return way }
-                    if seen.insert(name).inserted { next.append(way + [name]) }
+            for path in paths {
+                for name in definition[path[path.count - 1]]?.after ?? [] {
+                    if name == start { return path }
+                    if seen.insert(name).inserted { next.append(path + [name]) }
                 }
             }
-            ways = next
+            paths = next
         }
         return nil
     }
 }
 
 extension StepDefinition {
+    /// Adds a dependency. With `onlyObserves`, the step waits for the other one but does not join its branch.
     fileprivate mutating func link(_ name: String, onlyObserves: Bool = false) {
         if !after.contains(name) {
             after.append(name)

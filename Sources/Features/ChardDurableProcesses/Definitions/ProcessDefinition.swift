@@ -22,9 +22,9 @@ package struct ProcessDefinition: Sendable, Hashable {
     package var language = Language.second
     package var summary = ""
     package var inputs: [ProcessInput] = []
-    /// In the order of the file, with those of `finally` last.
+    /// The steps in the order of the file, with those of `finally` last.
     package let steps: [StepDefinition]
-    /// What the process returns; nil: null.
+    /// What the process returns. Without a template it returns null.
     package var output: Template?
     package var onFailure = FailurePolicy.undo
     /// How long the whole process may run, in milliseconds.
@@ -39,10 +39,10 @@ package struct ProcessDefinition: Sendable, Hashable {
         graph = StepGraph(steps)
     }
 
-    /// `order 2.1.0`.
+    /// The name and the version, as in `order 2.1.0`.
     package var title: String { "\(name) \(version)" }
 
-    /// The names of all tasks that it may send.
+    /// The names of all tasks that the process may send, including compensations.
     package var tasks: Set<String> {
         var names = Set(steps.compactMap(\.undo?.task))
         for case .task(let task) in steps.map(\.work) { names.insert(task.task) }
@@ -52,7 +52,7 @@ package struct ProcessDefinition: Sendable, Hashable {
     package subscript(name: String) -> StepDefinition? { place(of: name).map { steps[$0] } }
 
     /// The step's index in `steps`.
-    package func place(of name: String) -> Int? { graph.places[name] }
+    package func place(of name: String) -> Int? { graph.indexes[name] }
 
     /// These steps, and those that come after one of them, directly or not.
     package func following(_ names: Set<String>) -> Set<String> {
@@ -62,29 +62,34 @@ package struct ProcessDefinition: Sendable, Hashable {
     /// Validates an input and fills in the defaults.
     package func checked(_ given: CeleryMap) throws(TemplateError) -> CeleryMap {
         var input = CeleryMap()
-        for one in inputs {
-            let value = given[one.name] ?? .null
-            if value.isNull, let standard = one.standard {
-                input[one.name] = standard
-            } else if value.isNull, !one.isOptional {
-                throw TemplateError("\(title) requires the input \(one.name) (type \(one.type.rawValue))")
-            } else if !value.isNull, !one.type.fits(value) {
-                throw TemplateError(
-                    "the input \(one.name) of \(title) must be of type \(one.type.rawValue), not \(value.pythonTypeName)"
-                )
-            } else if one.type == .number, language != .first, value.isNaN {
-                // Every comparison with it is false, so it would slip past a condition such as `amount > 1000`.
-                throw TemplateError("the input \(one.name) of \(title) must be a number, not NaN")
-            } else {
-                input[one.name] = value
-            }
+        for declared in inputs {
+            input[declared.name] = try checked(given[declared.name] ?? .null, as: declared)
         }
         if let unknown = given.keys.first(where: { input[$0] == nil }) {
-            let known =
+            let hint =
                 inputs.isEmpty ? "It takes no input" : "Its inputs are: \(inputs.map(\.name).joined(separator: ", "))"
-            throw TemplateError("\(title) has no input \(unknown). \(known)")
+            throw TemplateError("\(title) has no input \(unknown). \(hint)")
         }
         return input
+    }
+
+    /// Validates the value of one input, and replaces null with the input's default.
+    private func checked(_ value: CeleryValue, as input: ProcessInput) throws(TemplateError) -> CeleryValue {
+        if value.isNull {
+            if let defaultValue = input.defaultValue { return defaultValue }
+            if input.isOptional { return value }
+            throw TemplateError("\(title) requires the input \(input.name) (type \(input.type.rawValue))")
+        }
+        guard input.type.fits(value) else {
+            throw TemplateError(
+                "the input \(input.name) of \(title) must be of type \(input.type.rawValue), not \(value.pythonTypeName)"
+            )
+        }
+        // Every comparison with NaN is false, so it would slip past a condition such as `amount > 1000`.
+        if input.type == .number, language != .first, value.isNaN {
+            throw TemplateError("the input \(input.name) of \(title) must be a number, not NaN")
+        }
+        return value
     }
 }
 
@@ -93,12 +98,12 @@ package struct ProcessInput: Sendable, Hashable {
     package enum Kind: String, Sendable, Hashable, CaseIterable {
         case int, number, string, bool, list, map, any
 
+        /// Whether an input of this type accepts the value.
         func fits(_ value: CeleryValue) -> Bool {
             switch (self, value) {
-            case (.int, .int), (.int, .bigInt), (.number, .int), (.number, .bigInt), (.number, .double),
-                (.number, .decimal),
-                (.bool, .bool), (.list, .array), (.map, .map), (.any, _):
-                true
+            case (.int, .int), (.int, .bigInt): true
+            case (.number, .int), (.number, .bigInt), (.number, .double), (.number, .decimal): true
+            case (.bool, .bool), (.list, .array), (.map, .map), (.any, _): true
             case (.string, .string), (.string, .datetime), (.string, .date), (.string, .time), (.string, .uuid): true
             default: false
             }
@@ -107,15 +112,16 @@ package struct ProcessInput: Sendable, Hashable {
 
     package var name: String
     package var type: Kind
-    /// Whether it may be left out; it is null then.
+    /// Whether the input may be omitted, which makes it null.
     package var isOptional = false
-    package var standard: CeleryValue?
+    /// The value to use if the input is missing or null.
+    package var defaultValue: CeleryValue?
 
-    package init(_ name: String, _ type: Kind, isOptional: Bool = false, standard: CeleryValue? = nil) {
+    package init(_ name: String, _ type: Kind, isOptional: Bool = false, defaultValue: CeleryValue? = nil) {
         self.name = name
         self.type = type
         self.isOptional = isOptional
-        self.standard = standard
+        self.defaultValue = defaultValue
     }
 }
 

@@ -5,33 +5,38 @@ struct StepGraph: Sendable, Hashable {
     /// The branch of a `catch` in which the step has not failed.
     static let success = ""
 
-    let places: [String: Int]
+    /// The index of each step, by its name.
+    let indexes: [String: Int]
     /// For each step, the indexes of the steps in its `after`.
     let dependencies: [[Int]]
     /// Indexes in topological order. Steps in a cycle, and those after them, are missing.
     private(set) var order: [Int] = []
     /// For each candidate, its `first` step.
     private(set) var races: [String: String] = [:]
-    /// For each step, by `first` step or step with `catch`, the branches of which one must be taken.
+    /// The branches that each step is on. The inner key is a `first` step or a step with `catch`, and the step runs
+    /// only if one of the listed branches is taken there.
     private(set) var branches: [String: [String: Set<String>]] = [:]
     /// For each step with `repeat`, the steps of its loop.
     private(set) var bodies: [String: Set<String>] = [:]
     private var ancestors: [String: Set<String>] = [:]
 
     init(_ steps: [StepDefinition]) {
-        let places = Dictionary(steps.enumerated().map { ($1.name, $0) }) { first, _ in first }
-        self.places = places
-        dependencies = steps.map { $0.after.compactMap { places[$0] } }
+        let indexes = Dictionary(zip(steps.map(\.name), steps.indices)) { first, _ in first }
+        self.indexes = indexes
+        dependencies = steps.map { step in step.after.compactMap { indexes[$0] } }
         for step in steps {
             for name in step.candidates { races[name] = step.name }
         }
-        sort()
-        for place in order {
-            ancestors[steps[place].name] = dependencies[place].reduce(into: []) {
-                $0.formUnion(ancestors(of: steps[$1].name))
-                $0.insert(steps[$1].name)
+
+        sortTopologically()
+        for index in order {
+            var names: Set<String> = []
+            for dependency in dependencies[index] {
+                names.formUnion(ancestors(of: steps[dependency].name))
+                names.insert(steps[dependency].name)
             }
-            if !steps[place].isFinally { findBranches(of: place, steps) }
+            ancestors[steps[index].name] = names
+            if !steps[index].isFinally { findBranches(of: index, steps) }
         }
         for step in steps where step.loop != nil { bodies[step.name] = body(of: step, steps) }
     }
@@ -41,44 +46,48 @@ struct StepGraph: Sendable, Hashable {
 
     /// The last step of the innermost loop around a step.
     func loop(around name: String) -> String? {
-        bodies[name] != nil ? name : bodies.first { $0.value.contains(name) }?.key
+        if bodies[name] != nil { return name }
+        return bodies.first { $0.value.contains(name) }?.key
     }
 
-    /// Keeps the order of the file where the dependencies allow it.
-    private mutating func sort() {
-        var isPlaced = [Bool](repeating: false, count: dependencies.count)
-        var before = -1
-        while order.count != before {
-            before = order.count
-            for place in dependencies.indices
-            where !isPlaced[place] && dependencies[place].allSatisfy({ isPlaced[$0] }) {
-                isPlaced[place] = true
-                order.append(place)
+    /// Fills in `order`. It keeps the order of the file where the dependencies allow it.
+    private mutating func sortTopologically() {
+        var isSorted = [Bool](repeating: false, count: dependencies.count)
+        var previousCount = -1
+        while order.count != previousCount {
+            previousCount = order.count
+            for index in dependencies.indices
+            where !isSorted[index] && dependencies[index].allSatisfy({ isSorted[$0] }) {
+                isSorted[index] = true
+                order.append(index)
             }
         }
     }
 
-    private mutating func findBranches(of place: Int, _ steps: [StepDefinition]) {
-        let step = steps[place]
-        let before = dependencies[place].map { steps[$0] }
-        var found: [String: Set<String>] = [:]
-        for other in before where !step.observed.contains(other.name) {
-            found.merge(branches[other.name] ?? [:]) { $0.union($1) }
-            if let race = races[other.name] { found[race, default: []].insert(other.name) }
-            if !other.catches.isEmpty { found[other.name, default: []].insert(Self.success) }
+    /// Fills in the branches of a step from those of its dependencies, which must be known already.
+    private mutating func findBranches(of index: Int, _ steps: [StepDefinition]) {
+        let step = steps[index]
+        let predecessors = dependencies[index].map { steps[$0] }
+        var stepBranches: [String: Set<String>] = [:]
+        for other in predecessors where !step.observed.contains(other.name) {
+            stepBranches.merge(branches[other.name] ?? [:]) { $0.union($1) }
+            if let race = races[other.name] { stepBranches[race, default: []].insert(other.name) }
+            if !other.catches.isEmpty { stepBranches[other.name, default: []].insert(Self.success) }
         }
-        for other in before where other.catches.contains(where: { $0.step == step.name }) {
-            found[other.name] = [step.name]
+        for other in predecessors where other.hasHandler(step.name) {
+            stepBranches[other.name] = [step.name]
         }
-        // A step after all branches has joined them.
-        found = found.filter { choice, taken in
-            guard let choice = places[choice].map({ steps[$0] }) else { return false }
+
+        // A step that comes after all branches of a choice has joined them, and is on none of them.
+        stepBranches = stepBranches.filter { choice, taken in
+            guard let choice = indexes[choice].map({ steps[$0] }) else { return false }
             let all = choice.candidates.isEmpty ? [Self.success] + choice.catches.map(\.step) : choice.candidates
             return !taken.isSuperset(of: all)
         }
-        if !found.isEmpty { branches[step.name] = found }
+        if !stepBranches.isEmpty { branches[step.name] = stepBranches }
     }
 
+    /// The steps of the loop that ends with `last`: those from its `from` on, and their candidates.
     private func body(of last: StepDefinition, _ steps: [StepDefinition]) -> Set<String> {
         let from = last.loop?.from ?? last.name
         var body = ancestors(of: last.name).filter { $0 == from || ancestors(of: $0).contains(from) }

@@ -2,6 +2,7 @@ import CeleryProtocol
 
 /// The wording that the command line, the monitor and test timelines share.
 package enum ProcessText {
+    /// A job's status in words.
     package static func text(_ status: JobState.Status) -> String {
         switch status {
         case .pending: "not started"
@@ -43,7 +44,7 @@ package enum ProcessText {
         return roles + (step.isOptional ? ["optional"] : [])
     }
 
-    /// What a running step waits for. nil for steps that never wait.
+    /// What a running step waits for, or nil for a step that never waits.
     static func awaited(by step: StepDefinition) -> String? {
         switch step.work {
         case .task(let task): "the task \(task.task)"
@@ -57,13 +58,14 @@ package enum ProcessText {
 
     /// An error with its type, unless the message already begins with that.
     package static func error(_ message: String, type: ErrorType?) -> String {
-        guard let type = type?.name, let name = type.split(separator: ".").last, !message.hasPrefix(name),
-            !message.hasPrefix(type)
-        else { return message }
-        return "\(type): \(message)"
+        guard let qualifiedName = type?.name, let className = qualifiedName.split(separator: ".").last else {
+            return message
+        }
+        if message.hasPrefix(className) || message.hasPrefix(qualifiedName) { return message }
+        return "\(qualifiedName): \(message)"
     }
 
-    /// For example `2d3h` or `1s500ms`.
+    /// A duration with as many units as it needs, such as `2d3h` or `1s500ms`.
     package static func duration(_ milliseconds: Int) -> String {
         var text = ""
         var rest = milliseconds
@@ -78,14 +80,18 @@ package enum ProcessText {
         String(decoding: JSONWriter.bytes(value), as: UTF8.self)
     }
 
-    /// One line of at most `limit` characters.
+    /// Shortens text to one line of at most `limit` characters. Control characters become spaces.
     package static func line(_ text: String, _ limit: Int) -> String {
         let start = text.prefix(limit + 1)
         let line = start.count > limit ? start.prefix(limit - 1) + "…" : start
-        return String(line.map { $0.isNewline || $0.asciiValue ?? 32 < 32 ? " " : $0 })
+        let printable = line.map { character -> Character in
+            let isControl = character.asciiValue.map { $0 < UInt8(ascii: " ") } ?? false
+            return character.isNewline || isControl ? " " : character
+        }
+        return String(printable)
     }
 
-    /// An ID as one argument of a shell command.
+    /// Quotes text, if necessary, as one argument of a shell command.
     package static func shellWord(_ text: String) -> String {
         if text.allSatisfy({ $0.isLetter || $0.isNumber || "-_./:@".contains($0) }) { return text }
         return "'" + text.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"

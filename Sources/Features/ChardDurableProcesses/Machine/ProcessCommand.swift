@@ -4,9 +4,9 @@ import CeleryProtocol
 package enum ProcessCommand: Sendable, Hashable {
     /// A call has succeeded, possibly long after the process stopped waiting for it.
     case succeeded(call: Int, CeleryValue)
-    /// `type` is the exception's class, as `module.Class` or `Class`. `inDoubt`: the call may have taken effect.
+    /// A call has failed. `type` is the exception's class. With `inDoubt`, the call may have taken effect.
     case failed(call: Int, String, type: ErrorType? = nil, inDoubt: Bool = false)
-    /// Of several signals with the same `id`, only the first counts.
+    /// Delivers a signal and its value. Of several signals with the same `id`, only the first counts.
     case signal(String, CeleryValue, id: String? = nil)
     case approve(step: String, by: String, comment: String?)
     case reject(step: String, by: String, comment: String?)
@@ -17,17 +17,18 @@ package enum ProcessCommand: Sendable, Hashable {
     /// Retries a failed step, or a compensation at once. A process that has failed starts again with the steps that
     /// are unfinished or were compensated, and with `step` and those after it.
     case retry(step: String?, input: CeleryMap?, by: String)
+    /// Continues without the step.
     case skip(step: String, by: String)
-    /// The step was done by hand.
+    /// Completes a step that an operator has done manually, with this result.
     case resolve(step: String, CeleryValue, by: String)
     /// Compensates the extra success of a step that succeeded twice. `skip` keeps it instead.
     case compensate(step: String, by: String)
     /// Moves the process to another version of its definition.
     case migrate(ProcessDefinition, by: String)
-    /// Its project's quota has room.
+    /// Starts a queued process, because its project's quota has room.
     case admit
-    /// Time has passed.
-    case look
+    /// Handles the timers that are due.
+    case fireTimers
 }
 
 /// Why a command was rejected, in one line.
@@ -39,6 +40,7 @@ package struct ProcessRefusal: Error, Sendable, Hashable, CustomStringConvertibl
 
 /// What a transition causes outside the process.
 package enum ProcessEffect: Sendable, Hashable {
+    /// Sends a task.
     case task(StepTask)
     /// The process no longer waits for this task, so it should not start.
     case revoke(call: Int)
@@ -46,8 +48,9 @@ package enum ProcessEffect: Sendable, Hashable {
     case start(call: Int, process: String, VersionRange, input: CeleryMap)
     /// Cancels the subprocess that a call started.
     case cancel(call: Int)
+    /// Compensates the subprocess that the call `startedBy` started. Its end is reported to `call`.
     case undo(startedBy: Int, call: Int)
-    /// Reports the end to the parent process.
+    /// Reports the output to the parent process.
     case report(ProcessState.Parent, CeleryValue)
     case reportFailure(ProcessState.Parent, String, type: ErrorType? = nil)
     /// An operator must act.
@@ -56,6 +59,7 @@ package enum ProcessEffect: Sendable, Hashable {
 
 /// A task to be sent.
 package struct StepTask: Sendable, Hashable {
+    /// The number of this call within its process.
     package var call: Int
     package var job: Job
     package var isUndo = false
@@ -64,8 +68,8 @@ package struct StepTask: Sendable, Hashable {
     package var kwargs: CeleryMap
     package var queue: String?
     package var priority: Int?
-    /// Milliseconds after which the process stops waiting for it.
+    /// The milliseconds after which the process stops waiting for the task.
     package var within: Int?
-    /// By position or name, the arguments that are whole artifacts.
+    /// The IDs of the artifacts that are whole arguments, by the argument's position or name.
     package var artifacts: [String: String] = [:]
 }

@@ -3,42 +3,54 @@ import OrderedCollections
 
 /// What operators do to single steps: skip, resolve and compensate them.
 extension ProcessMachine {
-    mutating func skip(_ name: String, _ who: String) throws(ProcessRefusal) {
-        let step = try known(name)
-        if decideHeld(name, as: .kept, "keep both successes of \(name)", who) { return }
-        if try markUndone(step, who, "skip") { return }
+    /// Continues without a step. For a step that succeeded twice, it keeps both successes instead.
+    mutating func skip(_ name: String, by actor: String) throws(ProcessRefusal) {
+        let step = try requireStep(name)
+        if decideHeld(name, as: .kept, "keep both successes of \(name)", by: actor) { return }
+        if try markCompensationDone(of: step, by: actor, verb: "skip") { return }
         try ensureOpen(step, "skip")
-        note("skip \(name)", who)
-        passOver(Job(name), ProcessEvent.Note.manual)
+        note("skip \(name)", by: actor)
+        markSkipped(Job(name), ProcessEvent.Note.manual)
         clearStuck()
     }
 
-    mutating func resolve(_ name: String, _ value: CeleryValue, _ who: String) throws(ProcessRefusal) {
-        let step = try known(name)
-        if try markUndone(step, who, "resolve") { return }
+    /// Completes a step with the result that an operator gives.
+    mutating func resolve(_ name: String, _ value: CeleryValue, by actor: String) throws(ProcessRefusal) {
+        let step = try requireStep(name)
+        if try markCompensationDone(of: step, by: actor, verb: "resolve") { return }
         try ensureOpen(step, "resolve")
-        note("resolve \(name)", who)
-        leave(step)
+        note("resolve \(name)", by: actor)
+        abandonCalls(of: step)
         succeed(Job(name), value, note: ProcessEvent.Note.manual)
         clearStuck()
     }
 
-    mutating func compensate(_ name: String, _ who: String) throws(ProcessRefusal) {
-        guard decideHeld(try known(name).name, as: .unwanted, "compensate the extra success of \(name)", who) else {
+    /// Compensates the extra success of a step that succeeded twice.
+    mutating func compensate(_ name: String, by actor: String) throws(ProcessRefusal) {
+        let step = try requireStep(name)
+        guard decideHeld(step.name, as: .unwanted, "compensate the extra success of \(name)", by: actor) else {
             throw refusal("step \(name) has no extra success. To compensate the whole process, cancel it")
         }
     }
 
-    /// - Returns: Whether the step has successes that wait for an operator.
-    private mutating func decideHeld(_ name: String, as fate: FormerJob.Fate, _ what: String, _ who: String) -> Bool {
+    /// Gives a fate to the step's successes that wait for an operator.
+    ///
+    /// - Returns: Whether there were any.
+    private mutating func decideHeld(
+        _ name: String,
+        as fate: FormerJob.Fate,
+        _ action: String,
+        by actor: String
+    ) -> Bool {
         let held = state.formers.current.filter { $0.step == name && self.fate(of: $0) == .held }
         guard !held.isEmpty, state.outcome == nil else { return false }
-        note(what, who)
+        note(action, by: actor)
         for job in held { record(ProcessEvent(.released, job, text: fate.rawValue)) }
         clearStuck()
         return true
     }
 
+    /// Throws unless the step can still be skipped or resolved. `verb` names the command in the error.
     private func ensureOpen(_ step: StepDefinition, _ verb: String) throws(ProcessRefusal) {
         let status = state[Job(step.name)].status
         if let ended = endedStatus ?? (state.status == .queued ? .queued : nil) {
@@ -55,42 +67,50 @@ extension ProcessMachine {
         }
     }
 
-    /// For a step that is being compensated, both commands mean that this was done by hand.
-    private mutating func markUndone(
-        _ step: StepDefinition,
-        _ who: String,
-        _ verb: String
-    ) throws(ProcessRefusal)
-        -> Bool
-    {
+    /// Marks a step's compensation as done, which is what `skip` and `resolve` mean for a step that is being
+    /// compensated.
+    ///
+    /// - Returns: Whether the command applied to a compensation.
+    private mutating func markCompensationDone(
+        of step: StepDefinition,
+        by actor: String,
+        verb: String
+    ) throws(ProcessRefusal) -> Bool {
         let jobs = state.jobs(of: step.name) + state.formers.current.filter { $0.step == step.name }
-        var found = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
-        // An operator who deals with a step does not mean a compensation that is going well beside it.
+        var compensating = jobs.filter { [.undoing, .undoResting].contains(state[$0].status) }
+        // If the command can apply to the step itself, it affects only compensations that are stuck.
         if state.outcome == nil, state.status == .stuck || (try? ensureOpen(step, verb)) != nil {
-            found.removeAll { state[$0].undoTries < Self.maxUndoFailures }
+            compensating.removeAll { state[$0].undoTries < Self.maxUndoFailures }
         }
-        guard !found.isEmpty else {
+        guard !compensating.isEmpty else {
             guard state.outcome != nil, !jobs.contains(where: { state[$0].status == .running }) else { return false }
             throw refusal("step \(step.name) is not being compensated. It is \(state[Job(step.name)].status.rawValue)")
         }
-        note("\(verb) the compensation of \(step.name)", who)
-        for job in found { markUndone(job) }
+
+        note("\(verb) the compensation of \(step.name)", by: actor)
+        for job in compensating { markUndone(job) }
         return true
     }
 
     /// Stops waiting for the step's tasks and subprocesses. The caller decides what happens to them.
-    mutating func leave(_ step: StepDefinition) {
+    mutating func abandonCalls(of step: StepDefinition) {
         guard step.isCall else { return }
         for job in state.jobs(of: step.name) {
-            let known = state[job]
-            if known.status == .running {
+            let jobState = state[job]
+            switch jobState.status {
+            case .running:
                 stopCall(of: job)
-                record(ProcessEvent(.lapsed, job, call: known.call, text: "abandoned by an operator"))
-            } else if known.status == .resting, job.item != nil {
-                record(ProcessEvent(.failed, job, text: known.error, type: known.errorType))
+                record(ProcessEvent(.lapsed, job, call: jobState.call, text: "abandoned by an operator"))
+            case .resting where job.item != nil:
+                record(ProcessEvent(.failed, job, text: jobState.error, type: jobState.errorType))
+            default:
+                break
             }
         }
     }
 
-    mutating func note(_ what: String, _ who: String) { record(ProcessEvent(.noted, text: "\(what) by \(who)")) }
+    /// Records an operator's action in the history.
+    mutating func note(_ action: String, by actor: String) {
+        record(ProcessEvent(.noted, text: "\(action) by \(actor)"))
+    }
 }

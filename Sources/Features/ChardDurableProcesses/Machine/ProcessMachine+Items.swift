@@ -3,35 +3,46 @@ import OrderedCollections
 
 /// Steps with `each`.
 extension ProcessMachine {
-    mutating func open(_ step: StepDefinition) throws(TemplateError) {
+    /// Evaluates the step's list, and creates a job for each item.
+    mutating func beginItems(of step: StepDefinition) throws(TemplateError) {
         let job = Job(step.name)
         let values = try evaluatedList(of: step)
         if let earlier = state.steps[step.name]?.list, value(earlier) != .array(values) {
-            // A retry has changed the list. Items that it still has are not repeated, wherever they are now.
-            let origins = origins(of: values, in: step)
-            let kept = Set(origins.compactMap(\.self))
-            let dropped = state.jobs(of: step.name).filter { !kept.contains($0.item ?? -1) }
-            for item in dropped where state[item].status == .running { abandon(item, "no longer in the list") }
-            retire(dropped, as: .unwanted)
-            record(ProcessEvent(.reset, job, value: .array(origins.map { $0.map(CeleryValue.int) ?? .null })))
+            replaceList(of: step, with: values)
         }
+        // The step begins once the items that were removed from the list are compensated.
         guard !state.formers.hasCurrent(where: { $0.job.step == step.name && $0.fate == .unwanted }) else {
             return
         }
+
         if values.isEmpty { return succeed(job, []) }
         if state.steps[step.name]?.list == nil { record(ProcessEvent(.listed, job, value: .array(values))) }
         record(ProcessEvent(.opened, job, value: .int(values.count)))
     }
 
-    /// For each value of a new list, the index of an equal item that is done or running.
-    func origins(of values: [CeleryValue], in step: StepDefinition) -> [Int?] {
-        var free: [CeleryValue: [Int]] = [:]
-        for (index, value) in list(of: step).enumerated().reversed() where state[Job(step.name, item: index)].isKept {
-            free[value, default: []].append(index)
-        }
-        return values.map { free[$0]?.popLast() }
+    /// Adapts a step to a list that a retry has changed. Items that it still has are not repeated, wherever they are
+    /// now.
+    private mutating func replaceList(of step: StepDefinition, with values: [CeleryValue]) {
+        let origins = origins(of: values, in: step)
+        let kept = Set(origins.compactMap(\.self))
+        let dropped = state.jobs(of: step.name).filter { !kept.contains($0.item ?? -1) }
+        for item in dropped where state[item].status == .running { abandon(item, "no longer in the list") }
+        retire(dropped, as: .unwanted)
+
+        let oldIndexes = origins.map { origin in origin.map(CeleryValue.int) ?? .null }
+        record(ProcessEvent(.reset, Job(step.name), value: .array(oldIndexes)))
     }
 
+    /// For each value of a new list, the index of an equal item that is done or running.
+    func origins(of values: [CeleryValue], in step: StepDefinition) -> [Int?] {
+        var unmatched: [CeleryValue: [Int]] = [:]
+        for (index, value) in list(of: step).enumerated().reversed() where state[Job(step.name, item: index)].isKept {
+            unmatched[value, default: []].append(index)
+        }
+        return values.map { unmatched[$0]?.popLast() }
+    }
+
+    /// The list of `each`, with the process's current values. Null counts as an empty list.
     func evaluatedList(of step: StepDefinition) throws(TemplateError) -> [CeleryValue] {
         let list = try value(of: step.each?.list ?? .constant(.null), in: Scope(Job(step.name)))
         guard let values = list.isNull ? [] : list.arrayValue else {
@@ -45,16 +56,20 @@ extension ProcessMachine {
         return values
     }
 
-    /// The list that the step began with. Format 2 did not store it.
+    /// The list that the step began with. It is evaluated again for a process in storage format 2, which did not store
+    /// it.
     func list(of step: StepDefinition) -> [CeleryValue] {
-        state.steps[step.name]?.list.map { value($0).arrayValue ?? [] } ?? (try? evaluatedList(of: step)) ?? []
+        if let stored = state.steps[step.name]?.list { return value(stored).arrayValue ?? [] }
+        return (try? evaluatedList(of: step)) ?? []
     }
 
+    /// The value of the job's item, or nil if the job is not an item.
     func item(of job: Job) -> CeleryValue? {
         guard let index = job.item, let values = definition[job.step].map(list) else { return nil }
         return values.indices.contains(index) ? values[index] : nil
     }
 
+    /// Ends the step if its items are over, and otherwise begins as many items as `at_once` allows.
     mutating func advanceItems(of step: StepDefinition) {
         guard let summary = state.steps[step.name]?.items.summary else { return }
         if summary.failed > 0, !step.isOptional {
@@ -62,28 +77,31 @@ extension ProcessMachine {
             if step.catches.isEmpty || summary.running == 0 { failItems(of: step) }
             return
         }
+
         if summary.running + summary.waiting == 0 {
             if summary.failed > 0, summary.done == 0 { return failItems(of: step) }
             let count = state.steps[step.name]?.items.count ?? 0
             let note = summary.failed == 0 ? nil : "\(summary.failed) of \(count) items failed"
             return succeed(Job(step.name), .null, note: note)
         }
-        let free = (step.each?.atOnce ?? .max) - summary.running
-        guard free > 0, summary.waiting > 0 else { return }
+
+        let freeSlots = (step.each?.atOnce ?? .max) - summary.running
+        guard freeSlots > 0, summary.waiting > 0 else { return }
         let now = now
-        let next = state.steps[step.name]?.items.search(limit: free) { $0.ready > 0 || $0.restart <= now } ?? []
+        let next = state.steps[step.name]?.items.search(limit: freeSlots) { $0.ready > 0 || $0.restart <= now } ?? []
         let values = next.isEmpty ? [] : list(of: step)
         for index in next where values.indices.contains(index) {
             begin(Job(step.name, item: index), of: step, values[index])
         }
     }
 
+    /// Begins an item, or skips it if `when` filters it out.
     private mutating func begin(_ job: Job, of step: StepDefinition, _ item: CeleryValue) {
         do throws(TemplateError) {
             if step.filtersItems, state[job].status == .pending, let condition = step.condition,
                 try !isTrue(condition, in: Scope(job, item: item))
             {
-                return passOver(job, ProcessEvent.Note.condition)
+                return markSkipped(job, ProcessEvent.Note.condition)
             }
             attempt(step, job, item: item)
         } catch {
@@ -91,7 +109,7 @@ extension ProcessMachine {
         }
     }
 
-    /// The step fails with the error of its first failed item.
+    /// Fails the step with the error of its first failed item.
     private mutating func failItems(of step: StepDefinition) {
         guard let index = state.steps[step.name]?.items.search(limit: 1, where: { $0.failed > 0 }).first else { return }
         let item = state[Job(step.name, item: index)]

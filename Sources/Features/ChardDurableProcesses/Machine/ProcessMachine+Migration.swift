@@ -3,23 +3,32 @@ import OrderedCollections
 
 /// Moves a process to another version of its definition. Steps are matched by name.
 extension ProcessMachine {
-    mutating func migrate(to other: ProcessDefinition, _ who: String) throws(ProcessRefusal) {
+    /// Moves the process to `other`, or throws if its progress or its input does not fit that version.
+    mutating func migrate(to other: ProcessDefinition, by actor: String) throws(ProcessRefusal) {
         guard other.version != definition.version else { return }
-        func impossible(_ why: String) -> ProcessRefusal { refusal("cannot move it to \(other.title): \(why)") }
-        guard other.name == definition.name else { throw impossible("that is another process") }
-        guard endedStatus != .completed else { throw impossible("it has completed") }
+        func migrationError(_ reason: String) -> ProcessRefusal {
+            refusal("cannot move it to \(other.title): \(reason)")
+        }
+        guard other.name == definition.name else { throw migrationError("that is another process") }
+        guard endedStatus != .completed else { throw migrationError("it has completed") }
+
         var dropped: [String] = []
         for step in definition.steps where state.steps[step.name] != nil {
-            let new = other[step.name].flatMap { $0.isLike(step) ? $0 : nil }
+            let new = other[step.name].flatMap { $0.isCompatible(with: step) ? $0 : nil }
             if new == nil { dropped.append(step.name) }
-            if let why = obstacle(step, new) { throw impossible(why) }
+            if let reason = obstacle(step, new) { throw migrationError(reason) }
         }
+
         var given = input.mapValue ?? [:]
         given.removeAll { name, _ in !other.inputs.contains { $0.name == name } }
         let checked: CeleryMap
-        do { checked = try other.checked(given) } catch { throw impossible("\(error). Give that input a default") }
+        do {
+            checked = try other.checked(given)
+        } catch {
+            throw migrationError("\(error). Give that input a default")
+        }
 
-        note("migrate from \(definition.version) to \(other.version)", who)
+        note("migrate from \(definition.version) to \(other.version)", by: actor)
         let isCorrected = input != .map(checked)
         if isCorrected { pin(definition.steps.map(\.name)) }
         for name in dropped { record(ProcessEvent(.dropped, Job(name))) }
@@ -30,12 +39,14 @@ extension ProcessMachine {
 
     /// Why a step cannot become `new`, or be dropped if that is nil.
     private func obstacle(_ step: StepDefinition, _ new: StepDefinition?) -> String? {
-        let jobs = (state.jobs(of: step.name) + state.formers.all.filter { $0.step == step.name }).map { state[$0] }
+        let formerJobs = state.formers.all.filter { $0.step == step.name }
+        let jobs = (state.jobs(of: step.name) + formerJobs).map { state[$0] }
         let isRunning = state[Job(step.name)].status == .running || jobs.contains { $0.status == .running }
         if new == nil, isRunning { return "step \(step.name) is running, so the new version must keep it and its type" }
         if new == nil, step.isCall, jobs.contains(where: { $0.status == .done }) {
             return "step \(step.name) is done, so the new version must keep its name and type, or it might run twice"
         }
+
         let mayReport = state.unsettled.all.contains { $0.attempt.job.step == step.name && $0.attempt.isInDoubt }
         guard step.canBeUndone, isRunning || mayReport || jobs.contains(where: \.needsUndoing) else { return nil }
         guard let new, step.undo == nil || new.undo != nil else {
@@ -46,8 +57,8 @@ extension ProcessMachine {
 }
 
 extension StepDefinition {
-    /// Whether the state of one fits the other.
-    fileprivate func isLike(_ other: StepDefinition) -> Bool {
+    /// Whether this step can continue with the state of the other one.
+    fileprivate func isCompatible(with other: StepDefinition) -> Bool {
         kind == other.kind && (each == nil) == (other.each == nil) && isFinally == other.isFinally
     }
 }

@@ -3,22 +3,29 @@ import OrderedCollections
 
 /// What clients ask for: signals, decisions and cancellation.
 extension ProcessMachine {
-    /// The most signals of one name that wait for a step.
+    /// How many signals of one name may wait for a step.
     static let maxSignals = 1000
 
+    /// An error whose text starts with the process's name, version and ID.
     func refusal(_ text: String) -> ProcessRefusal { ProcessRefusal("\(definition.title) \(id): \(text)") }
 
-    func known(_ name: String) throws(ProcessRefusal) -> StepDefinition {
+    /// The step that a command names.
+    ///
+    /// - Throws: If the definition has no such step.
+    func requireStep(_ name: String) throws(ProcessRefusal) -> StepDefinition {
         if let step = definition[name] { return step }
         throw refusal("there is no step \(name). \(definition.knownSteps)")
     }
 
-    /// The status for errors. A process that handles a late success has ended as far as requests are concerned.
+    /// The final status, or nil if the process has not ended. A process that handles a late success has ended as far as
+    /// requests are concerned.
     var endedStatus: ProcessState.Status? { state.status.isOver ? state.status : state.reopenedFrom }
 
+    /// Delivers a signal to the step that waits for it, or keeps it for a step that may still run.
     mutating func signal(_ name: String, _ value: CeleryValue, id: String?) throws(ProcessRefusal) {
         let id = id.map { "\(name) \($0)" }
         if let id, state.signalIDs.contains(id) { return }
+
         let steps = definition.steps.filter { $0.work == .signal(name) }
         guard !steps.isEmpty else {
             let names = Set(definition.steps.filter { $0.kind == "signal" }.compactMap(\.target)).sorted()
@@ -28,6 +35,7 @@ extension ProcessMachine {
         if let status = endedStatus {
             throw refusal("cannot take the signal \(name): it has ended (\(status.rawValue))")
         }
+
         if let step = steps.first(where: { state[Job($0.name)].status == .running }) {
             return succeed(Job(step.name), value, request: id)
         }
@@ -46,8 +54,9 @@ extension ProcessMachine {
         ![.done, .skipped].contains(state[Job(step.name)].status) || definition.graph.loop(around: step.name) != nil
     }
 
-    mutating func decide(_ name: String, isApproved: Bool, _ who: String, _ comment: String?) throws(ProcessRefusal) {
-        let step = try known(name)
+    /// Approves or rejects an approval step.
+    mutating func decide(_ name: String, isApproved: Bool, by actor: String, comment: String?) throws(ProcessRefusal) {
+        let step = try requireStep(name)
         let job = Job(name)
         guard step.isApproval else { throw refusal("step \(name) is not an approval. Its type is \(step.kind)") }
         guard state[job].status == .running else {
@@ -58,29 +67,47 @@ extension ProcessMachine {
                 """
             )
         }
+
         // The timer may not have fired yet, for example because no worker is running.
-        let rivals = definition.graph.races[name].flatMap { definition[$0]?.candidates } ?? [name]
-        guard (rivals.map { state[Job($0)].due } + [state.deadline]).allSatisfy({ $0 ?? .max > now }) else {
+        let candidates = definition.graph.races[name].flatMap { definition[$0]?.candidates } ?? [name]
+        let deadlines = candidates.compactMap { state[Job($0)].due } + [state.deadline ?? .max]
+        guard deadlines.allSatisfy({ $0 > now }) else {
             throw refusal("the time for a decision on step \(name) has passed")
         }
-        // A step of the first language had no comment in its result unless one was given.
-        var answer: CeleryMap = ["approved": .bool(isApproved), "by": .string(who)]
-        answer["comment"] = comment.map(CeleryValue.string) ?? (definition.language == .first ? nil : .some(.null))
-        let isSentBack = step.loop.map { (try? isTrue($0.until, in: Scope(job, result: .map(answer)))) == false }
-        if isApproved || isSentBack == true { return succeed(job, .map(answer)) }
-        fail(job, "rejected by \(who)" + (comment.map { ": \($0)" } ?? ""), type: ErrorType.rejected, isFinal: true)
+
+        var decision: CeleryMap = ["approved": .bool(isApproved), "by": .string(actor)]
+        if let comment {
+            decision["comment"] = .string(comment)
+        } else if definition.language != .first {
+            // In language 1, the result has no comment unless one was given.
+            decision["comment"] = .some(.null)
+        }
+        if isApproved || startsAnotherRound(step, result: .map(decision)) { return succeed(job, .map(decision)) }
+        fail(job, "rejected by \(actor)" + (comment.map { ": \($0)" } ?? ""), type: ErrorType.rejected, isFinal: true)
     }
 
-    mutating func cancel(_ who: String?, _ reason: String?) throws(ProcessRefusal) {
+    /// Whether the step's loop continues after this result. A rejection then repeats the step instead of failing it.
+    private func startsAnotherRound(_ step: StepDefinition, result: CeleryValue) -> Bool {
+        guard let loop = step.loop else { return false }
+        return (try? isTrue(loop.until, in: Scope(Job(step.name), result: result))) == false
+    }
+
+    /// Begins compensating the process. `actor` is nil if the parent process cancels it.
+    mutating func cancel(by actor: String?, reason: String?) throws(ProcessRefusal) {
         guard endedStatus == nil, state.outcome == nil, state.ending == nil else {
             // A subprocess may have ended just before its parent cancels it.
-            guard who != nil else { return }
-            let why =
-                endedStatus.map { "it has ended (\($0.rawValue))" }
-                ?? (state.ending == nil ? "it is being compensated already" : "only the steps of finally are left")
-            throw refusal("cannot cancel it: \(why)")
+            guard actor != nil else { return }
+            let obstacle =
+                if let endedStatus {
+                    "it has ended (\(endedStatus.rawValue))"
+                } else if state.ending == nil {
+                    "it is being compensated already"
+                } else {
+                    "only the steps of finally are left"
+                }
+            throw refusal("cannot cancel it: \(obstacle)")
         }
-        let by = "cancelled by \(who ?? "its parent process")"
-        beginUndoing(.cancelled, by + (reason.map { ": \($0)" } ?? ""))
+        let summary = "cancelled by \(actor ?? "its parent process")"
+        beginUndoing(.cancelled, summary + (reason.map { ": \($0)" } ?? ""))
     }
 }

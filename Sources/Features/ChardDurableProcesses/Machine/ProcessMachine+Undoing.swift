@@ -5,8 +5,10 @@ import OrderedCollections
 extension ProcessMachine {
     /// Failed attempts of a compensation before the process is stuck.
     static let maxUndoFailures = 5
-    private static let firstRest = 1000
+    /// The milliseconds before the first retry of a compensation.
+    private static let firstUndoDelay = 1000
 
+    /// Begins compensating the process, and cancels its running subprocesses. `outcome` is its status afterwards.
     mutating func beginUndoing(_ outcome: ProcessState.Status, _ reason: String, type: ErrorType? = nil) {
         record(ProcessEvent(.undoing, text: reason, type: type, status: outcome))
         for step in definition.steps where step.isProcess {
@@ -16,10 +18,11 @@ extension ProcessMachine {
         }
     }
 
+    /// Compensates the next job, or concludes the process if none is left.
     mutating func advanceUndoing() {
-        // Whatever still runs may need compensation, and then before all others.
-        guard !stopWaiting() else { return }
-        guard let job = lastEnded() else {
+        // A call that still runs may need compensation, and would then come before all others.
+        guard !endWaitingJobs() else { return }
+        guard let job = nextToCompensate() else {
             return conclude(state.outcome ?? .failed, reason: state.cause ?? state.reason)
         }
         sendUndo(job)
@@ -27,36 +30,42 @@ extension ProcessMachine {
 
     /// Begins an attempt to compensate a job, if one is due.
     mutating func sendUndo(_ job: Job) {
-        let known = state[job]
-        guard let step = definition[job.step], known.status != .undoing else { return }
-        guard known.status != .undoResting || known.due ?? 0 <= now else { return }
+        let jobState = state[job]
+        guard let step = definition[job.step], jobState.status != .undoing else { return }
+        guard jobState.status != .undoResting || jobState.due ?? 0 <= now else { return }
+
         let call = nextCall
-        guard step.undo != nil, !known.isHalfUndone else {
+        guard step.undo != nil, !jobState.isHalfUndone else {
             record(ProcessEvent(.undoBegan, job, call: call))
             // A subprocess that failed has compensated itself, or never started.
-            guard known.call > 0, state.unsettled[known.call]?.isInDoubt != false else { return markUndone(job) }
-            return cause(.undo(startedBy: known.call, call: call))
+            guard jobState.call > 0, state.unsettled[jobState.call]?.isInDoubt != false else { return markUndone(job) }
+            return emit(.undo(startedBy: jobState.call, call: call))
         }
+
         do throws(TemplateError) {
-            let order = try undoOrder(of: job, call)
+            let task = try undoTask(of: job, call: call)
             record(ProcessEvent(.undoBegan, job, call: call, until: step.within.map { now + $0 }))
-            if let order { cause(.task(order)) }
+            if let task { emit(.task(task)) }
         } catch {
             record(ProcessEvent(.undoBegan, job, call: call))
             undoFailed(job, error.description)
         }
     }
 
-    /// A compensation that is slower than its timeout, or waits in a long queue, still counts.
+    /// The job whose compensation timed out in this call. A compensation that is slower than its timeout, or waits in a
+    /// long queue, still counts.
     func job(ofLapsedUndo call: Int) -> Job? {
-        let current = state.outcome == nil ? nil : lastEnded()
-        return (state.formers.current + [current].compactMap(\.self)).first { state[$0].lapsedUndos.contains(call) }
+        let current = state.outcome == nil ? nil : nextToCompensate()
+        let jobs = state.formers.current + [current].compactMap(\.self)
+        return jobs.first { state[$0].lapsedUndos.contains(call) }
     }
 
+    /// Handles a successful compensation. After the `undo` task of a subprocess, the subprocess itself is still to be
+    /// compensated.
     mutating func undoSucceeded(_ job: Job, by call: Int) {
         // Another attempt could undo what an operator's retry does later.
         for other in state[job].lapsedUndos + [state[job].awaitedCall].compactMap(\.self) where other != call {
-            cause(.revoke(call: other))
+            emit(.revoke(call: other))
         }
         guard let step = definition[job.step], step.isProcess, step.undo != nil, !state[job].isHalfUndone else {
             return markUndone(job)
@@ -64,51 +73,58 @@ extension ProcessMachine {
         record(ProcessEvent(.undoHalved, job))
     }
 
+    /// Records that a job is compensated, and continues a process that was stuck on it.
     mutating func markUndone(_ job: Job) {
         let wasStuck = state[job].undoTries >= Self.maxUndoFailures || state[job].isHalfUndone
         record(ProcessEvent(.undone, job))
         if wasStuck { clearStuck() }
     }
 
+    /// Schedules the next attempt of a compensation. `call` is given if the attempt timed out, and so may still
+    /// succeed.
     mutating func undoFailed(_ job: Job, _ error: String, lapsed call: Int? = nil) {
         let tries = state[job].undoTries
-        record(
-            ProcessEvent(.undoFailed, job, call: call, until: rest(after: tries, first: Self.firstRest), text: error)
-        )
-        // It is still retried, eventually once an hour.
-        if tries == Self.maxUndoFailures { getStuck("cannot compensate \(job): \(error)") }
+        let nextAttempt = retryTime(afterAttempts: tries, firstDelay: Self.firstUndoDelay)
+        record(ProcessEvent(.undoFailed, job, call: call, until: nextAttempt, text: error))
+        // The compensation is still retried while the process is stuck, eventually once an hour.
+        if tries == Self.maxUndoFailures { markStuck("cannot compensate \(job): \(error)") }
     }
 
     /// Ends the jobs that only wait.
     ///
     /// - Returns: Whether tasks or subprocesses still run.
-    private mutating func stopWaiting() -> Bool {
+    private mutating func endWaitingJobs() -> Bool {
         var isRunning = false
         for step in definition.steps {
             guard let job = state.steps[step.name]?.job else { continue }
-            let resting = state.steps[step.name]?.items.search { $0.resting > 0 } ?? []
-            for one in resting.map({ Job(step.name, item: $0) }) + (job.status == .resting ? [Job(step.name)] : []) {
-                record(ProcessEvent(.failed, one, text: state[one].error, type: state[one].errorType))
+            let delayedItems = state.steps[step.name]?.items.search { $0.resting > 0 } ?? []
+            var delayedJobs = delayedItems.map { Job(step.name, item: $0) }
+            if job.status == .resting { delayedJobs.append(Job(step.name)) }
+            for delayed in delayedJobs {
+                record(ProcessEvent(.failed, delayed, text: state[delayed].error, type: state[delayed].errorType))
             }
-            let items = state.steps[step.name]?.items.summary.running ?? 0
-            if items > 0 || job.status == .running && step.isCall && step.each == nil {
+
+            let runningItems = state.steps[step.name]?.items.summary.running ?? 0
+            let hasRunningCall = job.status == .running && step.isCall && step.each == nil
+            let awaitsNextRound = job.status == .pending && job.due != nil
+            if runningItems > 0 || hasRunningCall {
                 isRunning = true
-            } else if job.status == .running || job.status == .pending && job.due != nil {
+            } else if job.status == .running || awaitsNextRound {
                 record(ProcessEvent(.skipped, Job(step.name), text: ProcessEvent.Note.abandoned))
             }
         }
         return isRunning
     }
 
-    /// What is to be compensated next.
-    private func lastEnded() -> Job? {
+    /// The job to compensate next, which is normally the one that ended last.
+    private func nextToCompensate() -> Job? {
         var jobs = state.formers.current + [state.formers.lastDormant].compactMap(\.self)
         for step in definition.steps where step.canBeUndone {
-            guard let known = state.steps[step.name] else { continue }
-            let top = known.items.summary.topRank
-            if top >= 0 {
-                jobs += known.items.search(limit: 1) { $0.topRank == top }.map { Job(step.name, item: $0) }
-            } else if known.items.isEmpty, step.each == nil, known.job.needsUndoing {
+            guard let stepState = state.steps[step.name] else { continue }
+            let topRank = stepState.items.summary.topRank
+            if topRank >= 0 {
+                jobs += stepState.items.search(limit: 1) { $0.topRank == topRank }.map { Job(step.name, item: $0) }
+            } else if stepState.items.isEmpty, step.each == nil, stepState.job.needsUndoing {
                 jobs.append(Job(step.name))
             }
         }
@@ -117,13 +133,15 @@ extension ProcessMachine {
             ?? jobs.max { state[$0].rank < state[$1].rank }
     }
 
-    /// The parent process compensates this one.
+    /// Handles the parent's request to compensate this process. The end is reported to `call`.
     mutating func undo(_ call: Int) {
         guard state.parent != nil else { return }
         record(ProcessEvent(.claimed, call: call))
-        if state.status.isOver, state.status != .completed { return answerClaims() }
-        // In all other cases it is already ending, and reports then.
-        if state.outcome == nil, state.ending == nil, state.reopenedFrom ?? .completed == .completed { undoForParent() }
+        if state.status.isOver, state.status != .completed { return reportCompensated() }
+
+        // A process that is already ending reports to its parent when it has ended.
+        let isEnding = state.outcome != nil || state.ending != nil || (state.reopenedFrom ?? .completed) != .completed
+        if !isEnding { undoForParent() }
     }
 
     mutating func undoForParent() {

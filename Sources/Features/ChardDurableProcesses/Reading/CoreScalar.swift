@@ -5,6 +5,7 @@ import Yams
 ///
 /// `NO`, `on`, `12:30` and `2026-03-01` are strings. A number that YAML 1.1 reads differently is rejected.
 enum CoreScalar {
+    /// The value of a scalar, by its tag if it has one.
     static func value(_ scalar: Node.Scalar) throws(TemplateError) -> CeleryValue {
         let text = scalar.string
         let tag = scalar.tag.rawValue
@@ -13,6 +14,7 @@ enum CoreScalar {
         if tag.hasSuffix(":timestamp") || tag.hasSuffix(":binary") {
             do { return try CeleryValue(yaml: .scalar(scalar)) } catch { throw TemplateError("\(error)") }
         }
+
         let value = try plain(text)
         switch (tag.split(separator: ":").last, value) {
         case ("null", .null), ("bool", .bool), ("int", .int), ("int", .bigInt), ("float", .double): return value
@@ -21,6 +23,7 @@ enum CoreScalar {
         }
     }
 
+    /// The value of a scalar without quotes.
     private static func plain(_ text: String) throws(TemplateError) -> CeleryValue {
         switch text {
         case "": throw TemplateError("a value is missing; write null if you mean it, and put a space after each colon")
@@ -34,24 +37,35 @@ enum CoreScalar {
         }
     }
 
+    /// The number that a scalar without quotes is, or nil if it is a string.
     private static func number(_ text: String) throws(TemplateError) -> CeleryValue? {
-        let ambiguous = TemplateError(
-            "\(text.prefix(40)) is ambiguous in YAML; put it in quotes for a string, or write a plain decimal number"
-        )
-        let plain = text.filter { $0 != "_" }
-        let unsigned = plain.dropFirst(plain.hasPrefix("-") || plain.hasPrefix("+") ? 1 : 0)
+        let withoutUnderscores = text.filter { $0 != "_" }
+        let hasSign = withoutUnderscores.hasPrefix("-") || withoutUnderscores.hasPrefix("+")
+        let unsigned = withoutUnderscores.dropFirst(hasSign ? 1 : 0)
         guard !text.hasPrefix("_"), let first = unsigned.first, "0123456789.".contains(first) else { return .none }
+
         for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] where unsigned.hasPrefix(prefix) {
             let digits = unsigned.dropFirst(2)
             guard !digits.isEmpty, digits.allSatisfy({ $0.hexDigitValue ?? radix < radix }) else { return .none }
-            guard radix != 2, unsigned == text, let number = Int(digits, radix: radix) else { throw ambiguous }
+            // YAML 1.2 has no binary numbers, and allows neither signs nor underscores after a prefix.
+            guard radix != 2, unsigned == text, let number = Int(digits, radix: radix) else { throw ambiguous(text) }
             return .int(number)
         }
-        guard unsigned.allSatisfy({ "0123456789.eE+-".contains($0) }), let number = Double(plain) else { return .none }
+
+        guard unsigned.allSatisfy({ "0123456789.eE+-".contains($0) }), let number = Double(withoutUnderscores) else {
+            return .none
+        }
         let whole = unsigned.prefix(while: \.isNumber)
-        guard plain == text, whole.count < 2 || first != "0" else { throw ambiguous }
+        let hasLeadingZero = whole.count > 1 && first == "0"
+        guard withoutUnderscores == text, !hasLeadingZero else { throw ambiguous(text) }
         if whole == unsigned { return Int(text).map(CeleryValue.int) ?? .bigInt(text.filter { $0 != "+" }) }
-        guard number.isFinite else { throw ambiguous }
+        guard number.isFinite else { throw ambiguous(text) }
         return .double(number)
+    }
+
+    private static func ambiguous(_ text: String) -> TemplateError {
+        TemplateError(
+            "\(text.prefix(40)) is ambiguous in YAML; put it in quotes for a string, or write a plain decimal number"
+        )
     }
 }

@@ -2,9 +2,10 @@
 extension DefinitionKey {
     static let priorities = 0...255
     static let retryCounts = 0...1000
-    /// Items of a list, and rounds of a loop.
+    /// The valid range of `at_once`, and of the rounds of a loop.
     static let counts = 1...10_000
 
+    /// The keys at the top level of a file.
     static let root = [
         Self("process", .processName, "The name of the process.").required,
         Self(
@@ -31,6 +32,7 @@ extension DefinitionKey {
         Self("timeout", .duration, "How long the process may run. After that, on_failure applies.").new,
     ]
 
+    /// The keys of an input in its long form.
     static let input = [
         Self("type", .inputType, "The type. Append ? to make the input optional. Default: any."),
         Self("default", .anything, "The value to use if the input is missing or null."),
@@ -119,6 +121,7 @@ extension DefinitionKey {
     ).new
     static let `repeat` = Self("repeat", .section(loop), "Repeats one or more steps until a condition is true.").new
 
+    /// The keys inside `repeat`.
     static let loop = [
         Self("until", .condition, "Ends the loop if true. {{result}} is the result of this step.").required,
         Self("max", .integer(counts), "The maximum number of rounds. After that, the step fails with LoopLimit.")

@@ -8,10 +8,12 @@ struct DefinitionKey: Sendable {
         case string(pattern: String? = nil)
         case integer(ClosedRange<Int>)
         case number
+        /// One of these strings.
         case word([String])
         case list(of: Shape, atLeast: Int = 0)
         /// A map with keys of the user's choice.
         case map(of: Shape)
+        /// A map with these keys.
         case section([DefinitionKey])
         case steps(isFinally: Bool)
         case either([Shape])
@@ -21,7 +23,7 @@ struct DefinitionKey: Sendable {
     let shape: Shape
     let summary: String
     private(set) var isRequired = false
-    /// Whether language 2 added it.
+    /// Whether the key was added in language 2.
     private(set) var isNew = false
 
     init(_ name: String, _ shape: Shape, _ summary: String) {
@@ -30,12 +32,14 @@ struct DefinitionKey: Sendable {
         self.summary = summary
     }
 
+    /// This key, marked as required.
     var required: DefinitionKey {
         var key = self
         key.isRequired = true
         return key
     }
 
+    /// This key, marked as one that language 1 does not have.
     var new: DefinitionKey {
         var key = self
         key.isNew = true
@@ -44,9 +48,11 @@ struct DefinitionKey: Sendable {
 }
 
 extension DefinitionKey.Shape {
+    /// A name, which cannot contain a template.
     static var name: Self { .string(pattern: #"^(?!.*(\{\{|\{%|\$\{)).+$"#) }
     static var names: Self { .either([.name, .list(of: .name)]) }
     static var processName: Self { .string(pattern: "^[A-Za-z0-9_.-]{1,100}$") }
+    /// A string that is one `{{…}}`.
     static var expression: Self { .string(pattern: #"^\{\{[\s\S]*\}\}$"#) }
     static var condition: Self { .either([.string(), .flag]) }
     static var anyList: Self { .either([.list(of: .anything), .expression]) }

@@ -4,9 +4,16 @@ package struct DefinitionProblem: Sendable, Hashable, CustomStringConvertible {
     package var line: Int?
     package var text: String
 
-    package init(file: String, line: Int?, text: String) { (self.file, self.line, self.text) = (file, line, text) }
+    package init(file: String, line: Int?, text: String) {
+        self.file = file
+        self.line = line
+        self.text = text
+    }
 
-    package var description: String { "\(file):\(line.map { "\($0):" } ?? "") \(text)" }
+    package var description: String {
+        guard let line else { return "\(file): \(text)" }
+        return "\(file):\(line): \(text)"
+    }
 }
 
 /// All mistakes in a file, in the order of their lines.
@@ -24,16 +31,20 @@ final class ProblemLog {
     let language: ProcessDefinition.Language
     private(set) var problems: [DefinitionProblem] = []
 
-    init(file: String, language: ProcessDefinition.Language = .second) { (self.file, self.language) = (file, language) }
+    init(file: String, language: ProcessDefinition.Language = .second) {
+        self.file = file
+        self.language = language
+    }
 
     /// Whether the rules of language 2 apply. Language 1 must accept every definition that was ever published in it.
     var isStrict: Bool { language != .first }
 
     func add(_ text: String, line: Int?) { problems.append(DefinitionProblem(file: file, line: line, text: text)) }
 
+    /// Throws the problems, if there are any.
     func check() throws(DefinitionProblems) {
         guard problems.isEmpty else {
-            // An alias repeats the problems of its anchor.
+            // An alias repeats the problems of its anchor, so duplicates are removed.
             throw DefinitionProblems(Set(problems).sorted { ($0.line ?? 0, $0.text) < ($1.line ?? 0, $1.text) })
         }
     }

@@ -7,9 +7,10 @@ import OrderedCollections
 package enum DefinitionSchema {
     package static var document: CeleryValue {
         var document: CeleryMap = [
-            "$schema": "http://json-schema.org/draft-07/schema#", "title": "Chard durable process",
+            "$schema": "http://json-schema.org/draft-07/schema#",
+            "title": "Chard durable process",
         ]
-        document.merge(schema(.section(DefinitionKey.root))) { $1 }
+        document.merge(schema(.section(DefinitionKey.root))) { _, new in new }
         let kinds = StepKind.allCases.map { ($0.rawValue, CeleryValue.map(schema(.section($0.keys)))) }
         document["definitions"] = .map(CeleryMap(uniqueKeysWithValues: kinds))
         return .map(document)
@@ -27,11 +28,13 @@ package enum DefinitionSchema {
         case .string(let pattern?): ["type": "string", "pattern": .string(pattern)]
         case .integer(let range):
             [
-                "type": ["integer", "string"], "pattern": "^(0|[1-9][0-9]*)$",
-                "minimum": .int(range.lowerBound), "maximum": .int(range.upperBound),
+                "type": ["integer", "string"],
+                "pattern": "^(0|[1-9][0-9]*)$",
+                "minimum": .int(range.lowerBound),
+                "maximum": .int(range.upperBound),
             ]
         case .word(let words): ["enum": strings(words)]
-        case .list(let item, let least): ["type": "array", "items": .map(schema(item)), "minItems": .int(least)]
+        case .list(let item, let minCount): ["type": "array", "items": .map(schema(item)), "minItems": .int(minCount)]
         case .map(let value): ["type": "object", "additionalProperties": .map(schema(value))]
         case .either(let shapes): ["anyOf": .array(shapes.map { .map(schema($0)) })]
         case .section(let keys): section(keys)
@@ -39,12 +42,12 @@ package enum DefinitionSchema {
         }
     }
 
+    /// The schema of a map that has only these keys.
     private static func section(_ keys: [DefinitionKey]) -> CeleryMap {
         var properties = CeleryMap()
         for key in keys {
-            properties[key.name] = .map(
-                (["description": .string(key.summary)] as CeleryMap).merging(schema(key.shape)) { $1 }
-            )
+            let description: CeleryMap = ["description": .string(key.summary)]
+            properties[key.name] = .map(description.merging(schema(key.shape)) { _, new in new })
         }
         var section: CeleryMap = ["type": "object", "properties": .map(properties), "additionalProperties": false]
         let required = keys.filter(\.isRequired).map(\.name)
@@ -52,6 +55,7 @@ package enum DefinitionSchema {
         return section
     }
 
+    /// The schema of `steps` or `finally`.
     private static func steps(isFinally: Bool) -> CeleryMap {
         var step: CeleryMap = ["anyOf": .array(StepKind.allCases.map { ["$ref": .string("#/definitions/\($0)")] })]
         if isFinally {
@@ -62,8 +66,11 @@ package enum DefinitionSchema {
             "not": ["enum": strings(TemplatePath.roots.union(["loop"]).sorted())],
         ]
         return [
-            "type": "object", "minProperties": 1, "maxProperties": .int(DefinitionFile.maxSteps),
-            "propertyNames": names, "additionalProperties": .map(step),
+            "type": "object",
+            "minProperties": 1,
+            "maxProperties": .int(DefinitionFile.maxSteps),
+            "propertyNames": names,
+            "additionalProperties": .map(step),
         ]
     }
 

@@ -7,10 +7,12 @@ extension DefinitionSection {
     func condition(_ key: String) -> Condition? {
         guard let entry = self[key] else { return nil }
         guard let text = entry.node.scalar?.string else {
-            complain("must be a condition in quotes, as in \"{{ input.amount > 1000 }}\"", key)
+            report("must be a condition in quotes, as in \"{{ input.amount > 1000 }}\"", key)
             return nil
         }
-        do { return log.isStrict ? try Condition(text) : try Condition(legacy: text) } catch {
+        do {
+            return log.isStrict ? try Condition(text) : try Condition(legacy: text)
+        } catch {
             log.add("\(path(of: key)): \(error)", line: entry.line)
             return nil
         }
@@ -21,10 +23,10 @@ extension DefinitionSection {
     /// A template whose value must have a certain type. It is rejected if it can never have that type.
     ///
     /// - Parameters:
-    ///   - key: Its key.
-    ///   - what: Describes the type in the problem.
+    ///   - key: The key of the template.
+    ///   - expectedType: How the problem describes the type.
     ///   - fits: Whether a value has the type.
-    func template(_ key: String, mustBe what: String, _ fits: (CeleryValue) -> Bool) -> Template? {
+    func template(_ key: String, mustBe expectedType: String, _ fits: (CeleryValue) -> Bool) -> Template? {
         guard let template = template(key) else { return nil }
         let example: CeleryValue? =
             switch template {
@@ -34,13 +36,13 @@ extension DefinitionSection {
             case .expression(.concatenation): template.fixedValue ?? "2000-01-01"
             default: template.fixedValue
             }
-        if log.isStrict, let example, !fits(example) { complain("must be \(what)", key) }
+        if log.isStrict, let example, !fits(example) { report("must be \(expectedType)", key) }
         return template
     }
 
-    /// - Parameters:
-    ///   - node: The value.
-    ///   - key: Named in problems.
+    /// Reads a node as a template, or logs why it is not one.
+    ///
+    /// - Parameter key: The key that problems report.
     func template(_ node: Node, _ key: String) -> Template? {
         do {
             guard log.isStrict else { return try Template(legacy: try CeleryValue(yaml: node)) }
@@ -51,8 +53,8 @@ extension DefinitionSection {
             case .mapping(let pairs):
                 let keys = pairs.compactMap { mapKey($0.key, key) }
                 let items = pairs.compactMap { template($0.value, key) }
-                return keys.count == pairs.count && items.count == pairs.count
-                    ? Template(keys: keys, items: items) : nil
+                guard keys.count == pairs.count, items.count == pairs.count else { return nil }
+                return Template(keys: keys, items: items)
             default: return try Self.scalarTemplate(node)
             }
         } catch {
@@ -63,14 +65,16 @@ extension DefinitionSection {
 
     private static func scalarTemplate(_ node: Node) throws(TemplateError) -> Template {
         let template = try Template(try DefinitionYAML.value(node))
-        if case .expression(.concatenation(let parts)) = template, parts.count == 2, parts[1] == .constant("\n"),
-            node.scalar?.style == .literal || node.scalar?.style == .folded
+        let isBlock = node.scalar?.style == .literal || node.scalar?.style == .folded
+        if isBlock, case .expression(.concatenation(let parts)) = template, parts.count == 2,
+            parts[1] == .constant("\n")
         {
             throw TemplateError("the block's final line break would turn the value into a string; use >- or |-")
         }
         return template
     }
 
+    /// The key of a map inside the template under `key`. It must not contain a template itself.
     private func mapKey(_ node: Node, _ key: String) -> String? {
         guard let name = node.scalar?.string, !name.contains("{{"), !name.contains("{%") else {
             log.add(

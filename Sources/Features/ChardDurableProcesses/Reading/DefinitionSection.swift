@@ -3,6 +3,7 @@ import Yams
 
 /// A map in a definition file. Problems with its values go to the log.
 struct DefinitionSection {
+    /// A key of the map, its value and its line.
     struct Entry {
         let name: String
         let node: Node
@@ -10,7 +11,7 @@ struct DefinitionSection {
     }
 
     let entries: [Entry]
-    /// How problems name it: `step reserve`.
+    /// How problems name the section, as in `step reserve`.
     let title: String
     let line: Int?
     let log: ProblemLog
@@ -43,24 +44,29 @@ struct DefinitionSection {
     /// How problems name a key: `step reserve.retries`, or `version` at the top level.
     func path(of key: String) -> String { title == Self.rootTitle ? key : "\(title).\(key)" }
 
-    func complain(_ text: String, _ key: String? = nil) {
-        log.add("\(key.map(path) ?? title) \(text)", line: key.flatMap { self[$0]?.line } ?? line)
+    /// Logs a problem with a key, or with the whole section.
+    func report(_ text: String, _ key: String? = nil) {
+        let subject = key.map(path) ?? title
+        let keyLine = key.flatMap { self[$0]?.line }
+        log.add("\(subject) \(text)", line: keyLine ?? line)
     }
 
     /// Rejects a key, if it is present, that language 1 accepted and ignored.
     func reject(_ key: String, _ reason: String) {
-        if log.isStrict, self[key] != nil { complain(reason, key) }
+        if log.isStrict, self[key] != nil { report(reason, key) }
     }
 
-    func expect(_ known: [String]) {
-        for entry in entries where !known.contains(entry.name) {
+    /// Logs a problem for each key that is not one of these.
+    func expect(_ validKeys: [String]) {
+        for entry in entries where !validKeys.contains(entry.name) {
             log.add(
-                "\(title) has an unknown key \(entry.name); the keys are \(known.joined(separator: ", "))",
+                "\(title) has an unknown key \(entry.name); the keys are \(validKeys.joined(separator: ", "))",
                 line: entry.line
             )
         }
     }
 
+    /// Logs a problem for each key that is not one of these in the file's language.
     func expect(keys: [DefinitionKey]) { expect(keys.filter { log.isStrict || !$0.isNew }.map(\.name)) }
 
     /// The map under a key, which must have only these keys.
@@ -74,7 +80,7 @@ struct DefinitionSection {
     func text(_ key: String) -> String? {
         guard let entry = self[key] else { return nil }
         guard let scalar = entry.node.scalar, !scalar.string.isEmpty else {
-            complain("must be a non-empty string", key)
+            report("must be a non-empty string", key)
             return nil
         }
         return scalar.string
@@ -85,11 +91,11 @@ struct DefinitionSection {
         guard let text = text(key) else { return nil }
         guard log.isStrict, let scalar = self[key]?.node.scalar else { return text }
         if Self.hasTemplate(text) {
-            complain("cannot contain a template; use a fixed value, or one step per value with when", key)
+            report("cannot contain a template; use a fixed value, or one step per value with when", key)
         } else if let value = try? CoreScalar.value(scalar), value.isNull || value.boolValue != nil {
-            complain("cannot be \(text); give a value, or put \(text) in quotes if it is a name", key)
+            report("cannot be \(text); give a value, or put \(text) in quotes if it is a name", key)
         } else if text.trimmed != text {
-            complain("starts or ends with whitespace; remove it", key)
+            report("starts or ends with whitespace; remove it", key)
         } else {
             return text
         }
@@ -99,12 +105,13 @@ struct DefinitionSection {
     static func hasTemplate(_ text: String) -> Bool { ["{{", "{%", "${"].contains { text.contains($0) } }
 
     /// One name or a list of names.
-    func names(_ key: String, of what: String) -> [String] {
+    func names(_ key: String, of subject: String) -> [String] {
         guard let entry = self[key] else { return [] }
         let items = entry.node.sequence.map(Array.init) ?? [entry.node]
         let names = items.compactMap(\.scalar?.string)
-        if names.count != items.count || log.isStrict && names.contains(where: { $0.isEmpty || Self.hasTemplate($0) }) {
-            complain("must be the name of \(what) or a list of names, without templates", key)
+        let hasInvalidName = log.isStrict && names.contains { $0.isEmpty || Self.hasTemplate($0) }
+        if names.count != items.count || hasInvalidName {
+            report("must be the name of \(subject) or a list of names, without templates", key)
             return []
         }
         return names
@@ -115,33 +122,39 @@ struct DefinitionSection {
         let text = entry.node.scalar?.string ?? ""
         guard let number = Int(text), range.contains(number), !log.isStrict || String(number) == text else {
             let hint =
-                Self.hasTemplate(text)
-                ? ", not a template" : Int(text).map(range.contains) == true ? ", in plain digits" : ""
-            complain("must be an integer from \(range.lowerBound) to \(range.upperBound)\(hint)", key)
+                if Self.hasTemplate(text) {
+                    ", not a template"
+                } else if let number = Int(text), range.contains(number) {
+                    ", in plain digits"
+                } else {
+                    ""
+                }
+            report("must be an integer from \(range.lowerBound) to \(range.upperBound)\(hint)", key)
             return nil
         }
         return number
     }
 
+    /// A Boolean, which is false if the key is missing.
     func flag(_ key: String) -> Bool {
         guard let entry = self[key] else { return false }
         switch entry.node.scalar?.string.lowercased() {
         case "true", "yes", "on": return true
         case "false", "no", "off": return false
         default:
-            complain("must be true or false", key)
+            report("must be true or false", key)
             return false
         }
     }
 
-    /// A duration in milliseconds.
-    func span(_ key: String) -> Int? {
+    /// A positive duration in milliseconds.
+    func positiveDuration(_ key: String) -> Int? {
         guard let text = text(key) else { return nil }
-        guard let span = TimeSpan.read(text), span > 0 else {
-            let found = Self.hasTemplate(text) ? "a template" : text.prefix(80)
-            complain("must be a positive duration such as 30s, 1h30m, 2d or 1w, not \(found)", key)
+        guard let duration = TimeSpan.read(text), duration > 0 else {
+            let actual = Self.hasTemplate(text) ? "a template" : text.prefix(80)
+            report("must be a positive duration such as 30s, 1h30m, 2d or 1w, not \(actual)", key)
             return nil
         }
-        return span
+        return duration
     }
 }

@@ -6,8 +6,10 @@ import Yams
 enum DefinitionYAML {
     static let maxBytes = 256 << 10
     static let bracesHint = "YAML reads braces as a map; put {{…}} in quotes, as in \"{{input.order_id}}\""
+    /// A private-use character that replaces `*` while the keys are checked.
+    private static let maskedAsterisk: Unicode.Scalar = "\u{E000}"
 
-    /// The file's only document. nil if the file is empty, or if a problem was logged.
+    /// Parses the file's only document. Returns nil if the file is empty, or if a problem was logged.
     ///
     /// In language 2, merges are expanded, all keys are scalars, and the size is bounded.
     static func compose(_ yaml: String, _ log: ProblemLog) -> Node? {
@@ -19,6 +21,7 @@ enum DefinitionYAML {
                 try YAMLAliases.check(Array(yaml.utf8), 0..<yaml.utf8.count)
                 return try Yams.compose(yaml: yaml)
             }
+
             let text = yaml.unicodeScalars.first == "\u{FEFF}" ? String(yaml.unicodeScalars.dropFirst()) : yaml
             guard try hasSafeKeys(text, log), let root = try Yams.compose(yaml: text, .basic) else { return nil }
             var expansion = YAMLExpansion(log: log)
@@ -33,8 +36,8 @@ enum DefinitionYAML {
 
     private static func report(_ error: YamlError, to log: ProblemLog) {
         switch error {
-        case .duplicatedKeysInMapping(let keys, let place):
-            log.add("duplicate key \(keys.joined(separator: ", ")); each key must be unique", line: place.mark.line)
+        case .duplicatedKeysInMapping(let keys, let context):
+            log.add("duplicate key \(keys.joined(separator: ", ")); each key must be unique", line: context.mark.line)
         case .composer(_, let problem, let mark, _) where problem.contains("another document"):
             log.add("a second YAML document starts here; put each process in its own file", line: mark.line)
         case .scanner(_, let problem, let mark, _), .parser(_, let problem, let mark, _),
@@ -45,20 +48,20 @@ enum DefinitionYAML {
         }
     }
 
-    /// The parser hashes keys, which never ends for a key made of nested aliases ("billion laughs").
+    /// Whether the text can be parsed safely. The parser hashes keys, which never ends for a key made of nested aliases
+    /// ("billion laughs").
     ///
     /// `YAMLAliases.check` would also reject `"*": step` and `{{ a * b }}`. So the text is parsed once with every `*`
     /// replaced, which turns aliases into plain scalars, and the keys of that tree are checked.
     private static func hasSafeKeys(_ yaml: String, _ log: ProblemLog) throws -> Bool {
         guard yaml.utf8.contains(UInt8(ascii: "&")), yaml.utf8.contains(UInt8(ascii: "*")) else { return true }
-        let mark: Unicode.Scalar = "\u{E000}"
-        let masked = String(String.UnicodeScalarView(yaml.unicodeScalars.map { $0 == "*" ? mark : $0 }))
-        var pending = (try Yams.compose(yaml: masked, .basic)).map { [(node: $0, isKey: false)] } ?? []
+        let masked = String(String.UnicodeScalarView(yaml.unicodeScalars.map { $0 == "*" ? maskedAsterisk : $0 }))
+        guard let root = try Yams.compose(yaml: masked, .basic) else { return true }
+
+        var pending = [(node: root, isKey: false)]
         while let (node, isKey) = pending.popLast() {
             if case .scalar(let scalar) = node {
-                guard scalar.style == .plain, scalar.string.unicodeScalars.first == mark,
-                    isKey || !scalar.string.unicodeScalars.dropFirst().allSatisfy(TemplatePath.isKeyCharacter)
-                else { continue }
+                guard needsQuotes(scalar, isKey: isKey) else { continue }
                 log.add("a key or a string that starts with * needs quotes, as in \"*\"", line: node.mark?.line)
                 return false
             }
@@ -72,6 +75,13 @@ enum DefinitionYAML {
         return true
     }
 
+    /// Whether a scalar of the masked text starts with `*`, and is a key or not a valid alias.
+    private static func needsQuotes(_ scalar: Node.Scalar, isKey: Bool) -> Bool {
+        let characters = scalar.string.unicodeScalars
+        guard scalar.style == .plain, characters.first == maskedAsterisk else { return false }
+        return isKey || !characters.dropFirst().allSatisfy(TemplatePath.isKeyCharacter)
+    }
+
     /// The value of a node from `compose`, by YAML 1.2. `{{…}}` in its strings has no meaning here.
     static func value(_ node: Node) throws(TemplateError) -> CeleryValue {
         switch node {
@@ -81,7 +91,7 @@ enum DefinitionYAML {
             let values = try pairs.map { pair throws(TemplateError) in
                 (pair.key.scalar?.string ?? "", try value(pair.value))
             }
-            return .map(CeleryMap(values) { $1 })
+            return .map(CeleryMap(values) { _, last in last })
         case .alias: throw TemplateError("an alias has no anchor")
         }
     }

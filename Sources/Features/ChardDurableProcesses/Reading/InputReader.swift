@@ -8,33 +8,39 @@ enum InputReader {
         return section.entries.map { input($0, in: section) }
     }
 
-    /// An input with a problem is still returned, so that references to it are not reported too.
+    /// Reads one input. An input with a problem is still returned, so that references to it are not reported too.
     private static func input(_ entry: DefinitionSection.Entry, in section: DefinitionSection) -> ProcessInput {
         if DefinitionSection.hasTemplate(entry.name) {
             section.reject(entry.name, "cannot have a template in its name")
         }
-        var text = entry.node.scalar?.string ?? ""
-        var standard = CeleryValue?.none
-        if entry.node.mapping != nil, let more = section.section(entry.name, keys: DefinitionKey.input) {
-            text = more.text("type") ?? "any"
-            if let template = more.template("default") {
-                standard = template.fixedValue
+
+        var typeName = entry.node.scalar?.string ?? ""
+        var defaultValue = CeleryValue?.none
+        if entry.node.mapping != nil, let details = section.section(entry.name, keys: DefinitionKey.input) {
+            typeName = details.text("type") ?? "any"
+            if let template = details.template("default") {
+                defaultValue = template.fixedValue
                 if !template.paths.isEmpty {
-                    more.reject("default", "cannot refer to other values; use '| default(…)' where the input is used")
+                    details.reject(
+                        "default",
+                        "cannot refer to other values; use '| default(…)' where the input is used"
+                    )
                 }
             }
         }
-        let isOptional = text.hasSuffix("?")
-        if isOptional { text.removeLast() }
-        guard let type = ProcessInput.Kind(rawValue: text) else {
-            let known = ProcessInput.Kind.allCases.map(\.rawValue).joined(separator: ", ")
-            section.complain("must have one of the types \(known); append ? if it is optional", entry.name)
+
+        let isOptional = typeName.hasSuffix("?")
+        if isOptional { typeName.removeLast() }
+        guard let type = ProcessInput.Kind(rawValue: typeName) else {
+            let typeNames = ProcessInput.Kind.allCases.map(\.rawValue).joined(separator: ", ")
+            section.report("must have one of the types \(typeNames); append ? if it is optional", entry.name)
             return ProcessInput(entry.name, .any)
         }
-        if isOptional, standard?.isNull == true, section.log.isStrict { standard = .none }
-        if let value = standard, !type.fits(value) {
-            section.complain("has a default of type \(value.pythonTypeName), but its type is \(text)", entry.name)
+
+        if isOptional, defaultValue?.isNull == true, section.log.isStrict { defaultValue = .none }
+        if let value = defaultValue, !type.fits(value) {
+            section.report("has a default of type \(value.pythonTypeName), but its type is \(typeName)", entry.name)
         }
-        return ProcessInput(entry.name, type, isOptional: isOptional, standard: standard)
+        return ProcessInput(entry.name, type, isOptional: isOptional, defaultValue: defaultValue)
     }
 }

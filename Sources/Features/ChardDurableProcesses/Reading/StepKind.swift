@@ -15,7 +15,7 @@ enum StepKind: String, CaseIterable {
         }
     }
 
-    /// Language 1 has `each` only for tasks.
+    /// Marks `each` and `at_once` as new for subprocesses, because language 1 has them only for tasks.
     private static func forSubprocess(_ key: DefinitionKey) -> DefinitionKey {
         ["each", "at_once"].contains(key.name) ? key.new : key
     }

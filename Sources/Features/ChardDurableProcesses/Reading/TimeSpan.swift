@@ -1,10 +1,19 @@
 /// Durations such as `30s` or `1h30m`.
 package enum TimeSpan {
     private static let units: [(name: String, seconds: Double)] = [
-        ("w", 604_800), ("d", 86_400), ("h", 3600), ("m", 60), ("s", 1), ("ms", 0.001),
+        ("w", 604_800),
+        ("d", 86_400),
+        ("h", 3600),
+        ("m", 60),
+        ("s", 1),
+        ("ms", 0.001),
     ]
+    /// About a hundred years.
+    private static let maxSeconds = 3.2e9
 
-    /// The milliseconds of `500ms`, `1.5h` or `1w 2d`, up to a hundred years. A number alone is seconds.
+    /// Converts `500ms`, `1.5h` or `1w 2d` to milliseconds. A number alone means seconds.
+    ///
+    /// - Returns: nil if the text is not a duration, or is longer than about a hundred years.
     package static func read(_ text: String) -> Int? {
         var rest = text[...]
         var allowed = units[...]
@@ -12,23 +21,24 @@ package enum TimeSpan {
         repeat {
             let digits = rest.prefix { $0.isASCII && $0.isNumber || $0 == "." }
             let name = rest.dropFirst(digits.count).prefix(while: \.isLetter)
-            guard let number = Double(digits),
-                let place = allowed.firstIndex(where: { $0.name == (digits == text ? "s" : name) })
-            else { return nil }
-            seconds += number * units[place].seconds
+            let unit = digits == text ? "s" : name
+            guard let number = Double(digits), let index = allowed.firstIndex(where: { $0.name == unit }) else {
+                return nil
+            }
+            seconds += number * units[index].seconds
             // Larger units come first, and each only once.
-            allowed = allowed[(place + 1)...]
+            allowed = allowed[(index + 1)...]
             rest = rest.dropFirst(digits.count + name.count).drop { $0 == " " }
         } while !rest.isEmpty
-        return seconds <= 3.2e9 ? Int((seconds * 1000).rounded()) : nil
+        return seconds <= maxSeconds ? Int((seconds * 1000).rounded()) : nil
     }
 
-    /// `2d` or `90s`: the largest unit, up to days, that gives a whole number.
+    /// A duration in the largest unit, up to days, that gives a whole number, such as `2d` or `90s`.
     package static func text(_ milliseconds: Int) -> String {
         let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000)]
-        guard milliseconds > 0, let (unit, size) = units.first(where: { milliseconds % $0.1 == 0 }) else {
-            return "\(milliseconds)ms"
+        for (unit, size) in units where milliseconds > 0 && milliseconds.isMultiple(of: size) {
+            return "\(milliseconds / size)\(unit)"
         }
-        return "\(milliseconds / size)\(unit)"
+        return "\(milliseconds)ms"
     }
 }

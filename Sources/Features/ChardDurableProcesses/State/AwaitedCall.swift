@@ -3,8 +3,9 @@ import OrderedCollections
 /// A task or subprocess whose report a process is waiting for.
 package struct AwaitedCall: Sendable, Hashable {
     package enum Target: Sendable, Hashable {
-        /// `queue` is nil if the routes choose it.
+        /// A task. Its `queue` is nil if the routes choose it.
         case task(String, queue: String?)
+        /// The subprocess that this call has started. The process awaits its end or its compensation.
         case subprocess(startedBy: Int)
     }
 
@@ -15,18 +16,34 @@ package struct AwaitedCall: Sendable, Hashable {
 }
 
 extension ProcessState {
+    /// The calls of all steps, items and former jobs whose reports the process is waiting for.
     package func awaitedCalls(_ definition: ProcessDefinition) -> [AwaitedCall] {
-        (steps.keys.flatMap(jobs(of:)) + formers.current).compactMap { job -> AwaitedCall? in
-            let known = self[job]
-            guard let call = known.awaitedCall, let step = definition[job.step], step.isCall,
-                step.each == nil || job.item != nil
-            else { return nil }
-            var own: TaskDefinition?
-            if case .task(let task) = step.work { own = task }
-            let task = known.status == .running ? own : known.isHalfUndone ? nil : step.undo
-            let target: AwaitedCall.Target =
-                task.map { .task($0.task, queue: $0.queue ?? own?.queue) } ?? .subprocess(startedBy: known.call)
-            return AwaitedCall(call: call, target: target, began: known.began ?? started)
+        let allJobs = steps.keys.flatMap(jobs(of:)) + formers.current
+        return allJobs.compactMap { job -> AwaitedCall? in
+            let jobState = self[job]
+            guard let call = jobState.awaitedCall, let step = definition[job.step], step.isCall else { return nil }
+            // In a step with `each`, only the items make calls.
+            guard step.each == nil || job.item != nil else { return nil }
+            return AwaitedCall(call: call, target: step.awaitedTarget(of: jobState), began: jobState.began ?? started)
         }
+    }
+}
+
+extension StepDefinition {
+    /// What a job of this step waits for while it runs or is being compensated.
+    fileprivate func awaitedTarget(of job: JobState) -> AwaitedCall.Target {
+        var ownTask: TaskDefinition?
+        if case .task(let task) = work { ownTask = task }
+
+        let awaitedTask: TaskDefinition? =
+            if job.status == .running {
+                ownTask
+            } else if job.isHalfUndone {
+                nil
+            } else {
+                undo
+            }
+        guard let awaitedTask else { return .subprocess(startedBy: job.call) }
+        return .task(awaitedTask.task, queue: awaitedTask.queue ?? ownTask?.queue)
     }
 }

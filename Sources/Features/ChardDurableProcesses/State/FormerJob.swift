@@ -2,17 +2,19 @@ import CeleryProtocol
 
 /// An earlier attempt or round of a job, whose effect may have to be compensated on its own.
 package struct FormerJob: Sendable, Hashable {
+    /// What happens to the effect of a former job.
     package enum Fate: String, Sendable, Hashable {
-        /// A late success. What happens to it depends on the job's current attempt.
+        /// A late success, whose fate depends on the job's current attempt.
         case undecided
-        /// It is compensated now.
+        /// The job is compensated now.
         case unwanted
-        /// It is compensated only with the whole process.
+        /// The job is compensated only with the whole process.
         case kept
         /// An operator must decide, because its compensation might undo a wanted success instead.
         case held
     }
 
+    /// The step or item whose earlier attempt or round this is.
     package var job: Job
     package var state: JobState
     package var fate: Fate
@@ -24,12 +26,13 @@ struct UnsettledCall: Sendable, Hashable {
     var job: Job
     /// Whether no definite failure was reported.
     var isInDoubt: Bool
-    /// As in `JobState`.
+    /// The job's `firstCall` and `pins` at the time of this attempt.
     var firstCall: Int
     var pins: CeleryMap?
 }
 
-/// Those attempts by call, in pages, so that a transition does not copy all of them.
+/// The unsettled attempts of a process, by call. They are stored in pages, so that a transition does not copy all of
+/// them.
 struct UnsettledCalls: Sendable, Hashable {
     private static let pageSize = 64
 
@@ -37,7 +40,11 @@ struct UnsettledCalls: Sendable, Hashable {
 
     var isEmpty: Bool { pages.isEmpty }
 
-    var all: [(call: Int, attempt: UnsettledCall)] { pages.values.joined().map { ($0, $1) }.sorted { $0.0 < $1.0 } }
+    /// All attempts, in the order of their calls.
+    var all: [(call: Int, attempt: UnsettledCall)] {
+        let entries = pages.values.joined().map { (call: $0.key, attempt: $0.value) }
+        return entries.sorted { $0.call < $1.call }
+    }
 
     subscript(call: Int) -> UnsettledCall? {
         get { pages[call / Self.pageSize]?[call] }

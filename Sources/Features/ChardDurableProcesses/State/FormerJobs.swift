@@ -7,53 +7,64 @@ package struct FormerJobs: Sendable, Hashable {
 
     private struct Page: Sendable, Hashable {
         var entries: [Int: FormerJob] = [:]
+        /// The highest rank among the entries.
         var topRank = 0
     }
 
-    private var awake: [Int: FormerJob] = [:]
+    /// The former jobs that are not dormant, by number.
+    private var active: [Int: FormerJob] = [:]
+    /// The pages of dormant jobs, by page number.
     private var dormant: [Int: Page] = [:]
     private(set) var count = 0
 
     subscript(number: Int) -> FormerJob? {
-        get { awake[number] ?? dormant[number / Self.pageSize]?.entries[number] }
+        get { active[number] ?? dormant[number / Self.pageSize]?.entries[number] }
         set {
-            count += (newValue == nil ? 0 : 1) - (self[number] == nil ? 0 : 1)
+            if self[number] != nil { count -= 1 }
+            if newValue != nil { count += 1 }
+
             let isDormant = newValue?.isDormant == true
-            awake[number] = isDormant ? nil : newValue
-            var page = dormant[number / Self.pageSize] ?? Page()
+            active[number] = isDormant ? nil : newValue
+
+            let pageNumber = number / Self.pageSize
+            var page = dormant[pageNumber] ?? Page()
             guard isDormant || page.entries[number] != nil else { return }
             page.entries[number] = isDormant ? newValue : nil
             page.topRank = page.entries.values.reduce(0) { max($0, $1.state.rank) }
-            dormant[number / Self.pageSize] = page.entries.isEmpty ? nil : page
+            dormant[pageNumber] = page.entries.isEmpty ? nil : page
         }
     }
 
-    /// In the order of their numbers, as all lists here.
-    package var values: [FormerJob] { all.compactMap { $0.former.flatMap { self[$0] } } }
+    /// All former jobs. Like the other lists of this type, it is in the order of their numbers.
+    package var values: [FormerJob] { all.compactMap(\.former).compactMap { self[$0] } }
 
-    var all: [Job] { Self.jobs(Array(awake) + dormant.values.flatMap(\.entries)) }
+    /// The keys with which ``ProcessState`` finds all former jobs.
+    var all: [Job] { Self.jobs(Array(active) + dormant.values.flatMap(\.entries)) }
 
-    /// Those that are not dormant.
-    var current: [Job] { awake.isEmpty ? [] : Self.jobs(awake) }
+    /// The keys of the former jobs that are not dormant.
+    var current: [Job] { active.isEmpty ? [] : Self.jobs(active) }
 
-    /// The dormant one that ended last.
+    /// The dormant job that ended last.
     var lastDormant: Job? {
         guard let page = dormant.values.max(by: { $0.topRank < $1.topRank }) else { return nil }
         return Self.jobs(page.entries.filter { $0.value.state.rank == page.topRank }).first
     }
 
-    /// Whether one that is not dormant matches.
-    func hasCurrent(where matches: (FormerJob) -> Bool) -> Bool { awake.values.contains(where: matches) }
+    /// Whether a former job that is not dormant matches.
+    func hasCurrent(where matches: (FormerJob) -> Bool) -> Bool { active.values.contains(where: matches) }
 
-    /// The earliest timeout or retry of a compensation.
-    var due: Int { awake.values.reduce(.max) { min($0, $1.state.due ?? .max) } }
+    /// The earliest timeout or retry of a compensation, or `Int.max` if there is none.
+    var due: Int { active.values.reduce(.max) { min($0, $1.state.due ?? .max) } }
 
     private static func jobs(_ entries: some Sequence<(key: Int, value: FormerJob)>) -> [Job] {
-        entries.sorted { $0.key < $1.key }.map { Job($1.job.step, item: $1.job.item, former: $0) }
+        entries.sorted { $0.key < $1.key }.map { number, former in
+            Job(former.job.step, item: former.job.item, former: number)
+        }
     }
 }
 
 extension FormerJob {
+    /// Whether nothing can happen to the job until the whole process is compensated.
     fileprivate var isDormant: Bool {
         fate == .kept && state.pins != nil && (state.status == .done || state.status == .failed)
     }

@@ -1,7 +1,7 @@
-/// The jobs of a step with `each`.
-///
-/// They are stored in chunks with a summary each, so that a transition neither reads nor copies all of them.
+/// They are stored in a tree whose nodes summarize their jobs, so that a transition neither reads nor copies all of
+/// them.
 package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCollection {
+    /// The maximum number of jobs in a leaf, and of children of any other node.
     private static let chunkSize = 32
 
     /// What a range of items contains.
@@ -9,8 +9,9 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
         var running = 0
         /// Items that have not started, or wait for a retry.
         var waiting = 0
+        /// The waiting items that wait for a retry.
         var resting = 0
-        /// Those of them that wait for no time.
+        /// The waiting items that have no delay.
         var ready = 0
         var failed = 0
         var done = 0
@@ -27,14 +28,17 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
             switch job.status {
             case .running: running += 1
             case .pending, .resting:
-                (waiting, ready) = (waiting + 1, ready + (job.due == nil ? 1 : 0))
+                waiting += 1
+                if job.due == nil { ready += 1 }
                 if job.status == .resting { resting += 1 }
             case .failed: failed += 1
             case .done: done += 1
             default: break
             }
+
             if let call = job.awaitedCall {
-                (firstCall, lastCall) = (Swift.min(firstCall, call), Swift.max(lastCall, call))
+                firstCall = Swift.min(firstCall, call)
+                lastCall = Swift.max(lastCall, call)
                 timeout = Swift.min(timeout, job.due ?? .max)
             } else {
                 restart = Swift.min(restart, job.due ?? .max)
@@ -43,10 +47,16 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
         }
 
         fileprivate mutating func add(_ other: Summary) {
-            (running, waiting, ready) = (running + other.running, waiting + other.waiting, ready + other.ready)
-            (resting, failed, done) = (resting + other.resting, failed + other.failed, done + other.done)
-            (timeout, restart) = (Swift.min(timeout, other.timeout), Swift.min(restart, other.restart))
-            (firstCall, lastCall) = (Swift.min(firstCall, other.firstCall), Swift.max(lastCall, other.lastCall))
+            running += other.running
+            waiting += other.waiting
+            resting += other.resting
+            ready += other.ready
+            failed += other.failed
+            done += other.done
+            timeout = Swift.min(timeout, other.timeout)
+            restart = Swift.min(restart, other.restart)
+            firstCall = Swift.min(firstCall, other.firstCall)
+            lastCall = Swift.max(lastCall, other.lastCall)
             topRank = Swift.max(topRank, other.topRank)
         }
     }
@@ -55,7 +65,7 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
     private struct Node: Sendable, Hashable {
         var jobs: [JobState] = []
         var children: [Node] = []
-        /// The jobs below each child.
+        /// The number of jobs below each child. It is 1 in a leaf.
         var span = 1
         var summary = Summary()
 
@@ -64,17 +74,24 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
             if span == 1 {
                 jobs = Array(all)
             } else {
-                children = stride(from: all.startIndex, to: all.endIndex, by: span).map {
-                    Node(all[$0..<Swift.min($0 + span, all.endIndex)], span: span / ItemStates.chunkSize)
+                children = stride(from: all.startIndex, to: all.endIndex, by: span).map { start in
+                    let end = Swift.min(start + span, all.endIndex)
+                    return Node(all[start..<end], span: span / ItemStates.chunkSize)
                 }
             }
             summarize()
         }
 
-        func job(at index: Int) -> JobState { span == 1 ? jobs[index] : children[index / span].job(at: index % span) }
+        private var isLeaf: Bool { span == 1 }
+
+        func job(at index: Int) -> JobState { isLeaf ? jobs[index] : children[index / span].job(at: index % span) }
 
         mutating func set(_ job: JobState, at index: Int) {
-            if span == 1 { jobs[index] = job } else { children[index / span].set(job, at: index % span) }
+            if isLeaf {
+                jobs[index] = job
+            } else {
+                children[index / span].set(job, at: index % span)
+            }
             summarize()
         }
 
@@ -85,15 +102,17 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
             self.summary = summary
         }
 
-        func search(_ offset: Int, _ matches: (Summary) -> Bool, _ limit: Int, _ found: inout [Int]) {
+        /// Appends the indexes of matching jobs until there are `limit`. `offset` is the index of this node's first
+        /// job.
+        func search(offset: Int, limit: Int, into indexes: inout [Int], where matches: (Summary) -> Bool) {
             guard matches(summary) else { return }
-            for index in jobs.indices where found.count < limit {
-                var one = Summary()
-                one.add(jobs[index])
-                if matches(one) { found.append(offset + index) }
+            for index in jobs.indices where indexes.count < limit {
+                var itemSummary = Summary()
+                itemSummary.add(jobs[index])
+                if matches(itemSummary) { indexes.append(offset + index) }
             }
-            for index in children.indices where found.count < limit {
-                children[index].search(offset + index * span, matches, limit, &found)
+            for index in children.indices where indexes.count < limit {
+                children[index].search(offset: offset + index * span, limit: limit, into: &indexes, where: matches)
             }
         }
     }
@@ -117,10 +136,11 @@ package struct ItemStates: Sendable, Hashable, RandomAccessCollection, MutableCo
 
     var summary: Summary { root.summary }
 
-    /// The first items whose summary matches. `matches` must also hold for every range that contains such an item.
+    /// The indexes of the first items whose summary matches. `matches` must also hold for every range that contains
+    /// such an item.
     func search(limit: Int = .max, where matches: (Summary) -> Bool) -> [Int] {
-        var found: [Int] = []
-        root.search(0, matches, limit, &found)
-        return found
+        var indexes: [Int] = []
+        root.search(offset: 0, limit: limit, into: &indexes, where: matches)
+        return indexes
     }
 }

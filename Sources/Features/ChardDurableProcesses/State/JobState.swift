@@ -14,7 +14,8 @@ package struct Job: Sendable, Hashable, CustomStringConvertible {
     }
 
     package var description: String {
-        (item.map { "\(step)[\($0)]" } ?? step) + (former == nil ? "" : " (earlier attempt)")
+        let name = item.map { "\(step)[\($0)]" } ?? step
+        return former == nil ? name : name + " (earlier attempt)"
     }
 }
 
@@ -22,58 +23,60 @@ package struct Job: Sendable, Hashable, CustomStringConvertible {
 package struct JobState: Sendable, Hashable {
     package enum Status: String, Sendable, Hashable {
         case pending, running
-        /// Waits for its next attempt.
+        /// The job waits for its next attempt.
         case resting
         case done, failed, skipped
+        /// The job is being compensated.
         case undoing
-        /// Waits until its compensation is retried.
+        /// The job waits until its compensation is retried.
         case undoResting
         case undone
     }
 
     package var status = Status.pending
-    /// The number of its last attempt among all calls of the process.
+    /// The number of the job's last attempt among all calls of the process.
     package var call = 0
-    /// Attempts since it was last reset.
+    /// The number of attempts since the job was last reset.
     package var tries = 0
     package var result = CeleryValue.null
     /// The artifact that holds a large result.
     package var artifact: String?
     package var error: String?
     package var errorType: ErrorType?
-    /// Times are milliseconds since 1970.
+    /// When the first attempt began. All times are milliseconds since 1970.
     package var began: Int?
     package var ended: Int?
-    /// When it times out, or when it may start again.
+    /// When the job times out, or when it may start again.
     package var due: Int?
-    /// Its place among all that have ended. They are compensated in reverse order.
+    /// The job's position among all jobs that have ended, from 1. They are compensated in reverse order.
     package var rank = 0
-    /// Whether it has not succeeded but may have taken effect.
+    /// Whether the job has not succeeded but may have taken effect.
     package var isDoubtful = false
+    /// The call of the latest attempt to compensate the job, and the number of such attempts.
     package var undoCall = 0
     package var undoTries = 0
-    /// On the last step of a loop: the current round.
+    /// The current round, if this is the last step of a loop.
     package var round = 1
     /// Whether an operator skipped or resolved it.
     package var isManual = false
-    /// Whether it was skipped because another branch was taken.
+    /// Whether the job was skipped because another branch was taken.
     package var isBypassed = false
     /// The call of the first attempt at its current effect. Retries share it, and a compensation ends it.
     var firstCall = 0
-    /// The attempts behind `isDoubtful`.
+    /// The number of attempts that make the job doubtful.
     var doubts = 0
     /// Calls up to this number were compensated or superseded, so their success cannot become its result.
     var writtenOff = 0
-    /// The values that its compensation refers to, by path. Set before the process's values change.
+    /// The values that the job's compensation refers to, by path. They are saved before the process's values change.
     var pins: CeleryMap?
-    /// The latest attempts to compensate it that timed out. They may still succeed.
+    /// The calls of the latest compensations that timed out. They may still succeed.
     var lapsedUndos: [Int] = []
-    /// A subprocess: whether its own `undo` task has run.
+    /// Whether the `undo` task of a subprocess step has run, so that only the subprocess is left to compensate.
     var isHalfUndone = false
 
     package init() {}
 
-    /// Whether it waits for a report or a time.
+    /// Whether an attempt or a compensation is under way.
     package var isActive: Bool { status == .running || status == .undoing }
 
     /// Whether an effect may be left, if its step has any.
@@ -85,8 +88,14 @@ package struct JobState: Sendable, Hashable {
         }
     }
 
-    /// The call whose report it waits for.
-    var awaitedCall: Int? { status == .running ? call : status == .undoing ? undoCall : nil }
+    /// The call whose report the job waits for.
+    var awaitedCall: Int? {
+        switch status {
+        case .running: call
+        case .undoing: undoCall
+        default: nil
+        }
+    }
 }
 
 /// The progress of a step. A step with `each` also has a job for each item.
@@ -95,12 +104,12 @@ package struct StepState: Sendable, Hashable {
     package var items = ItemStates()
     /// The list of `each`, as it was when the step began.
     var list: KeptValue?
-    /// On the last step of a loop: its result in the previous round.
+    /// The result of the previous round, if this is the last step of a loop.
     var previous: KeptValue?
 
     package init() {}
 
-    /// What the step returned: with `each`, a list.
+    /// What the step returned. For a step with `each`, it is the list of the items' results.
     package var result: CeleryValue {
         items.isEmpty || !job.result.isNull ? job.result : .array(items.map(\.result))
     }
@@ -111,6 +120,7 @@ enum KeptValue: Sendable, Hashable {
     case value(CeleryValue)
     case artifact(String)
 
+    /// The value that an event carries.
     init(_ event: ProcessEvent) { self = event.artifact.map(Self.artifact) ?? .value(event.value ?? .null) }
 
     var artifact: String? { if case .artifact(let id) = self { id } else { nil } }

@@ -3,48 +3,54 @@ import OrderedCollections
 
 /// Something that has happened to a process. Its events, in order, define its state.
 package struct ProcessEvent: Sendable, Hashable {
+    /// What has happened. The raw values are stored, and each kind gives its own meaning to the event's fields.
     package enum Kind: String, Sendable, Hashable, CaseIterable {
-        /// `value` is the input, and `until` the deadline. Calls are numbered from `former` on.
+        /// The process has started. `value` is the input, and `until` the deadline. Calls are numbered from `former`
+        /// on.
         case started
-        /// It has left its project's queue.
+        /// The process has left its project's queue.
         case admitted
         /// An attempt began. `until` is its timeout.
         case began
-        /// The list of a step with `each` (`value`).
+        /// A step with `each` has evaluated its list, which is `value`.
         case listed
         /// A step begins with `value` items.
         case opened
+        /// A job has succeeded. `value` is its result.
         case ended
-        /// `until` is the time of the retry. Without it, the job has failed permanently.
+        /// An attempt has failed. `until` is the time of the retry. Without it, the job has failed permanently.
         case failed
-        /// As `failed`, but the attempt may have taken effect.
+        /// An attempt has failed as with `failed`, but it may have taken effect.
         case lapsed
-        /// `text` is a `Note`.
+        /// A job was skipped. `text` is a `Note`.
         case skipped
         /// A `call` succeeded after the process had stopped waiting. With `former`, it needs compensation.
         case late
         /// A `call` in doubt has definitely failed, or a `former` success had no effect of its own.
         case dismissed
-        /// The values that the compensation of a job or a `call` refers to, before they change.
+        /// `value` saves the values that the compensation of a job or a `call` refers to, before they change.
         case pinned
         /// The job's effect so far becomes a `former` job, with the fate in `text`.
         case retired
         /// An operator must decide about a `former` success.
         case held
-        /// A `former` success gets the fate in `text`. For other jobs: the wait before the next attempt is over.
+        /// A `former` success gets the fate in `text`. For any other job, the delay before its next attempt is over.
         case released
         /// A loop begins the round `call`. `value` is the result of the previous round.
         case repeated
         /// A signal arrived (`text`) that no step was waiting for.
         case signalled
-        /// A step took the first of them.
+        /// A step took the oldest waiting signal whose name is `text`.
         case received
         /// Compensation begins. `status` is what the process becomes afterwards.
         case undoing
+        /// An attempt to compensate a job began.
         case undoBegan
+        /// An attempt to compensate a job failed. `until` is the time of the retry.
         case undoFailed
         /// The `undo` task of a subprocess has run. The subprocess itself is compensated next.
         case undoHalved
+        /// A job is compensated.
         case undone
         /// An operator must act.
         case stuck
@@ -57,13 +63,13 @@ package struct ProcessEvent: Sendable, Hashable {
         case resumed
         /// The parent process compensates this one, by another call.
         case claimed
-        /// New input: `value`.
+        /// The input was replaced with `value`.
         case corrected
         /// The process moves to the version in `text`.
         case migrated
         /// The new version lacks this step, or has another type of step under its name.
         case dropped
-        /// What an operator did: `text`.
+        /// `text` records what an operator did.
         case noted
         /// The steps of `finally` begin. `status` is what the process becomes afterwards.
         case finishing
@@ -71,7 +77,7 @@ package struct ProcessEvent: Sendable, Hashable {
         case finished
         /// A process that has ended handles a late success.
         case reopened
-        /// It has its final status again.
+        /// A process that was reopened has its final status again.
         case closed
     }
 
@@ -91,7 +97,7 @@ package struct ProcessEvent: Sendable, Hashable {
     package var item: Int?
     package var former: Int?
     package var call: Int?
-    /// Milliseconds since 1970.
+    /// A deadline or the end of a delay, in milliseconds since 1970.
     package var until: Int?
     package var text: String?
     package var value: CeleryValue?
@@ -100,7 +106,7 @@ package struct ProcessEvent: Sendable, Hashable {
     package var status: ProcessState.Status?
     /// The type of the error in `text`.
     package var type: ErrorType?
-    /// The ID of the signal that caused it.
+    /// The ID of the signal that caused the event.
     package var request: String?
     /// How deeply a subprocess is nested.
     package var depth: Int?
@@ -139,7 +145,10 @@ package struct ProcessEvent: Sendable, Hashable {
         if let call { map["call"] = .int(call) }
         if let until { map["until"] = .int(until) }
         if let text { map["text"] = .string(text) }
-        if let type { (map["type"], map["bases"]) = (.string(type.name), type.storedBases) }
+        if let type {
+            map["type"] = .string(type.name)
+            map["bases"] = type.storedBases
+        }
         if let request { map["request"] = .string(request) }
         if let depth { map["depth"] = .int(depth) }
         if let status { map["status"] = .string(status.rawValue) }
@@ -148,7 +157,7 @@ package struct ProcessEvent: Sendable, Hashable {
         return .map(map)
     }
 
-    /// Nil for an event that this version does not know.
+    /// Reads a stored event. Returns nil for a kind that this version does not know.
     package init?(json: CeleryValue) {
         guard let kind = json["event"]?.stringValue.map(ArtifactMark.strip).flatMap(Kind.init) else { return nil }
         self.init(kind)

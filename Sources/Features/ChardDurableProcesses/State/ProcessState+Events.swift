@@ -17,43 +17,88 @@ extension ProcessState {
     package mutating func apply(_ event: ProcessEvent, at time: Int) {
         if let id = event.request { signalIDs = signalIDs.suffix(Self.maxSignalIDs - 1) + [id] }
         if let job = event.job { return apply(event, to: job, at: time) }
+
         switch event.kind {
         case .started:
-            input = event.value?.mapValue ?? [:]
-            inputArtifact = event.artifact
-            started = time
-            status = event.status ?? .running
+            start(event, at: time)
+        case .admitted:
+            status = .running
             deadline = event.until
-            calls = max(calls, event.former ?? 0)
-            if let text = event.text, let call = event.call {
-                parent = Parent(process: text, call: call, depth: event.depth ?? 1)
-            }
-        case .admitted: (status, deadline) = (.running, event.until)
-        case .signalled: signals[event.text ?? "", default: []].append(event.value ?? .null)
+        case .signalled:
+            signals[event.text ?? "", default: []].append(event.value ?? .null)
         case .received:
             let name = event.text ?? ""
             signals[name]?.removeFirst()
             if signals[name]?.isEmpty == true { signals[name] = nil }
         case .undoing:
-            (status, outcome, reason) = (.undoing, event.status ?? .failed, event.text ?? reason)
-            cause = reason
-            errorType = event.type
-            deadline = nil
-            ending = nil
-            reopenedFrom = nil
+            beginUndoing(event)
         case .stuck:
             status = .stuck
             reason = event.text
             deadline = nil
             if outcome == nil, ending == nil, reopenedFrom == nil { errorType = event.type }
-        case .corrected: (input, inputArtifact) = (event.value?.mapValue ?? [:], event.artifact)
+        case .corrected:
+            input = event.value?.mapValue ?? [:]
+            inputArtifact = event.artifact
         case .claimed:
             if isClaimed, !status.isOver, let call = parent?.call, call != event.call { earlierClaims.append(call) }
             parent?.call = event.call ?? 0
             isClaimed = true
-        case .resumed where reopenedFrom != nil: (status, reason) = (.undoing, cause)
-        case .resumed where ending != nil: (status, reason) = (.running, cause)
         case .resumed:
+            resume(event)
+        case .finishing:
+            status = .running
+            ending = event.status
+            outcome = nil
+            deadline = nil
+            reason = event.text
+            cause = event.text
+        case .finished:
+            finish(event, at: time)
+        case .reopened:
+            reopenedFrom = status
+            status = .undoing
+            ended = nil
+            cause = reason
+        case .closed:
+            close(at: time)
+        default:
+            break
+        }
+    }
+
+    private mutating func start(_ event: ProcessEvent, at time: Int) {
+        input = event.value?.mapValue ?? [:]
+        inputArtifact = event.artifact
+        started = time
+        status = event.status ?? .running
+        deadline = event.until
+        calls = max(calls, event.former ?? 0)
+        if let text = event.text, let call = event.call {
+            parent = Parent(process: text, call: call, depth: event.depth ?? 1)
+        }
+    }
+
+    private mutating func beginUndoing(_ event: ProcessEvent) {
+        status = .undoing
+        outcome = event.status ?? .failed
+        reason = event.text ?? reason
+        cause = reason
+        errorType = event.type
+        deadline = nil
+        ending = nil
+        reopenedFrom = nil
+    }
+
+    /// Continues with a late success or with `finally` if the process was stuck there, and otherwise with its steps.
+    private mutating func resume(_ event: ProcessEvent) {
+        if reopenedFrom != nil {
+            status = .undoing
+            reason = cause
+        } else if ending != nil {
+            status = .running
+            reason = cause
+        } else {
             status = event.status ?? .running
             outcome = nil
             ended = nil
@@ -63,28 +108,29 @@ extension ProcessState {
             cause = nil
             errorType = nil
             deadline = event.until
-        case .finishing:
-            (status, ending, outcome, deadline) = (.running, event.status, nil, nil)
-            reason = event.text
-            cause = event.text
-        case .finished:
-            status = event.status ?? .completed
-            ended = time
-            output = event.value ?? .null
-            outcome = nil
-            reason = event.text ?? reason
-            outputArtifact = event.artifact
-            ending = nil
-            deadline = nil
-            cause = nil
-            earlierClaims = []
-        case .reopened: (reopenedFrom, status, ended, cause) = (status, .undoing, nil, reason)
-        case .closed:
-            (status, ended, reason) = (reopenedFrom ?? status, time, cause)
-            reopenedFrom = nil
-            cause = nil
-            earlierClaims = []
-        default: break
         }
+    }
+
+    private mutating func finish(_ event: ProcessEvent, at time: Int) {
+        status = event.status ?? .completed
+        ended = time
+        output = event.value ?? .null
+        outcome = nil
+        reason = event.text ?? reason
+        outputArtifact = event.artifact
+        ending = nil
+        deadline = nil
+        cause = nil
+        earlierClaims = []
+    }
+
+    /// Restores the final status of a process that was reopened.
+    private mutating func close(at time: Int) {
+        status = reopenedFrom ?? status
+        ended = time
+        reason = cause
+        reopenedFrom = nil
+        cause = nil
+        earlierClaims = []
     }
 }

@@ -5,7 +5,8 @@ import OrderedCollections
 extension ProcessState {
     package var json: CeleryValue {
         var map: CeleryMap = [
-            "status": .string(ArtifactMark.add(to: status.rawValue, if: usesArtifacts)), "started": .int(started),
+            "status": .string(ArtifactMark.add(to: status.rawValue, if: usesArtifacts)),
+            "started": .int(started),
             "input": .map(input),
         ]
         if let inputArtifact { map["input_artifact"] = .string(inputArtifact) }
@@ -19,41 +20,44 @@ extension ProcessState {
         if let reason { map["reason"] = .string(reason) }
         if !output.isNull { map["output"] = output }
         if let outcome { map["outcome"] = .string(outcome.rawValue) }
-        if !signals.isEmpty { map["signals"] = .map(CeleryMap(uniqueKeysWithValues: signals.map { ($0, .array($1)) })) }
-        if let errorType { (map["error_type"], map["error_bases"]) = (.string(errorType.name), errorType.storedBases) }
+        if !signals.isEmpty {
+            map["signals"] = .map(CeleryMap(uniqueKeysWithValues: signals.map { ($0.key, .array($0.value)) }))
+        }
+        if let errorType { map.store(errorType) }
         if let ending { map["ending"] = .string(ending.rawValue) }
         if let reopenedFrom { map["reopened_from"] = .string(reopenedFrom.rawValue) }
         if let deadline { map["deadline"] = .int(deadline) }
         if let cause { map["cause"] = .string(cause) }
         if !signalIDs.isEmpty { map["signal_ids"] = .array(signalIDs.map(CeleryValue.string)) }
         if !earlierClaims.isEmpty { map["claims"] = .array(earlierClaims.map(CeleryValue.int)) }
-        if formers.count > 0 {
-            map["formers"] = .array(
-                zip(formers.all, formers.values).map {
-                    [.int($0.former ?? 0), $1.job.json, .string($1.fate.rawValue), $1.state.json]
-                }
-            )
-        }
-        if !unsettled.isEmpty {
-            map["unsettled"] = .array(
-                unsettled.all.map {
-                    [
-                        .int($0), $1.job.json, .bool($1.isInDoubt), $1.pins.map(CeleryValue.map) ?? .null,
-                        .int($1.firstCall),
-                    ]
-                }
-            )
-        }
-        map["steps"] = .map(CeleryMap(uniqueKeysWithValues: steps.map { ($0, $1.json) }))
+        if formers.count > 0 { map["formers"] = .array(formerRows) }
+        if !unsettled.isEmpty { map["unsettled"] = .array(unsettledRows) }
+        map["steps"] = .map(CeleryMap(uniqueKeysWithValues: steps.map { ($0.key, $0.value.json) }))
         return .map(map)
     }
 
-    /// Nil if the value is not a snapshot.
+    /// Each former job as `[number, job, fate, state]`.
+    private var formerRows: [CeleryValue] {
+        zip(formers.all, formers.values).map { key, former in
+            [.int(key.former ?? 0), former.job.json, .string(former.fate.rawValue), former.state.json]
+        }
+    }
+
+    /// Each unsettled attempt as `[call, job, isInDoubt, pins, firstCall]`.
+    private var unsettledRows: [CeleryValue] {
+        unsettled.all.map { call, attempt in
+            let pins = attempt.pins.map(CeleryValue.map) ?? .null
+            return [.int(call), attempt.job.json, .bool(attempt.isInDoubt), pins, .int(attempt.firstCall)]
+        }
+    }
+
+    /// Reads a snapshot. Returns nil if the value is not one.
     package init?(json: CeleryValue) {
         self.init()
         guard let status = json["status"]?.stringValue.map(ArtifactMark.strip).flatMap(Status.init),
             let steps = json["steps"]?.mapValue
         else { return nil }
+
         self.status = status
         started = json["started"]?.intValue ?? 0
         input = json["input"]?.mapValue ?? [:]
@@ -81,14 +85,26 @@ extension ProcessState {
         reopenedFrom = json["reopened_from"]?.stringValue.flatMap(Status.init)
         signalIDs = json["signal_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
         earlierClaims = json["claims"]?.arrayValue?.compactMap(\.intValue) ?? []
-        for case .array(let row) in json["formers"]?.arrayValue ?? [] where row.count == 4 {
+        guard read(formerRows: json["formers"]?.arrayValue ?? []),
+            read(unsettledRows: json["unsettled"]?.arrayValue ?? [])
+        else { return nil }
+    }
+
+    /// Adds the former jobs, and returns whether their rows are valid.
+    private mutating func read(formerRows rows: [CeleryValue]) -> Bool {
+        for case .array(let row) in rows where row.count == 4 {
             guard let number = row[0].intValue, let fate = row[2].stringValue.flatMap(FormerJob.Fate.init) else {
-                return nil
+                return false
             }
             formers[number] = FormerJob(job: Job(json: row[1]), state: JobState(json: row[3]), fate: fate)
         }
-        for case .array(let row) in json["unsettled"]?.arrayValue ?? [] where row.count == 5 {
-            guard let call = row[0].intValue else { return nil }
+        return true
+    }
+
+    /// Adds the unsettled attempts, and returns whether their rows are valid.
+    private mutating func read(unsettledRows rows: [CeleryValue]) -> Bool {
+        for case .array(let row) in rows where row.count == 5 {
+            guard let call = row[0].intValue else { return false }
             unsettled[call] = UnsettledCall(
                 job: Job(json: row[1]),
                 isInDoubt: row[2] == true,
@@ -96,6 +112,15 @@ extension ProcessState {
                 pins: row[3].mapValue
             )
         }
+        return true
+    }
+}
+
+extension CeleryMap {
+    /// Adds the keys under which a process or a job stores the type of its error.
+    fileprivate mutating func store(_ type: ErrorType) {
+        self["error_type"] = .string(type.name)
+        self["error_bases"] = type.storedBases
     }
 }
 
@@ -140,11 +165,18 @@ extension StepState {
 extension JobState {
     var json: CeleryValue {
         var map: CeleryMap = ["status": .string(status.rawValue)]
-        for (key, number) in [
-            ("call", call), ("tries", tries), ("rank", rank), ("undo_call", undoCall), ("undo_tries", undoTries),
-            ("doubts", doubts), ("written_off", writtenOff),
+        let counters = [
+            ("call", call),
+            ("tries", tries),
+            ("rank", rank),
+            ("undo_call", undoCall),
+            ("undo_tries", undoTries),
+            ("doubts", doubts),
+            ("written_off", writtenOff),
         ]
-        where number != 0 { map[key] = .int(number) }
+        for (key, number) in counters where number != 0 {
+            map[key] = .int(number)
+        }
         if let began { map["began"] = .int(began) }
         if let ended { map["ended"] = .int(ended) }
         if let due { map["due"] = .int(due) }
@@ -157,7 +189,7 @@ extension JobState {
         if round > 1 { map["round"] = .int(round) }
         if let pins { map["pins"] = .map(pins) }
         if let error { map["error"] = .string(error) }
-        if let errorType { (map["error_type"], map["error_bases"]) = (.string(errorType.name), errorType.storedBases) }
+        if let errorType { map.store(errorType) }
         if !result.isNull { map["result"] = result }
         if let artifact { map["artifact"] = .string(artifact) }
         return .map(map)

@@ -4,14 +4,15 @@ import OrderedCollections
 /// The state of a process, which results from its events.
 package struct ProcessState: Sendable, Hashable {
     package enum Status: String, Sendable, Hashable, CaseIterable {
-        /// Waits for room in its project's quota.
+        /// The process waits for room in its project's quota.
         case queued
         case running
+        /// The process is being compensated.
         case undoing
         /// An operator must decide.
         case stuck
         case completed, failed, cancelled
-        /// It had completed, and was compensated with its parent.
+        /// The process had completed, and was compensated with its parent.
         case undone
 
         package var isOver: Bool { [.completed, .failed, .cancelled, .undone].contains(self) }
@@ -37,49 +38,51 @@ package struct ProcessState: Sendable, Hashable {
     package var inputArtifact: String?
     package var outputArtifact: String?
     package var parent: Parent?
-    /// Whether the parent waits for its compensation.
+    /// Whether the parent waits for this process's compensation.
     package var isClaimed = false
-    /// Only steps that have events.
+    /// The progress of each step that has events.
     package var steps: OrderedDictionary<String, StepState> = [:]
     /// Signals that arrived before a step waited for them.
     package var signals: OrderedDictionary<String, [CeleryValue]> = [:]
     /// The number of calls and of ended jobs so far.
     package var calls = 0
     package var ends = 0
-    /// Milliseconds since 1970.
+    /// When the process started and ended, in milliseconds since 1970.
     package var started = 0
     package var ended: Int?
-    /// Why it fails, or is stuck.
+    /// Why the process fails, or is stuck.
     package var reason: String?
     package var output = CeleryValue.null
-    /// Its status after compensation; nil if it is not being compensated.
+    /// The status after compensation, or nil if the process is not being compensated.
     package var outcome: Status?
 
     package var errorType: ErrorType?
-    /// Its status after the steps of `finally`; nil if they are not running.
+    /// The status after the steps of `finally`, or nil if they are not running.
     package var ending: Status?
-    /// The status that it returns to after handling a late success.
+    /// The status that the process returns to after handling a late success.
     package var reopenedFrom: Status?
     /// When the whole process times out.
     package var deadline: Int?
+    /// Earlier attempts and rounds whose effects may have to be compensated.
     package var formers = FormerJobs()
+    /// The attempts that have not succeeded, but whose success may still be reported.
     var unsettled = UnsettledCalls()
-    /// Why it ends as it does. `reason` has this again when it is no longer stuck.
+    /// Why the process ends as it does. It restores `reason` when the process is no longer stuck.
     var cause: String?
-    /// The IDs of the latest signals.
+    /// The IDs of the latest signals, by which repeated signals are ignored.
     var signalIDs: [String] = []
     /// The parent's other calls that wait for this process's compensation.
     var earlierClaims: [Int] = []
 
     package init() {}
 
-    /// The number of its ancestors.
+    /// The number of processes above this one.
     package var depth: Int { parent?.depth ?? 0 }
 
-    /// The number of its jobs.
+    /// The number of jobs, including items and former jobs.
     package var size: Int { steps.values.reduce(formers.count) { $0 + 1 + $1.items.count } }
 
-    /// The time of its next timer, if any.
+    /// The time of the next timer, timeout or retry, if any.
     package var due: Int? {
         guard !status.isOver else { return nil }
         var due = min(deadline ?? .max, formers.due)
@@ -91,6 +94,7 @@ package struct ProcessState: Sendable, Hashable {
         return due == .max ? nil : due
     }
 
+    /// The state of a step, an item or a former job. One that has no events is pending.
     package subscript(job: Job) -> JobState {
         get {
             if let former = job.former { return formers[former]?.state ?? JobState() }
@@ -122,8 +126,9 @@ package struct ProcessState: Sendable, Hashable {
     /// The calls without a report. For those that are late, the process has stopped waiting.
     package var openCalls: [(call: Int, isLate: Bool)] {
         let jobs = steps.keys.flatMap(jobs(of:)) + formers.current
-        return jobs.compactMap { self[$0].awaitedCall }.map { ($0, false) }
-            + unsettled.all.filter(\.attempt.isInDoubt).map { ($0.call, true) }
+        let awaited = jobs.compactMap { self[$0].awaitedCall }
+        let inDoubt = unsettled.all.filter(\.attempt.isInDoubt).map(\.call)
+        return awaited.map { (call: $0, isLate: false) } + inDoubt.map { (call: $0, isLate: true) }
     }
 
     /// The step's items, or the step itself if it has none.

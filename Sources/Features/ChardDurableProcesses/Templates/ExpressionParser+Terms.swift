@@ -2,6 +2,7 @@ import CeleryProtocol
 
 /// Literals, references, selections, filters and tests.
 extension ExpressionParser {
+    /// Parses a literal, a reference, or an expression in parentheses.
     mutating func primary() throws(TemplateError) -> Node {
         scanner.skipSpace()
         try countTerm()
@@ -10,8 +11,10 @@ extension ExpressionParser {
         if let number = try scanner.number() { return .constant(number) }
         if let quote = scanner[0], quote == "'" || quote == "\"" {
             scanner.position += 1
-            return isOutsideBraces ? try quotedTemplate(quote) : .constant(.string(try scanner.string(until: quote)))
+            if isOutsideBraces { return try quotedTemplate(quote) }
+            return .constant(.string(try scanner.string(until: quote)))
         }
+
         if scanner.take("(") {
             let node = try expression()
             try expect(")")
@@ -19,12 +22,13 @@ extension ExpressionParser {
         }
         if scanner.take("[") { return try list() }
         if !scanner.isAt("{{"), scanner.take("{") { return try map() }
-        let before = scanner
+
+        let start = scanner
         switch scanner.name() {
         case "true", "True": return .constant(true)
         case "false", "False": return .constant(false)
         case "none", "None", "null": return .constant(.null)
-        case "", "and", "or", "not", "in", "is", "if", "else": throw before.unexpected(expected: "a value")
+        case "", "and", "or", "not", "in", "is", "if", "else": throw start.unexpected(expected: "a value")
         case let name: return try reference(name)
         }
     }
@@ -62,7 +66,8 @@ extension ExpressionParser {
         return .map(keys: keys, values: values)
     }
 
-    /// `.key` and `[key]`. Constant keys extend a path, so that they are checked when the definition is published.
+    /// Parses any number of `.key` and `[key]`. Constant keys extend a path, so that they are checked when the
+    /// definition is published.
     mutating func selections(of whole: Node) throws(TemplateError) -> Node {
         var node = whole
         while true {
@@ -77,6 +82,7 @@ extension ExpressionParser {
             } else {
                 return node
             }
+
             switch (node, key) {
             case (.path(let path), .constant(.string(let name))):
                 node = .path(TemplatePath(root: path.root, keys: path.keys + [name]))
@@ -88,7 +94,7 @@ extension ExpressionParser {
         }
     }
 
-    /// `| filter(…)` and `is test`.
+    /// Parses any number of `| filter(…)` and `is test`.
     mutating func filters(of input: Node) throws(TemplateError) -> Node {
         var node = input
         while true {
@@ -97,8 +103,8 @@ extension ExpressionParser {
             } else if !scanner.isAt("||"), scanner.take("|") {
                 let name = scanner.identifier()
                 guard let filter = Filter(rawValue: name) else {
-                    let known = Filter.allCases.map(\.rawValue).joined(separator: ", ")
-                    throw scanner.error("unknown filter '\(name.prefix(40))'; the filters are \(known)")
+                    let names = Filter.allCases.map(\.rawValue).joined(separator: ", ")
+                    throw scanner.error("unknown filter '\(name.prefix(40))'; the filters are \(names)")
                 }
                 node = .filter(node, filter, try arguments(of: filter))
             } else {
@@ -121,24 +127,28 @@ extension ExpressionParser {
         return isNegated ? .not(node) : node
     }
 
+    /// Parses a filter's arguments, and returns them in the order of its parameters. An omitted one is nil.
     private mutating func arguments(of filter: Filter) throws(TemplateError) -> [Node?] {
         let parameters = filter.parameters
         var arguments = [Node?](repeating: nil, count: parameters.count)
         var count = 0
         let hasArguments = scanner.take("(")
         while hasArguments, try hasItem(before: ")", isFirst: count == 0) {
-            var place = filter == .map ? nil : Optional(count)
-            var ahead = scanner
-            let name = ahead.identifier()
-            if !name.isEmpty, !ahead.take("=="), ahead.take("=") {
-                scanner = ahead
-                place = parameters.firstIndex(of: name)
+            // The filter `map` takes only keyword arguments.
+            var index = filter == .map ? nil : Optional(count)
+            var lookahead = scanner
+            let name = lookahead.identifier()
+            if !name.isEmpty, !lookahead.take("=="), lookahead.take("=") {
+                scanner = lookahead
+                index = parameters.firstIndex(of: name)
             }
-            guard let place, place < parameters.count, arguments[place] == nil else { throw usage(of: filter) }
-            arguments[place] = try expression()
+            guard let index, index < parameters.count, arguments[index] == nil else { throw usage(of: filter) }
+            arguments[index] = try expression()
             count += 1
         }
+
         if filter == .map, arguments[0] == nil { throw usage(of: filter) }
+        // A wrong method of rounding is reported when the definition is published.
         if filter == .round, case .constant(let method) = arguments[1] { _ = try ExactNumber.Rounding(method) }
         return arguments
     }

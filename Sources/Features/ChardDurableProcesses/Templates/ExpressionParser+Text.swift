@@ -19,7 +19,7 @@ extension ExpressionParser {
         return node
     }
 
-    /// A string in a condition, outside braces. As in language 1, it has no escapes.
+    /// Parses a quoted string in a condition, outside braces. As in language 1, it has no escapes.
     mutating func quotedTemplate(_ quote: Unicode.Scalar) throws(TemplateError) -> Node {
         let parts = try parts(until: quote)
         guard scanner[0] == quote else { throw scanner.error("a string has no closing quote") }
@@ -43,9 +43,11 @@ extension ExpressionParser {
         return node
     }
 
+    /// Parses literal text and `{{…}}`, up to the character `end` or the end of the source.
     private mutating func parts(until end: Unicode.Scalar?) throws(TemplateError) -> [Node] {
         var parts: [Node] = []
         var text = ""
+        // The `%` or `#` of an open Jinja statement or comment. It is an error only if it is also closed.
         var openTag: Unicode.Scalar?
         while let scalar = scanner[0], scalar != end {
             if scalar == "{", scanner[1] == "{" {
@@ -55,6 +57,7 @@ extension ExpressionParser {
                 parts.append(try braces())
                 continue
             }
+
             if scalar == "{" {
                 try rejectSingleBraces()
                 if scanner[1] == "%" || scanner[1] == "#" { openTag = scanner[1] }
@@ -71,12 +74,12 @@ extension ExpressionParser {
         return parts
     }
 
-    /// `{input.x}` and `${step.result}` would reach the task literally.
+    /// Rejects `{input.x}` and `${step.result}`, which would reach the task literally.
     private func rejectSingleBraces() throws(TemplateError) {
-        var ahead = scanner
-        ahead.position += 1
-        ahead.skipSpace()
-        guard ahead.isAtStep || ahead.isAt("input.") else { return }
+        var lookahead = scanner
+        lookahead.position += 1
+        lookahead.skipSpace()
+        guard lookahead.isAtStep || lookahead.isAt("input.") else { return }
         throw scanner.error("a reference needs double braces, as in {{input.id}}; write {{ '{' }} for a literal brace")
     }
 }

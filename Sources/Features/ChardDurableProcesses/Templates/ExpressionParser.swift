@@ -10,13 +10,18 @@ struct ExpressionParser {
     var isOutsideBraces = false
     private var depth = 0
     private var terms = 0
+    /// The position from which the length of the current expression is counted.
     private var start = 0
 
     init(_ text: String) { scanner = ExpressionScanner(text) }
 
     /// Starts to count length and terms from here.
-    mutating func resetLimits() { (start, terms) = (scanner.position, 0) }
+    mutating func resetLimits() {
+        start = scanner.position
+        terms = 0
+    }
 
+    /// Counts a value or an operator, and throws if the expression has become too long.
     mutating func countTerm() throws(TemplateError) {
         terms += 1
         guard terms <= ExpressionLimits.terms, scanner.position - start <= ExpressionLimits.length else {
@@ -31,16 +36,19 @@ struct ExpressionParser {
         guard scanner.take(sign) else { throw scanner.unexpected(expected: "'\(sign)'") }
     }
 
+    /// Parses an expression at the loosest precedence, which is `a if condition else b`.
     mutating func expression() throws(TemplateError) -> Node {
         depth += 1
         defer { depth -= 1 }
         guard depth <= ExpressionLimits.depth else {
             throw scanner.error("the expression is nested deeper than \(ExpressionLimits.depth) levels")
         }
+
         var node = try disjunction()
         while scanner.take(word: "if") {
             let condition = try disjunction()
-            node = .choice(node, if: condition, else: scanner.take(word: "else") ? try expression() : .constant(.null))
+            let alternative: Node = scanner.take(word: "else") ? try expression() : .constant(.null)
+            node = .choice(node, if: condition, else: alternative)
         }
         return node
     }
@@ -57,7 +65,8 @@ struct ExpressionParser {
         return node
     }
 
-    /// Outside braces, `and` and `or` return true or false, as in language 1, and a string is a mistake.
+    /// Converts an operand of `and` or `or` to a Boolean if it is outside braces, as language 1 did. A string is a
+    /// mistake there.
     func truth(_ node: Node) throws(TemplateError) -> Node {
         guard isOutsideBraces else { return node }
         switch node {
@@ -95,9 +104,12 @@ struct ExpressionParser {
             guard scanner.take(word: "in") else { throw scanner.unexpected(expected: "'in'") }
             return .isNotIn
         }
-        return [.equal, .unequal, .atMost, .atLeast, .less, .greater].first { scanner.take($0.rawValue) }
+        // The longer operators come first, because `<` is a prefix of `<=`.
+        let comparisons: [Comparison] = [.equal, .unequal, .atMost, .atLeast, .less, .greater]
+        return comparisons.first { scanner.take($0.rawValue) }
     }
 
+    /// Consumes the first of these operators that follows. The unsupported `**` is left for the error message.
     private mutating func take(_ operations: Arithmetic...) -> Arithmetic? {
         scanner.skipSpace()
         return scanner.isAt("**") ? nil : operations.first { scanner.take($0.rawValue) }
@@ -123,6 +135,7 @@ struct ExpressionParser {
         return node
     }
 
+    /// Parses a value with any number of signs before it. Each sign becomes a multiplication by 1 or -1.
     private mutating func signed() throws(TemplateError) -> Node {
         var factors: [CeleryValue] = []
         while let sign = take(.add, .subtract) {

@@ -12,12 +12,14 @@ struct ExpressionScanner {
         source.indices.contains(position + offset) ? source[position + offset] : nil
     }
 
+    /// Whether the source continues with this text. Whitespace is not skipped.
     func isAt(_ text: String) -> Bool { source[position...].starts(with: text.unicodeScalars) }
 
     mutating func skipSpace() {
         while self[0]?.properties.isWhitespace == true { position += 1 }
     }
 
+    /// Consumes the text if it follows, and returns whether it did.
     mutating func take(_ sign: String) -> Bool {
         skipSpace()
         guard isAt(sign) else { return false }
@@ -25,6 +27,7 @@ struct ExpressionScanner {
         return true
     }
 
+    /// Consumes a keyword if it follows and is not the start of a longer name.
     mutating func take(word: String) -> Bool {
         skipSpace()
         guard isAt(word), self[word.utf8.count].map(TemplatePath.isKeyCharacter) != true else { return false }
@@ -41,13 +44,14 @@ struct ExpressionScanner {
         return text
     }
 
-    /// The name of a step or a key, which can contain hyphens and start with a digit. Empty if there is none.
+    /// Reads the name of a step or a key, which can contain hyphens and start with a digit. It is empty if none
+    /// follows.
     mutating func name() -> String {
         skipSpace()
         return take(while: TemplatePath.isKeyCharacter)
     }
 
-    /// The name of a filter, a test or a parameter. It ends at a hyphen, as in `length-1`.
+    /// Reads the name of a filter, a test or a parameter. It ends at a hyphen, as in `length-1`.
     mutating func identifier() -> String {
         skipSpace()
         return take { $0 != "-" && TemplatePath.isKeyCharacter($0) }
@@ -55,17 +59,17 @@ struct ExpressionScanner {
 
     /// Whether a reference to a step follows. A step's name can look like a number or a keyword: `2fa`, `none`.
     var isAtStep: Bool {
-        var ahead = self
-        let name = ahead.name()
-        return !name.isEmpty && !name.hasPrefix("-") && ahead.take(".")
-            && ["result", "status", "error", "error_type"].contains(ahead.name())
+        var lookahead = self
+        let name = lookahead.name()
+        guard !name.isEmpty, !name.hasPrefix("-"), lookahead.take(".") else { return false }
+        return ["result", "status", "error", "error_type"].contains(lookahead.name())
     }
 
     private static func isDigit(_ scalar: Unicode.Scalar) -> Bool { ("0"..."9").contains(scalar) }
 
     private func isDigit(at offset: Int) -> Bool { self[offset].map(Self.isDigit) ?? false }
 
-    /// nil if no number follows.
+    /// Reads an integer or a float. Returns nil if no number follows.
     mutating func number() throws(TemplateError) -> CeleryValue? {
         guard isDigit(at: 0) || self[0] == "." && isDigit(at: 1) else { return .none }
         let whole = digits()
@@ -74,21 +78,30 @@ struct ExpressionScanner {
             position += 1
             text += "." + digits()
         }
-        let hasSign = self[1] == "+" || self[1] == "-"
-        if self[0] == "e" || self[0] == "E", isDigit(at: hasSign ? 2 : 1) {
-            text += self[1] == "-" ? "e-" : "e"
-            position += hasSign ? 2 : 1
-            text += digits()
-        }
+        text += exponent()
+
         guard whole.count < 2 || !whole.hasPrefix("0") else {
             throw error("the number \(text) has a leading zero; remove it, or use quotes for a string")
         }
-        guard self[0] == "-" || self[0].map(TemplatePath.isKeyCharacter) != true else { throw unexpected() }
+        // A minus sign after a number is an operator, although names can contain it.
+        if let next = self[0], next != "-", TemplatePath.isKeyCharacter(next) { throw unexpected() }
+
         if text == whole { return Int(text).map(CeleryValue.int) ?? .bigInt(text) }
         guard let number = Double(text), number.isFinite else { throw error("the number \(text) is too large") }
         return .double(number)
     }
 
+    /// Reads an exponent such as `e-3`. It is empty if none follows.
+    private mutating func exponent() -> String {
+        let hasSign = self[1] == "+" || self[1] == "-"
+        let prefixLength = hasSign ? 2 : 1
+        guard self[0] == "e" || self[0] == "E", isDigit(at: prefixLength) else { return "" }
+        let prefix = self[1] == "-" ? "e-" : "e"
+        position += prefixLength
+        return prefix + digits()
+    }
+
+    /// Reads digits, and drops the underscores between them.
     private mutating func digits() -> String {
         var text = take(while: Self.isDigit)
         while !text.isEmpty, self[0] == "_", isDigit(at: 1) {
@@ -98,7 +111,7 @@ struct ExpressionScanner {
         return text
     }
 
-    /// The rest of a string after its opening quote.
+    /// Reads the rest of a string after its opening quote.
     mutating func string(until quote: Unicode.Scalar) throws(TemplateError) -> String {
         var text = ""
         while true {
@@ -110,6 +123,7 @@ struct ExpressionScanner {
         }
     }
 
+    /// Reads an escape sequence after its backslash.
     private mutating func escape() throws(TemplateError) -> Unicode.Scalar {
         let simple: [Unicode.Scalar: Unicode.Scalar] = [
             "n": "\n", "r": "\r", "t": "\t", "\\": "\\", "'": "'", "\"": "\"",
@@ -118,6 +132,7 @@ struct ExpressionScanner {
             position += 1
             return scalar
         }
+
         let hex = (1...4).compactMap { self[$0] }.filter(\.properties.isASCIIHexDigit)
         guard self[0] == "u", hex.count == 4,
             let scalar = UInt32(String(String.UnicodeScalarView(hex)), radix: 16).flatMap(Unicode.Scalar.init)
@@ -135,20 +150,30 @@ struct ExpressionScanner {
         return TemplateError("in \"\(before)\(text)\(after)\": \(reason)")
     }
 
+    /// Advice for syntax that other languages have.
+    private static let hints = [
+        ("&&", "use 'and'"),
+        ("||", "use 'or'"),
+        ("!", "use 'not'"),
+        ("**", "powers are not supported"),
+        ("=", "use == to compare"),
+        ("?", "use 'a if condition else b' or '| default(…)'"),
+        ("(", "function calls are not supported; use a filter, such as '| length'"),
+        ("{{", "expressions cannot be nested or follow each other without an operator"),
+    ]
+
     /// An error for the token at the position.
     func unexpected(expected: String? = nil) -> TemplateError {
-        var ahead = self
-        ahead.skipSpace()
-        let hints = [
-            ("&&", "use 'and'"), ("||", "use 'or'"), ("!", "use 'not'"), ("**", "powers are not supported"),
-            ("=", "use == to compare"), ("?", "use 'a if condition else b' or '| default(…)'"),
-            ("(", "function calls are not supported; use a filter, such as '| length'"),
-            ("{{", "expressions cannot be nested or follow each other without an operator"),
-        ]
-        if let (sign, hint) = hints.first(where: { ahead.isAt($0.0) }) { return error("unexpected '\(sign)'; \(hint)") }
+        var lookahead = self
+        lookahead.skipSpace()
+        for (sign, hint) in Self.hints where lookahead.isAt(sign) {
+            return error("unexpected '\(sign)'; \(hint)")
+        }
+
         let suffix = expected.map { "; expected \($0)" } ?? ""
-        guard let scalar = ahead[0] else { return error("the expression ends too early\(suffix)") }
-        let word = ahead.isAt("}}") ? "}}" : ahead.name()
-        return error("unexpected '\(word.isEmpty ? String(scalar) : String(word.prefix(40)))'\(suffix)")
+        guard let scalar = lookahead[0] else { return error("the expression ends too early\(suffix)") }
+        let word = lookahead.isAt("}}") ? "}}" : lookahead.name()
+        let token = word.isEmpty ? String(scalar) : String(word.prefix(40))
+        return error("unexpected '\(token)'\(suffix)")
     }
 }

@@ -11,6 +11,7 @@ package indirect enum Template: Sendable, Hashable {
     /// A string with paths in language 1.
     case text([Piece])
     case list([Template])
+    /// A map, as its keys and their values.
     case map([String], [Template])
 
     /// Returns the value of a path.
@@ -18,6 +19,7 @@ package indirect enum Template: Sendable, Hashable {
 
     package init(_ value: CeleryValue) throws(TemplateError) { try self.init(value, parse: Self.parse) }
 
+    /// Builds a template from a value, with `parse` for each of its strings.
     init(_ value: CeleryValue, parse: (String) throws(TemplateError) -> Template) throws(TemplateError) {
         var items: [Template] = []
         switch value {
@@ -41,13 +43,20 @@ package indirect enum Template: Sendable, Hashable {
     /// A map, which is a constant if all of its values are.
     init(keys: [String], items: [Template]) {
         let values = items.compactMap(\.constant)
-        self = values.count == items.count ? .constant(.map(CeleryMap(zip(keys, values)) { $1 })) : .map(keys, items)
+        if values.count == items.count {
+            self = .constant(.map(CeleryMap(zip(keys, values)) { _, last in last }))
+        } else {
+            self = .map(keys, items)
+        }
     }
 
     private var constant: CeleryValue? { if case .constant(let value) = self { value } else { nil } }
 
-    /// Its value, if that is the same in every process.
-    var fixedValue: CeleryValue? { paths.isEmpty ? try? value { _ in .null } : nil }
+    /// The template's value, if that is the same in every process.
+    var fixedValue: CeleryValue? {
+        guard paths.isEmpty else { return .none }
+        return try? value { _ in .null }
+    }
 
     private static func parse(_ text: String) throws(TemplateError) -> Template {
         guard text.utf8.contains(UInt8(ascii: "{")) else { return .constant(.string(text)) }
@@ -59,7 +68,7 @@ package indirect enum Template: Sendable, Hashable {
         }
     }
 
-    /// Everything that it refers to.
+    /// All references in the template.
     package var paths: [TemplatePath] {
         switch self {
         case .constant: []
@@ -70,21 +79,21 @@ package indirect enum Template: Sendable, Hashable {
         }
     }
 
-    /// Evaluates it. A value that is only passed on is neither copied nor measured.
-    package func value(_ find: Lookup) throws(TemplateError) -> CeleryValue {
+    /// Evaluates the template. A value that is only passed on is neither copied nor checked against the size limits.
+    package func value(_ lookup: Lookup) throws(TemplateError) -> CeleryValue {
         switch self {
         case .constant(let value): return value
-        case .path(let path): return try find(path)
-        case .expression(let expression): return try expression.value(find)
-        case .text(let pieces): return .string(try Self.text(pieces, find))
+        case .path(let path): return try lookup(path)
+        case .expression(let expression): return try expression.value(lookup)
+        case .text(let pieces): return .string(try Self.text(pieces, lookup))
         case .list(let items):
             var values: [CeleryValue] = []
             values.reserveCapacity(items.count)
-            for item in items { values.append(try item.value(find)) }
+            for item in items { values.append(try item.value(lookup)) }
             return .array(values)
         case .map(let keys, let items):
             var map = CeleryMap()
-            for (key, item) in zip(keys, items) { map[key] = try item.value(find) }
+            for (key, item) in zip(keys, items) { map[key] = try item.value(lookup) }
             return .map(map)
         }
     }

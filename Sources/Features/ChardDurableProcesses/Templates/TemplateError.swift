@@ -6,5 +6,9 @@ package struct TemplateError: Error, Sendable, Hashable, CustomStringConvertible
 
     package init(_ description: String) { self.description = description }
 
-    init(undefined description: String) { (self.description, isUndefined) = (description, true) }
+    /// An error for a missing key or item.
+    init(undefined description: String) {
+        self.description = description
+        isUndefined = true
+    }
 }

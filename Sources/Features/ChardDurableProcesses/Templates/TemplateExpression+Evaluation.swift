@@ -2,103 +2,113 @@ import CeleryProtocol
 import OrderedCollections
 
 extension TemplateExpression {
-    func value(_ find: Template.Lookup) throws(TemplateError) -> CeleryValue {
+    /// Evaluates the expression, with `lookup` for its references.
+    func value(_ lookup: Template.Lookup) throws(TemplateError) -> CeleryValue {
         switch self {
         case .constant(let value): return value
-        case .path(let path): return try find(path)
-        case .list(let items): return .array(try items.map { item throws(TemplateError) in try item.value(find) })
-        case .map(let keys, let values): return try Self.map(keys, values, find)
-        case .index(let whole, let key): return try whole.value(find).element(try key.value(find))
-        case .arithmetic: return try operand(find).value
+        case .path(let path): return try lookup(path)
+        case .list(let items): return .array(try items.map { item throws(TemplateError) in try item.value(lookup) })
+        case .map(let keys, let values): return try Self.map(keys, values, lookup)
+        case .index(let container, let key): return try container.value(lookup).element(try key.value(lookup))
+        case .arithmetic: return try operand(lookup).value
         case .concatenation(let parts):
             var text = ""
-            for part in parts { try ExpressionLimits.append(try part.value(find).interpolated, to: &text) }
+            for part in parts { try ExpressionLimits.append(try part.value(lookup).interpolated, to: &text) }
             return .string(text)
-        case .comparison(let operands, let operators): return .bool(try Self.holds(operands, operators, find))
-        case .not(let one): return .bool(try !one.value(find).isTrue)
-        case .and(let one, let other):
-            let first = try one.value(find)
-            return first.isTrue ? try other.value(find) : first
-        case .or(let one, let other):
-            let first = try one.value(find)
-            return first.isTrue ? first : try other.value(find)
-        case .choice(let one, let condition, let other):
-            return try (condition.value(find).isTrue ? one : other).value(find)
-        case .isDefined(let one): return .bool(try one.isDefined(find))
-        case .isNone(let one): return .bool(try one.value(find).isNull)
-        case .filter(let input, .default, let arguments): return try input.value(default: arguments, find)
+        case .comparison(let operands, let operators): return .bool(try Self.holds(operands, operators, lookup))
+        case .not(let operand): return .bool(try !operand.value(lookup).isTrue)
+        case .and(let left, let right):
+            let first = try left.value(lookup)
+            return first.isTrue ? try right.value(lookup) : first
+        case .or(let left, let right):
+            let first = try left.value(lookup)
+            return first.isTrue ? first : try right.value(lookup)
+        case .choice(let ifTrue, let condition, let ifFalse):
+            return try (condition.value(lookup).isTrue ? ifTrue : ifFalse).value(lookup)
+        case .isDefined(let operand): return .bool(try operand.isDefined(lookup))
+        case .isNone(let operand): return .bool(try operand.value(lookup).isNull)
+        case .filter(let input, .default, let arguments): return try input.value(default: arguments, lookup)
         case .filter(let input, let filter, let arguments):
-            return try filter.apply(to: try input.value(find), try Self.values(arguments, find))
+            return try filter.apply(to: try input.value(lookup), try Self.values(arguments, lookup))
         }
     }
 
-    private static func values(_ arguments: [Self?], _ find: Template.Lookup) throws(TemplateError) -> [CeleryValue?] {
-        try arguments.map { argument throws(TemplateError) in try argument?.value(find) }
+    private static func values(_ arguments: [Self?], _ lookup: Template.Lookup) throws(TemplateError) -> [CeleryValue?]
+    {
+        try arguments.map { argument throws(TemplateError) in try argument?.value(lookup) }
     }
 
     private static func map(
         _ keys: [Self],
         _ values: [Self],
-        _ find: Template.Lookup
+        _ lookup: Template.Lookup
     ) throws(TemplateError) -> CeleryValue {
         var map = CeleryMap()
         for (key, value) in zip(keys, values) {
-            let key = try key.value(find)
+            let key = try key.value(lookup)
             guard let name = key.text else {
                 throw TemplateError("a map key must be a string, not \(key.pythonTypeName)")
             }
-            map[name] = try value.value(find)
+            map[name] = try value.value(lookup)
         }
         return .map(map)
     }
 
+    /// Whether every comparison of a chain such as `a < b <= c` holds. It stops at the first that does not.
     private static func holds(
         _ operands: [Self],
         _ operators: [Comparison],
-        _ find: Template.Lookup
+        _ lookup: Template.Lookup
     ) throws(TemplateError) -> Bool {
-        var left = try operands[0].operand(find)
+        var left = try operands[0].operand(lookup)
         for (comparison, next) in zip(operators, operands.dropFirst()) {
-            let right = try next.operand(find)
+            let right = try next.operand(lookup)
             guard try comparison.holds(left.value(beside: right), right.value(beside: left)) else { return false }
             left = right
         }
         return true
     }
 
-    private func value(default arguments: [Self?], _ find: Template.Lookup) throws(TemplateError) -> CeleryValue {
-        if let value = try definedValue(find), !value.isNull {
-            let replacesFalse = try arguments[1]?.value(find).isTrue ?? false
+    /// Applies the filter `default` to this expression. Its arguments are the fallback, and whether that replaces false
+    /// values too.
+    private func value(default arguments: [Self?], _ lookup: Template.Lookup) throws(TemplateError) -> CeleryValue {
+        if let value = try definedValue(lookup), !value.isNull {
+            let replacesFalse = try arguments[1]?.value(lookup).isTrue ?? false
             if value.isTrue || !replacesFalse { return value }
         }
-        return try arguments[0]?.value(find) ?? ""
+        return try arguments[0]?.value(lookup) ?? ""
     }
 
-    private func isDefined(_ find: Template.Lookup) throws(TemplateError) -> Bool {
-        guard let value = try definedValue(find) else { return false }
+    private func isDefined(_ lookup: Template.Lookup) throws(TemplateError) -> Bool {
+        guard let value = try definedValue(lookup) else { return false }
         // A key of null reads as null, but it is not defined.
         guard value.isNull, case .path(let path) = self, let container = path.container else { return true }
-        return try !find(container).isNull
+        return try !lookup(container).isNull
     }
 
-    /// nil if it selects a key or an item that does not exist. A missing operand of a calculation is still an error.
-    private func definedValue(_ find: Template.Lookup) throws(TemplateError) -> CeleryValue? {
-        func defined(_ select: () throws(TemplateError) -> CeleryValue) throws(TemplateError) -> CeleryValue? {
-            do { return try select() } catch {
+    /// The value, or nil if the expression selects a key or an item that does not exist. A missing operand of a
+    /// calculation is still an error.
+    private func definedValue(_ lookup: Template.Lookup) throws(TemplateError) -> CeleryValue? {
+        func ifDefined(_ select: () throws(TemplateError) -> CeleryValue) throws(TemplateError) -> CeleryValue? {
+            do {
+                return try select()
+            } catch {
                 guard error.isUndefined else { throw error }
                 return .none
             }
         }
+
         switch self {
-        case .path(let path): return try defined { () throws(TemplateError) in try find(path) }
-        case .index(let whole, let key):
-            guard let whole = try whole.definedValue(find), !whole.isNull else { return .none }
-            let key = try key.value(find)
-            return try defined { () throws(TemplateError) in try whole.element(key) }
+        case .path(let path): return try ifDefined { () throws(TemplateError) in try lookup(path) }
+        case .index(let container, let key):
+            guard let container = try container.definedValue(lookup), !container.isNull else { return .none }
+            let key = try key.value(lookup)
+            return try ifDefined { () throws(TemplateError) in try container.element(key) }
         case .filter(let input, let filter, let arguments) where filter.selectsAnItem:
-            let (input, arguments) = (try input.value(find), try Self.values(arguments, find))
-            return try defined { () throws(TemplateError) in try filter.apply(to: input, arguments) }
-        default: return try value(find)
+            let input = try input.value(lookup)
+            let arguments = try Self.values(arguments, lookup)
+            return try ifDefined { () throws(TemplateError) in try filter.apply(to: input, arguments) }
+        default: return try value(lookup)
         }
     }
 
@@ -109,14 +119,18 @@ extension TemplateExpression {
         var value: CeleryValue
         var exact: CeleryValue?
 
+        /// The value to calculate with if the other operand is `other`.
         func value(beside other: Operand) -> CeleryValue { other.value.isDecimal ? exact ?? value : value }
     }
 
-    private func operand(_ find: Template.Lookup) throws(TemplateError) -> Operand {
-        guard case .arithmetic(let one, let operation, let other) = self else { return Operand(value: try value(find)) }
-        let left = try one.operand(find)
-        let right = try other.operand(find)
+    private func operand(_ lookup: Template.Lookup) throws(TemplateError) -> Operand {
+        guard case .arithmetic(let leftExpression, let operation, let rightExpression) = self else {
+            return Operand(value: try value(lookup))
+        }
+        let left = try leftExpression.operand(lookup)
+        let right = try rightExpression.operand(lookup)
         var result = Operand(value: try operation.apply(left.value(beside: right), right.value(beside: left)))
+
         if case .double = result.value, let first = left.exact ?? ExactNumber(left.value)?.decimal {
             result.exact = try? operation.apply(first, right.exact ?? right.value)
         }

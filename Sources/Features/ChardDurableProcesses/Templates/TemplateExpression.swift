@@ -11,7 +11,7 @@ package indirect enum TemplateExpression: Sendable, Hashable {
     case arithmetic(Self, Arithmetic, Self)
     /// `a ~ b`, or a string that contains expressions.
     case concatenation([Self])
-    /// `a < b <= c`: one more operand than operators.
+    /// A chain such as `a < b <= c`, which has one more operand than operators.
     case comparison([Self], [Comparison])
     case not(Self)
     case and(Self, Self)
@@ -19,10 +19,10 @@ package indirect enum TemplateExpression: Sendable, Hashable {
     case choice(Self, if: Self, else: Self)
     case isDefined(Self)
     case isNone(Self)
-    /// One argument for each of the filter's parameters. nil: it was not given.
+    /// A filter with its input, and one argument for each of its parameters. An argument that was not given is nil.
     case filter(Self, Filter, [Self?])
 
-    /// Everything that it refers to, in the order of the source.
+    /// All references in the expression, in the order of the source.
     var paths: [TemplatePath] {
         switch self {
         case .path(let path): [path]
@@ -36,11 +36,10 @@ package indirect enum TemplateExpression: Sendable, Hashable {
         case .constant, .path: []
         case .list(let items), .concatenation(let items), .comparison(let items, _): items
         case .map(let keys, let values): keys + values
-        case .not(let one), .isDefined(let one), .isNone(let one): [one]
-        case .index(let one, let other), .arithmetic(let one, _, let other), .and(let one, let other),
-            .or(let one, let other):
-            [one, other]
-        case .choice(let one, let condition, let other): [one, condition, other]
+        case .not(let operand), .isDefined(let operand), .isNone(let operand): [operand]
+        case .index(let container, let key): [container, key]
+        case .arithmetic(let left, _, let right), .and(let left, let right), .or(let left, let right): [left, right]
+        case .choice(let ifTrue, let condition, let ifFalse): [ifTrue, condition, ifFalse]
         case .filter(let input, _, let arguments): [input] + arguments.compactMap(\.self)
         }
     }
@@ -58,6 +57,7 @@ enum ExpressionLimits {
     static let length = 10_000
     /// Values and operators in one `{{…}}` or one condition.
     static let terms = 500
+    /// Levels of nested expressions.
     static let depth = 50
     /// Digits in the operands and the result of exact arithmetic.
     static let digits = 100
@@ -66,6 +66,7 @@ enum ExpressionLimits {
     /// The size of a list that `+` builds.
     static let items = 100_000
 
+    /// Appends to a string that an expression builds, or throws if it would become too large.
     static func append(_ part: String, to text: inout String) throws(TemplateError) {
         guard text.utf8.count + part.utf8.count <= bytes else {
             throw TemplateError("the string would be larger than \(bytes >> 20) MiB; build it in a task")

@@ -2,7 +2,7 @@ import CeleryProtocol
 
 /// The pending deliveries of a test run, in the order of their times.
 struct Agenda {
-    /// At the same time, reports are delivered before timers fire, and timers fire before events arrive.
+    /// The order of entries with the same time: reports are delivered first, then timers fire, then events arrive.
     enum Kind: Int {
         case report, timer, event
     }
@@ -20,7 +20,7 @@ struct Agenda {
         }
     }
 
-    /// Processes are named by their places in the run.
+    /// What to deliver. A process is named by its index in the run.
     enum Action {
         case start(Int, CeleryMap, parent: ProcessState.Parent?)
         case command(ProcessCommand, to: Int)
@@ -28,42 +28,61 @@ struct Agenda {
         case event(ProcessTestCase.Event)
     }
 
-    /// A binary heap. `number` keeps equal entries in the order in which they were added.
-    private var heap: [(entry: Entry, number: Int)] = []
-    private var added = 0
+    private struct Element {
+        let entry: Entry
+        /// Keeps equal entries in the order in which they were added.
+        let sequenceNumber: Int
+
+        private var sortKey: (time: Int, kind: Int, sequenceNumber: Int) {
+            (entry.time, entry.kind.rawValue, sequenceNumber)
+        }
+
+        func precedes(_ other: Element) -> Bool { sortKey < other.sortKey }
+    }
+
+    /// A binary heap with the earliest entry first.
+    private var heap: [Element] = []
+    private var addedCount = 0
     /// The number of entries that are not timers.
     private(set) var inputs = 0
 
     mutating func add(_ entry: Entry) {
-        added += 1
+        addedCount += 1
         if entry.kind != .timer { inputs += 1 }
-        heap.append((entry, added))
-        var place = heap.count - 1
-        while place > 0, isEarlier(place, (place - 1) / 2) {
-            heap.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
-        }
+        heap.append(Element(entry: entry, sequenceNumber: addedCount))
+        siftUp()
     }
 
+    /// Removes and returns the earliest entry.
     mutating func next() -> Entry? {
         guard !heap.isEmpty else { return nil }
         heap.swapAt(0, heap.count - 1)
         let first = heap.removeLast().entry
         if first.kind != .timer { inputs -= 1 }
-        var place = 0
-        while 2 * place + 1 < heap.count {
-            var child = 2 * place + 1
-            if child + 1 < heap.count, isEarlier(child + 1, child) { child += 1 }
-            guard isEarlier(child, place) else { break }
-            heap.swapAt(place, child)
-            place = child
-        }
+        siftDown()
         return first
     }
 
-    private func isEarlier(_ one: Int, _ other: Int) -> Bool {
-        let a = heap[one]
-        let b = heap[other]
-        return (a.entry.time, a.entry.kind.rawValue, a.number) < (b.entry.time, b.entry.kind.rawValue, b.number)
+    /// Moves the last element up to its position.
+    private mutating func siftUp() {
+        var index = heap.count - 1
+        while index > 0 {
+            let parent = (index - 1) / 2
+            guard heap[index].precedes(heap[parent]) else { return }
+            heap.swapAt(index, parent)
+            index = parent
+        }
+    }
+
+    /// Moves the first element down to its position.
+    private mutating func siftDown() {
+        var index = 0
+        while 2 * index + 1 < heap.count {
+            var child = 2 * index + 1
+            if child + 1 < heap.count, heap[child + 1].precedes(heap[child]) { child += 1 }
+            guard heap[child].precedes(heap[index]) else { return }
+            heap.swapAt(index, child)
+            index = child
+        }
     }
 }

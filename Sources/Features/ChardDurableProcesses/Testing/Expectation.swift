@@ -4,9 +4,13 @@ import Yams
 
 /// What a test case expects. Only the status is always checked.
 struct Expectation: Sendable {
+    /// An expectation that does not hold, and its line in the test file.
+    typealias Failure = (text: String, line: Int?)
+
+    /// A task or a subprocess that the process is expected to call.
     struct Call: Sendable {
         var target: String
-        /// `args`, `kwargs`, `input`, `queue` and `at`, as far as they are given.
+        /// The values of `args`, `kwargs`, `input`, `queue` and `at`, as far as they are given.
         var fields = CeleryMap()
         var line: Int?
     }
@@ -18,7 +22,7 @@ struct Expectation: Sendable {
     private var steps: [(job: Job, status: JobState.Status, line: Int?)] = []
     private var calls: [Call]?
     private var elapsed: Int?
-    /// By key.
+    /// The line of each key of `expect`.
     private var lines: [String: Int] = [:]
 
     init() {}
@@ -26,7 +30,7 @@ struct Expectation: Sendable {
     init(_ section: DefinitionSection, _ targets: TestTargets) {
         section.expect(["status", "output", "error", "error_type", "steps", "calls", "elapsed"])
         for entry in section.entries { lines[entry.name] = entry.line }
-        status = Self.word(section, "status", of: ProcessState.Status.allCases) ?? status
+        status = Self.enumValue(section, "status", of: ProcessState.Status.allCases) ?? status
         output = section.literal("output")
         elapsed = section.duration("elapsed")
         error = section.text("error")
@@ -42,30 +46,34 @@ struct Expectation: Sendable {
         for entry in section.entries {
             let job = TestTargets.job(entry.name[...])
             if definition[job.step] == nil {
-                let known = definition.steps.map(\.name).joined(separator: ", ")
-                section.complain("is not a step; use one of \(known)", entry.name)
+                let names = definition.steps.map(\.name).joined(separator: ", ")
+                section.report("is not a step; use one of \(names)", entry.name)
             }
-            if let status = Self.word(section, entry.name, of: statuses) { steps.append((job, status, entry.line)) }
+            if let status = Self.enumValue(section, entry.name, of: statuses) {
+                steps.append((job, status, entry.line))
+            }
         }
     }
 
-    private static func word<Word: RawRepresentable<String>>(
+    /// The case that the key's string names. `words` are the valid cases, which a problem lists.
+    private static func enumValue<Word: RawRepresentable<String>>(
         _ section: DefinitionSection,
         _ key: String,
         of words: [Word]
     ) -> Word? {
         guard let text = section.text(key) else { return nil }
-        if let word = Word(rawValue: text) { return word }
-        section.complain("must be one of \(words.map(\.rawValue).joined(separator: ", ")), not \(text)", key)
+        if let enumValue = Word(rawValue: text) { return enumValue }
+        section.report("must be one of \(words.map(\.rawValue).joined(separator: ", ")), not \(text)", key)
         return nil
     }
 
+    /// Reads an item of `calls`, which is a name or a map.
     private static func call(_ node: Node, _ targets: TestTargets, _ log: ProblemLog) -> Call? {
         var call = Call(target: node.scalar?.string ?? "", line: node.mark?.line)
         if node.scalar == nil {
             guard let section = DefinitionSection(node, "call", log) else { return nil }
             guard let kind = section.choice(of: ["task", "process"]), let target = section.text(kind) else {
-                section.complain("needs the name of a task or a process, as in {task: shop.charge, args: [7]}")
+                section.report("needs the name of a task or a process, as in {task: shop.charge, args: [7]}")
                 return nil
             }
             let keys = kind == "task" ? ["args", "kwargs", "queue"] : ["input"]
@@ -74,9 +82,10 @@ struct Expectation: Sendable {
             for key in keys { call.fields[key] = section.literal(key) }
             call.fields["at"] = section.duration("at").map { .string(ProcessText.duration($0)) }
         }
+
         guard targets.calls.contains(call.target) else {
-            let known = targets.calls.sorted().joined(separator: ", ")
-            log.add("call \(call.target) matches no task or subprocess; use one of \(known)", line: call.line)
+            let names = targets.calls.sorted().joined(separator: ", ")
+            log.add("call \(call.target) matches no task or subprocess; use one of \(names)", line: call.line)
             return nil
         }
         return call
@@ -84,11 +93,13 @@ struct Expectation: Sendable {
 
     // MARK: Checking
 
-    func failures(of run: TestRun) -> [(text: String, line: Int?)] {
-        var failures: [(text: String, line: Int?)] = []
-        func fail(_ key: String, _ wanted: String, _ found: String, line: Int? = nil) {
-            failures.append(("expected \(key) \(wanted), got \(found)", line ?? lines[key]))
+    /// Everything in which the finished run differs from the expectation.
+    func failures(of run: TestRun) -> [Failure] {
+        var failures: [Failure] = []
+        func fail(_ key: String, _ expected: String, _ actual: String, line: Int? = nil) {
+            failures.append(("expected \(key) \(expected), got \(actual)", line ?? lines[key]))
         }
+
         let state = run.root.state
         if state.status != status {
             let details = [state.reason].compactMap(\.self) + run.waiting
@@ -113,21 +124,24 @@ struct Expectation: Sendable {
         return failures
     }
 
-    /// After one difference, the following calls would all differ too.
-    private func firstDifference(_ made: [TestRun.Call]) -> (text: String, line: Int?)? {
+    /// The first call that is not as expected. After one difference, the following calls would all differ too.
+    private func firstDifference(_ actualCalls: [TestRun.Call]) -> Failure? {
         guard let calls else { return nil }
-        for (place, call) in calls.enumerated() {
-            let title = "expected call \(place + 1) to be \(call.target)"
-            guard place < made.count else { return ("\(title), got no further call", call.line) }
-            guard call.target == made[place].target else { return ("\(title), got \(made[place].target)", call.line) }
-            for (key, wanted) in call.fields {
-                let found = made[place].fields[key] ?? .null
-                guard !wanted.matches(found) else { continue }
-                return ("\(title) with \(key) \(ProcessText.json(wanted)), got \(ProcessText.json(found))", call.line)
+        for (index, call) in calls.enumerated() {
+            let title = "expected call \(index + 1) to be \(call.target)"
+            guard index < actualCalls.count else { return ("\(title), got no further call", call.line) }
+            guard call.target == actualCalls[index].target else {
+                return ("\(title), got \(actualCalls[index].target)", call.line)
+            }
+            for (key, expected) in call.fields {
+                let actual = actualCalls[index].fields[key] ?? .null
+                guard !expected.matches(actual) else { continue }
+                let text = "\(title) with \(key) \(ProcessText.json(expected)), got \(ProcessText.json(actual))"
+                return (text, call.line)
             }
         }
-        guard made.count > calls.count else { return nil }
-        return ("expected no call \(calls.count + 1), got \(made[calls.count].text)", lines["calls"])
+        guard actualCalls.count > calls.count else { return nil }
+        return ("expected no call \(calls.count + 1), got \(actualCalls[calls.count].text)", lines["calls"])
     }
 }
 
@@ -135,14 +149,14 @@ extension CeleryValue {
     /// Equality that ignores the order of keys, and types that YAML cannot express.
     fileprivate func matches(_ other: CeleryValue) -> Bool {
         switch (self, other) {
-        case (.array(let mine), .array(let theirs)): mine.elementsEqual(theirs) { $0.matches($1) }
-        case (.map(let mine), .map(let theirs)):
-            mine.count == theirs.count && mine.allSatisfy { key, value in theirs[key].map(value.matches) ?? false }
+        case (.array(let left), .array(let right)): left.elementsEqual(right) { $0.matches($1) }
+        case (.map(let left), .map(let right)):
+            left.count == right.count && left.allSatisfy { key, value in right[key].map(value.matches) ?? false }
         case (.int(let whole), .double(let number)), (.double(let number), .int(let whole)):
             Int(exactly: number) == whole
         case (.int(let whole), .decimal(let digits)): Double(digits) == Double(whole)
         case (.double(let number), .decimal(let digits)): Double(digits) == number
-        case (.string(let mine), .datetime(let theirs)), (.string(let mine), .date(let theirs)): mine == theirs
+        case (.string(let left), .datetime(let right)), (.string(let left), .date(let right)): left == right
         default: self == other
         }
     }

@@ -8,7 +8,7 @@ package struct ProcessTestCase: Sendable {
         /// Milliseconds after the start.
         var time: Int
         var command: ProcessCommand
-        /// The name of the subprocess that receives it. nil: the process under test.
+        /// The name of the subprocess that receives the event, or nil for the process under test.
         var subprocess: String?
         var line: Int?
     }
@@ -22,18 +22,21 @@ package struct ProcessTestCase: Sendable {
     let definition: ProcessDefinition
     /// The definitions that subprocesses can use.
     let library: [ProcessDefinition]
-    /// Checked by the definition.
+    /// The input, which the definition has checked.
     var input = CeleryMap()
     var id = "test"
     var project: String?
-    /// Milliseconds since 1970.
+    /// When the process starts, in milliseconds since 1970.
     var start = defaultStart
+    /// The stubs by their names. See `Stub.names`.
     var stubs: [String: Stub] = [:]
     var events: [Event] = []
     var expectation = Expectation()
-    /// Whether tasks return placeholders, and approvals and signals arrive at once.
+    /// Whether tasks return a ``DryRunResult``, and approvals and signals arrive at once.
     var isDryRun = false
 
+    /// Runs the case in virtual time.
+    ///
     /// - Parameter limit: The number of transitions after which the case fails.
     package func run(limit: Int = 100_000) -> ProcessTestResult {
         var run = TestRun(self)
@@ -43,12 +46,12 @@ package struct ProcessTestCase: Sendable {
 }
 
 extension ProcessTestCase {
-    /// A dry run.
+    /// Creates a dry run, which needs no test file.
     ///
     /// - Parameters:
-    ///   - others: The definitions of its subprocesses. Missing ones return a placeholder.
-    ///   - results: By the name of a stub.
-    ///   - now: Milliseconds since 1970.
+    ///   - others: The definitions of its subprocesses. A missing one returns a ``DryRunResult``.
+    ///   - results: The results to use instead of made-up ones, each under the name that a stub would have.
+    ///   - now: When the process starts, in milliseconds since 1970.
     /// - Throws: `TemplateError` for wrong input, or for a result that matches no step.
     package init(
         dryRunOf definition: ProcessDefinition,
@@ -62,10 +65,11 @@ extension ProcessTestCase {
         self.input = try definition.checked(input)
         start = now
         isDryRun = true
+
         let targets = TestTargets(definition, library)
         for (name, value) in results {
-            let isWait = definition[name]?.isSignal == true
-            if !isWait, let problem = targets.problem(withStub: name) { throw TemplateError("--stub \(problem)") }
+            let isSignalStep = definition[name]?.isSignal == true
+            if !isSignalStep, let problem = targets.problem(withStub: name) { throw TemplateError("--stub \(problem)") }
             stubs[name] = Stub(replies: [Stub.Reply(outcome: .result(value))])
         }
     }

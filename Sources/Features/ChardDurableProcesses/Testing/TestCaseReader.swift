@@ -8,7 +8,7 @@ struct TestCaseReader {
     private let library: [ProcessDefinition]
     private let targets: TestTargets
     private let log: ProblemLog
-    /// Shared by all cases.
+    /// The input and the stubs that all cases of the file share.
     private let input: CeleryMap
     private var stubs: [String: Stub] = [:]
 
@@ -21,13 +21,18 @@ struct TestCaseReader {
         stubs = stubs(in: root)
     }
 
+    /// Reads one entry of `cases`.
     func read(_ entry: DefinitionSection.Entry) -> ProcessTestCase? {
         guard let section = DefinitionSection(entry.node, "case", log) else { return nil }
         section.expect(["input", "id", "project", "now", "stubs", "events", "expect"])
+
         var test = ProcessTestCase(name: entry.name, file: log.file, definition: definition, library: library)
-        (test.line, test.id, test.project) = (entry.line, section.text("id") ?? test.id, section.text("project"))
+        test.line = entry.line
+        test.id = section.text("id") ?? test.id
+        test.project = section.text("project")
         do {
-            test.input = try definition.checked(input.merging(section.literalMap("input") ?? [:]) { $1 })
+            let ownInput = section.literalMap("input") ?? [:]
+            test.input = try definition.checked(input.merging(ownInput) { _, own in own })
         } catch {
             log.add("\(error)", line: section["input"]?.line ?? entry.line)
         }
@@ -35,10 +40,11 @@ struct TestCaseReader {
             if let time = Timestamp(iso: text) {
                 test.start = Int(time.microsecondsSince1970 / 1000)
             } else {
-                section.complain("must be a time such as 2030-01-01T09:00:00Z, not \(text)", "now")
+                section.report("must be a time such as 2030-01-01T09:00:00Z, not \(text)", "now")
             }
         }
-        test.stubs = stubs.merging(stubs(in: section)) { $1 }
+
+        test.stubs = stubs.merging(stubs(in: section)) { _, own in own }
         for node in section.items("events") {
             if let event = event(node, after: test.events.last?.time ?? 0) { test.events.append(event) }
         }
@@ -70,8 +76,9 @@ struct TestCaseReader {
         var reply = Stub.Reply(takes: section.duration("takes") ?? 0)
         let kind = section.choice(of: ["result", "error", "never"])
         for key in ["type", "in_doubt"] where kind != "error" && section[key] != nil {
-            section.complain("requires error", key)
+            section.report("requires error", key)
         }
+
         switch kind {
         case "error":
             let type = ErrorType(ofTask: section.names("type", of: "an exception's class"))
@@ -86,54 +93,77 @@ struct TestCaseReader {
 
     // MARK: Events
 
-    /// The kinds of events, each with its further keys.
-    private static let kinds: OrderedDictionary<String, [String]> = [
-        "signal": ["value", "id"], "approve": ["by", "comment"], "reject": ["by", "comment"], "cancel": ["by"],
-        "retry": ["input", "by"], "skip": ["by"], "resolve": ["value", "by"], "undo": ["by"],
-    ]
+    /// The key that gives an event its type.
+    private enum EventKind: String, CaseIterable {
+        case signal, approve, reject, cancel, retry, skip, resolve, undo
 
+        /// The further keys that an event of this type can have.
+        var keys: [String] {
+            switch self {
+            case .signal: ["value", "id"]
+            case .approve, .reject: ["by", "comment"]
+            case .cancel, .skip, .undo: ["by"]
+            case .retry: ["input", "by"]
+            case .resolve: ["value", "by"]
+            }
+        }
+
+        /// The steps or signals that such an event can name, or nil if its value is free text.
+        func validNames(in steps: [StepDefinition]) -> [String]? {
+            switch self {
+            case .cancel: nil
+            case .signal: steps.filter(\.isSignal).compactMap(\.target)
+            case .approve, .reject: steps.filter(\.isApproval).map(\.name)
+            case .retry: steps.map(\.name) + ["all"]
+            case .skip, .resolve, .undo: steps.map(\.name)
+            }
+        }
+    }
+
+    /// Reads one item of `events`. `previous` is the time of the event before it, which is also its default time.
     private func event(_ node: Node, after previous: Int) -> ProcessTestCase.Event? {
         guard let section = DefinitionSection(node, "event", log) else { return nil }
-        guard let kind = section.choice(of: Array(Self.kinds.keys)) else {
-            section.complain("needs one of the keys \(Self.kinds.keys.joined(separator: ", "))")
+        let kindKeys = EventKind.allCases.map(\.rawValue)
+        guard let kind = section.choice(of: kindKeys).flatMap(EventKind.init) else {
+            section.report("needs one of the keys \(kindKeys.joined(separator: ", "))")
             return nil
         }
-        section.expect([kind, "at", "in"] + Self.kinds[kind, default: []])
+        section.expect([kind.rawValue, "at", "in"] + kind.keys)
+
         let time = section.duration("at") ?? previous
-        if time < previous { section.complain("is earlier than the previous event; list events in order", "at") }
+        if time < previous { section.report("is earlier than the previous event; list events in order", "at") }
+
         let subprocess = section.text("in")
         let owners = subprocess.map { name in targets.definitions.filter { $0.name == name } } ?? [definition]
-        if owners.isEmpty { section.complain("names no subprocess whose definition is available", "in") }
+        if owners.isEmpty { section.report("names no subprocess whose definition is available", "in") }
         guard !owners.isEmpty, let command = command(kind, section, owners.flatMap(\.steps)) else { return nil }
         return ProcessTestCase.Event(time: time, command: command, subprocess: subprocess, line: section.line)
     }
 
-    private func command(_ kind: String, _ section: DefinitionSection, _ steps: [StepDefinition]) -> ProcessCommand? {
-        guard let name = section.text(kind) else { return nil }
-        let (by, value) = (section.text("by") ?? "test", section.literal("value") ?? .null)
-        if kind == "cancel" { return .cancel(by: by, reason: name) }
-        let known =
-            switch kind {
-            case "signal": steps.filter(\.isSignal).compactMap(\.target)
-            case "approve", "reject": steps.filter(\.isApproval).map(\.name)
-            case "retry": steps.map(\.name) + ["all"]
-            default: steps.map(\.name)
-            }
-        guard known.contains(name) else {
-            let hint = known.isEmpty ? "the process has no such step" : "use one of \(known.joined(separator: ", "))"
-            section.complain("\(name) matches nothing; \(hint)", kind)
+    private func command(_ kind: EventKind, _ section: DefinitionSection, _ steps: [StepDefinition]) -> ProcessCommand?
+    {
+        guard let name = section.text(kind.rawValue) else { return nil }
+        let actor = section.text("by") ?? "test"
+        let value = section.literal("value") ?? .null
+        if let validNames = kind.validNames(in: steps), !validNames.contains(name) {
+            let hint =
+                validNames.isEmpty ? "the process has no such step" : "use one of \(validNames.joined(separator: ", "))"
+            section.report("\(name) matches nothing; \(hint)", kind.rawValue)
             return nil
         }
+
         switch kind {
-        case "signal": return .signal(name, value, id: section.text("id"))
-        case "approve": return .approve(step: name, by: by, comment: section.text("comment"))
-        case "reject": return .reject(step: name, by: by, comment: section.text("comment"))
-        case "retry":
+        case .signal: return .signal(name, value, id: section.text("id"))
+        case .approve: return .approve(step: name, by: actor, comment: section.text("comment"))
+        case .reject: return .reject(step: name, by: actor, comment: section.text("comment"))
+        case .cancel: return .cancel(by: actor, reason: name)
+        case .retry:
+            // `all` is not the name of a step, and so retries everything that has failed.
             let step = steps.first { $0.name == name }?.name
-            return .retry(step: step, input: section.literalMap("input"), by: by)
-        case "skip": return .skip(step: name, by: by)
-        case "resolve": return .resolve(step: name, value, by: by)
-        default: return .compensate(step: name, by: by)
+            return .retry(step: step, input: section.literalMap("input"), by: actor)
+        case .skip: return .skip(step: name, by: actor)
+        case .resolve: return .resolve(step: name, value, by: actor)
+        case .undo: return .compensate(step: name, by: actor)
         }
     }
 }

@@ -1,23 +1,25 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// Answers the calls of a process with stubs and real subprocesses.
+/// Replies to the calls of a process with stubs and real subprocesses.
 extension TestRun {
+    /// Carries out an effect of the process at `index`.
+    ///
     /// - Parameter jobs: The job of each call that this transition began.
-    mutating func cause(_ effect: ProcessEffect, by place: Int, jobs: [Int: Job]) {
+    mutating func perform(_ effect: ProcessEffect, by index: Int, jobs: [Int: Job]) {
         switch effect {
-        case .task(let order):
-            let reply = reply(order.job, isUndo: order.isUndo, place, target: order.task)
-            send(reply ?? standardReply(order.isUndo ? nil : order.job, place), order.call, place)
+        case .task(let task):
+            let reply = reply(task.job, isUndo: task.isUndo, index, target: task.task)
+            send(reply ?? defaultReply(task.isUndo ? nil : task.job, index), task.call, index)
         case .start(let call, let name, let range, let input):
-            startSubprocess(name, range, input, call: call, job: jobs[call] ?? Job(name), by: place)
+            startSubprocess(name, range, input, call: call, job: jobs[call] ?? Job(name), by: index)
         case .cancel(let call):
-            if case .real(let child) = processes[place].subprocesses[call] {
+            if case .real(let child) = processes[index].subprocesses[call] {
                 return send(.cancel(by: nil, reason: nil), to: child)
             }
-            processes[place].subprocesses[call] = .cancelled
-            send(.failed(call: call, "cancelled by its parent process"), to: place)
-        case .undo(let begun, let call): undoSubprocess(begun, call: call, by: place)
+            processes[index].subprocesses[call] = .cancelled
+            send(.failed(call: call, "cancelled by its parent process"), to: index)
+        case .undo(let startCall, let call): undoSubprocess(startCall, call: call, by: index)
         case .report(let parent, let value): send(.succeeded(call: parent.call, value), to: parent)
         case .reportFailure(let parent, let text, let type):
             send(.failed(call: parent.call, text, type: type), to: parent)
@@ -26,76 +28,83 @@ extension TestRun {
         }
     }
 
+    /// Replies with the step's stub if it has one, and otherwise runs the subprocess's definition.
     private mutating func startSubprocess(
         _ name: String,
         _ range: VersionRange,
         _ input: CeleryMap,
         call: Int,
         job: Job,
-        by place: Int
+        by index: Int
     ) {
-        processes[place].subprocesses[call] = .stubbed(job)
+        processes[index].subprocesses[call] = .stubbed(job)
         let definition = test.library.latest(name, range)
         var input = input
         do {
             input = try definition?.checked(input) ?? input
         } catch {
-            return send(.failed(call: call, "\(error)"), to: place)
+            return send(.failed(call: call, "\(error)"), to: index)
         }
-        if let reply = reply(job, isUndo: false, place, target: name) { return send(reply, call, place) }
-        let path = processes[place].path + job.description
+
+        if let reply = reply(job, isUndo: false, index, target: name) { return send(reply, call, index) }
+        let path = processes[index].path + job.description
         guard let definition else {
-            if test.isDryRun { return send(standardReply(job, place), call, place) }
+            if test.isDryRun { return send(defaultReply(job, index), call, index) }
             let text = "step \(path) starts \(name) \(range.text), which has no definition here"
             return problems.append(("\(text); stub the step, or add the file to definitions", nil))
         }
-        let id = processes[place].id
-        let depth = processes[place].state.depth
+
+        let id = processes[index].id
+        let depth = processes[index].state.depth
         let child = add(Process(definition: definition, id: "\(id).\(call)", path: path + "/"))
-        processes[place].subprocesses[call] = .real(child)
+        processes[index].subprocesses[call] = .real(child)
         start(child, input, parent: ProcessState.Parent(process: id, call: call, depth: depth + 1))
     }
 
-    private mutating func undoSubprocess(_ begun: Int, call: Int, by place: Int) {
-        switch processes[place].subprocesses[begun] {
+    /// Compensates a subprocess. For a stubbed one, the step's `.undo` stub replies, unless it belongs to an `undo`
+    /// task.
+    private mutating func undoSubprocess(_ startCall: Int, call: Int, by index: Int) {
+        switch processes[index].subprocesses[startCall] {
         case .real(let child): send(.undo(call: call), to: child)
-        case .stubbed(let job) where processes[place].definition[job.step]?.undo == nil:
-            send(reply(job, isUndo: true, place, target: nil) ?? Stub.Reply(), call, place)
-        default: send(Stub.Reply(), call, place)
+        case .stubbed(let job) where processes[index].definition[job.step]?.undo == nil:
+            send(reply(job, isUndo: true, index, target: nil) ?? Stub.Reply(), call, index)
+        default: send(Stub.Reply(), call, index)
         }
     }
 
-    /// The next reply of the most specific stub. nil if no stub matches.
-    private mutating func reply(_ job: Job, isUndo: Bool, _ place: Int, target: String?) -> Stub.Reply? {
-        let process = processes[place].definition.name
-        if isUndo { processes[place].isUndoRepeating = false }
-        for name in Stub.names(job, isUndo: isUndo, of: process, isRoot: place == 0, target: target) {
+    /// The next reply of the most specific stub, or nil if no stub matches.
+    private mutating func reply(_ job: Job, isUndo: Bool, _ index: Int, target: String?) -> Stub.Reply? {
+        let process = processes[index].definition.name
+        if isUndo { processes[index].isUndoRepeating = false }
+        for name in Stub.names(job, isUndo: isUndo, of: process, isRoot: index == 0, target: target) {
             guard let replies = test.stubs[name]?.replies else { continue }
-            let index = min(uses[name, default: 0], replies.count - 1)
+            let lastReply = replies.count - 1
+            let position = min(uses[name, default: 0], lastReply)
             uses[name, default: 0] += 1
-            if isUndo, index == replies.count - 1, !replies[index].isSuccess { processes[place].isUndoRepeating = true }
-            return replies[index]
+            if isUndo, position == lastReply, !replies[position].isSuccess { processes[index].isUndoRepeating = true }
+            return replies[position]
         }
         return nil
     }
 
-    private func standardReply(_ job: Job?, _ place: Int) -> Stub.Reply {
+    /// The reply without a stub. It is null, except for a step's own call in a dry run.
+    private func defaultReply(_ job: Job?, _ index: Int) -> Stub.Reply {
         guard test.isDryRun, let job else { return Stub.Reply() }
-        return Stub.Reply(outcome: .result(Placeholder.result(of: job, in: processes[place].definition)))
+        return Stub.Reply(outcome: .result(DryRunResult.make(for: job, in: processes[index].definition)))
     }
 
-    private mutating func send(_ reply: Stub.Reply, _ call: Int, _ place: Int) {
-        if let command = reply.command(for: call) { send(command, to: place, after: reply.takes) }
+    private mutating func send(_ reply: Stub.Reply, _ call: Int, _ index: Int) {
+        if let command = reply.command(for: call) { send(command, to: index, after: reply.takes) }
     }
 
     /// In a dry run, approves or signals a step that has begun.
-    mutating func answer(_ name: String?, _ place: Int) {
-        guard let name, let step = processes[place].definition[name] else { return }
+    mutating func completeWait(_ name: String?, _ index: Int) {
+        guard let name, let step = processes[index].definition[name] else { return }
         switch step.work {
-        case .approval: send(.approve(step: name, by: "dry run", comment: nil), to: place)
+        case .approval: send(.approve(step: name, by: "dry run", comment: nil), to: index)
         case .signal(let signal):
-            let reply = reply(Job(name), isUndo: false, place, target: nil) ?? standardReply(Job(name), place)
-            if case .result(let value) = reply.outcome { send(.signal(signal, value), to: place) }
+            let reply = reply(Job(name), isUndo: false, index, target: nil) ?? defaultReply(Job(name), index)
+            if case .result(let value) = reply.outcome { send(.signal(signal, value), to: index) }
         default: break
         }
     }

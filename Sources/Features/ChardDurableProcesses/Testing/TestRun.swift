@@ -3,36 +3,42 @@ import OrderedCollections
 
 /// Drives `ProcessMachine` for one test case, in place of the engine, the workers and the clock.
 struct TestRun {
+    /// The process under test, or one of its subprocesses.
     struct Process {
         var definition: ProcessDefinition
         var id: String
-        /// The steps that lead to it, for example `ship/`. Empty for the process under test.
+        /// The steps that lead to the process, for example `ship/`. It is empty for the process under test.
         var path = ""
         var state = ProcessState()
-        /// The time of its entry in the agenda.
+        /// The time of the process's current timer in the agenda.
         var timer: Int?
-        /// By the call that started them.
+        /// The subprocesses, by the call that started them.
         var subprocesses: [Int: Subprocess] = [:]
         /// Whether its latest compensation got the last reply of a stub, which every retry will get too.
         var isUndoRepeating = false
     }
 
     enum Subprocess {
-        /// Its place in `processes`.
+        /// The subprocess runs, at this index in `processes`.
         case real(Int)
+        /// A stub replies in place of the subprocess.
         case stubbed(Job)
-        /// It was stubbed, and its stub's reply no longer counts.
+        /// The subprocess was stubbed and then cancelled, so its stub's reply no longer counts.
         case cancelled
     }
 
     /// A task that was sent, or a subprocess that was started.
     struct Call {
+        /// The name of the task or the subprocess.
         var target: String
+        /// The values that an expectation can compare.
         var fields: CeleryMap
+        /// The call as the timeline shows it.
         var text: String
     }
 
-    struct Moment: Sendable {
+    /// One event in the timeline.
+    struct TimelineEntry: Sendable {
         /// Milliseconds after the start.
         var time: Int
         var step: String
@@ -43,30 +49,35 @@ struct TestRun {
     var processes: [Process]
     var agenda = Agenda()
     var calls: [Call] = []
-    var timeline: [Moment] = []
+    var timeline: [TimelineEntry] = []
     /// Why the case fails, whatever it expects.
     var problems: [(text: String, line: Int?)] = []
     /// The number of replies taken from each stub.
     var uses: [String: Int] = [:]
+    /// The virtual time, in milliseconds since 1970.
     private(set) var now: Int
+    /// When the process under test last ended.
     private var ended: Int?
-    private var places: [String: Int]
+    private var indexesByID: [String: Int]
 
     init(_ test: ProcessTestCase) {
         self.test = test
         now = test.start
-        places = [test.id: 0]
+        indexesByID = [test.id: 0]
         processes = [Process(definition: test.definition, id: test.id)]
     }
 
+    /// The process under test.
     var root: Process { processes[0] }
 
     /// Milliseconds until the process ended, or until nothing more could happen.
     var elapsed: Int { (root.state.status.isOver ? ended ?? now : now) - test.start }
 
+    /// Runs until nothing more can happen, or until there have been more than `limit` transitions or calls.
     mutating func finish(limit: Int) {
         for event in test.events { agenda.add(Agenda.Entry(time: now + event.time, action: .event(event))) }
         start(0, test.input, parent: nil)
+
         var transitions = 0
         while let entry = agenda.next() {
             guard isCurrent(entry) else { continue }
@@ -77,49 +88,59 @@ struct TestRun {
                     "the process did not end within \(limit) transitions or calls; check for endless recursion"
                 return problems.append((text, nil))
             }
+
             now = entry.time
-            switch entry.action {
-            case .start(let place, let input, let parent):
-                var machine = machine(place)
-                machine.start(input, parent: parent)
-                commit(machine, place)
-            // The engine also drops rejected requests between processes, such as cancelling one that has just ended.
-            case .command(let command, let place): try? apply(command, to: place)
-            case .timer(let place): try? apply(.look, to: place)
-            case .event(let event): deliver(event)
-            }
+            run(entry.action)
         }
     }
 
+    private mutating func run(_ action: Agenda.Action) {
+        switch action {
+        case .start(let index, let input, let parent):
+            var machine = machine(index)
+            machine.start(input, parent: parent)
+            commit(machine, index)
+        // The engine also drops rejected requests between processes, such as cancelling one that has just ended.
+        case .command(let command, let index): try? apply(command, to: index)
+        case .timer(let index): try? apply(.fireTimers, to: index)
+        case .event(let event): deliver(event)
+        }
+    }
+
+    /// Whether an entry still applies. A timer may have been replaced, and a stubbed subprocess may have been
+    /// cancelled.
     private mutating func isCurrent(_ entry: Agenda.Entry) -> Bool {
         switch entry.action {
-        case .timer(let place): takeTimer(place, at: entry.time)
-        case .command(.succeeded(let call, _), let place):
-            if case .cancelled = processes[place].subprocesses[call] { false } else { true }
+        case .timer(let index): takeTimer(index, at: entry.time)
+        case .command(.succeeded(let call, _), let index):
+            if case .cancelled = processes[index].subprocesses[call] { false } else { true }
         default: true
         }
     }
 
     /// Whether the timer is current and can change anything.
-    private mutating func takeTimer(_ place: Int, at time: Int) -> Bool {
-        guard processes[place].timer == time else { return false }
-        processes[place].timer = nil
-        // A compensation is retried forever.
-        return !(processes[place].state.status == .stuck && processes[place].isUndoRepeating && agenda.inputs == 0)
+    private mutating func takeTimer(_ index: Int, at time: Int) -> Bool {
+        guard processes[index].timer == time else { return false }
+        processes[index].timer = nil
+
+        // A compensation is retried forever, so the run ends once its retries are all that is left.
+        let isStuckOnUndo = processes[index].state.status == .stuck && processes[index].isUndoRepeating
+        return !(isStuckOnUndo && agenda.inputs == 0)
     }
 
+    /// Applies an event of the test case to the process that it names.
     private mutating func deliver(_ event: ProcessTestCase.Event) {
         let title = "the event at \(ProcessText.duration(event.time))"
-        var place = 0
+        var index = 0
         if let name = event.subprocess {
-            let found = processes.dropFirst().firstIndex { $0.definition.name == name && !$0.state.status.isOver }
-            guard let found else {
+            let running = processes.dropFirst().firstIndex { $0.definition.name == name && !$0.state.status.isOver }
+            guard let running else {
                 return problems.append(("\(title) found no running subprocess \(name)", event.line))
             }
-            place = found
+            index = running
         }
         do {
-            try apply(event.command, to: place)
+            try apply(event.command, to: index)
         } catch {
             problems.append(("\(title) was rejected: \(error)", event.line))
         }
@@ -127,105 +148,121 @@ struct TestRun {
 
     // MARK: Transitions
 
-    /// - Returns: Its place in `processes`.
+    /// Adds a process, and returns its index in `processes`.
     mutating func add(_ process: Process) -> Int {
-        places[process.id] = processes.count
+        indexesByID[process.id] = processes.count
         processes.append(process)
         return processes.count - 1
     }
 
-    mutating func start(_ place: Int, _ input: CeleryMap, parent: ProcessState.Parent?) {
-        agenda.add(Agenda.Entry(time: now, action: .start(place, input, parent: parent)))
+    mutating func start(_ index: Int, _ input: CeleryMap, parent: ProcessState.Parent?) {
+        agenda.add(Agenda.Entry(time: now, action: .start(index, input, parent: parent)))
     }
 
-    private mutating func apply(_ command: ProcessCommand, to place: Int) throws(ProcessRefusal) {
-        var machine = machine(place)
+    private mutating func apply(_ command: ProcessCommand, to index: Int) throws(ProcessRefusal) {
+        var machine = machine(index)
         try machine.handle(command)
-        commit(machine, place)
+        commit(machine, index)
     }
 
-    private func machine(_ place: Int) -> ProcessMachine {
-        let process = processes[place]
+    private func machine(_ index: Int) -> ProcessMachine {
+        let process = processes[index]
         return ProcessMachine(process.definition, process.state, id: process.id, project: test.project, now: now)
     }
 
-    private mutating func commit(_ machine: ProcessMachine, _ place: Int) {
-        processes[place].state = machine.state
-        if place == 0, machine.hasEnded { ended = now }
-        record(machine, place)
+    /// Stores the result of a transition and carries out its effects, as the engine would.
+    private mutating func commit(_ machine: ProcessMachine, _ index: Int) {
+        processes[index].state = machine.state
+        if index == 0, machine.hasEnded { ended = now }
+        record(machine, index)
+
         let due = machine.state.due.map { max($0, now) }
-        if let due, due != processes[place].timer { agenda.add(Agenda.Entry(time: due, action: .timer(place))) }
-        processes[place].timer = due
+        if let due, due != processes[index].timer { agenda.add(Agenda.Entry(time: due, action: .timer(index))) }
+        processes[index].timer = due
+
         // A compensation whose arguments cannot be computed fails at once, in every attempt.
-        let undoings = machine.events.filter { $0.kind == .undoBegan || $0.kind == .undoFailed }
-        if undoings.map(\.kind) == [.undoBegan, .undoFailed] { processes[place].isUndoRepeating = true }
+        let undoEvents = machine.events.filter { $0.kind == .undoBegan || $0.kind == .undoFailed }
+        if undoEvents.map(\.kind) == [.undoBegan, .undoFailed] { processes[index].isUndoRepeating = true }
+
         let begun = machine.events.filter { $0.kind == .began }
         var jobs: [Int: Job] = [:]
         for event in begun { jobs[event.call ?? 0] = event.job }
-        for effect in machine.effects { cause(effect, by: place, jobs: jobs) }
+        for effect in machine.effects { perform(effect, by: index, jobs: jobs) }
         guard test.isDryRun else { return }
-        for event in begun { answer(event.step, place) }
+        for event in begun { completeWait(event.step, index) }
     }
 
-    private mutating func record(_ machine: ProcessMachine, _ place: Int) {
-        var details: [Int: String] = [:]
+    /// Adds a transition's calls to `calls`, and its events to the timeline.
+    private mutating func record(_ machine: ProcessMachine, _ index: Int) {
+        var callTexts: [Int: String] = [:]
         for effect in machine.effects {
             guard let (number, call) = Call.of(effect, at: now - test.start) else { continue }
-            details[number] = call.text
+            callTexts[number] = call.text
             calls.append(call)
         }
-        let path = processes[place].path
+
+        let path = processes[index].path
         for event in machine.events where ![.pinned, .listed].contains(event.kind) {
             var text = ProcessText.text(event, in: machine.definition, at: now)
-            if event.kind == .began || event.kind == .undoBegan, let call = event.call.flatMap({ details[$0] }) {
+            let beginsCall = event.kind == .began || event.kind == .undoBegan
+            if beginsCall, let number = event.call, let call = callTexts[number] {
                 text += ": \(call)"
             }
             let step = event.job.map { path + $0.description } ?? path
-            timeline.append(Moment(time: now - test.start, step: step, text: text))
+            timeline.append(TimelineEntry(time: now - test.start, step: step, text: text))
         }
     }
 
-    mutating func send(_ command: ProcessCommand, to place: Int, after delay: Int = 0) {
-        agenda.add(Agenda.Entry(time: now + delay, action: .command(command, to: place)))
+    mutating func send(_ command: ProcessCommand, to index: Int, after delay: Int = 0) {
+        agenda.add(Agenda.Entry(time: now + delay, action: .command(command, to: index)))
     }
 
     mutating func send(_ command: ProcessCommand, to parent: ProcessState.Parent) {
-        if let place = places[parent.process] { send(command, to: place) }
+        if let index = indexesByID[parent.process] { send(command, to: index) }
     }
 
     // MARK: The end
 
     /// What the unfinished processes are waiting for.
     var waiting: [String] {
-        let all = processes.filter { !$0.state.status.isOver }.flatMap { process in
-            process.definition.steps.compactMap { step -> String? in
-                let name = process.path + step.name
-                let known = process.state.steps[step.name] ?? StepState()
-                let formers = process.state.formers.values.filter { $0.job.step == step.name }.map(\.state)
-                let undoing = (formers + known.items).first { $0.status == .undoing || $0.status == .undoResting }
-                switch (undoing ?? known.job).status {
-                case .running: return ProcessText.awaited(by: step).map { "step \(name) is waiting for \($0)" }
-                case .undoing: return "step \(name) is waiting for its compensation to report"
-                case .undoResting: return "the compensation of step \(name) keeps failing"
-                default: return nil
-                }
+        let limit = 10
+        let lines = processes.filter { !$0.state.status.isOver }.flatMap(\.waits)
+        guard lines.count > limit else { return lines }
+        return lines.prefix(limit) + ["\(lines.count - limit) more steps are waiting"]
+    }
+}
+
+extension TestRun.Process {
+    /// A sentence for each step that waits for something.
+    fileprivate var waits: [String] {
+        definition.steps.compactMap { step -> String? in
+            let name = path + step.name
+            let stepState = state.steps[step.name] ?? StepState()
+            let formers = state.formers.values.filter { $0.job.step == step.name }.map(\.state)
+            let undoing = (formers + stepState.items).first { $0.status == .undoing || $0.status == .undoResting }
+            switch (undoing ?? stepState.job).status {
+            case .running: return ProcessText.awaited(by: step).map { "step \(name) is waiting for \($0)" }
+            case .undoing: return "step \(name) is waiting for its compensation to report"
+            case .undoResting: return "the compensation of step \(name) keeps failing"
+            default: return nil
             }
         }
-        return all.count > 10 ? all.prefix(10) + ["\(all.count - 10) more steps are waiting"] : all
     }
 }
 
 extension TestRun.Call {
-    /// nil for an effect that calls nothing.
+    /// The call that an effect makes, and its number. Returns nil for an effect that calls nothing.
     fileprivate static func of(_ effect: ProcessEffect, at time: Int) -> (number: Int, call: Self)? {
         let at = CeleryValue.string(ProcessText.duration(time))
         switch effect {
-        case .task(let order):
+        case .task(let task):
             let fields: CeleryMap = [
-                "args": .array(order.args), "kwargs": .map(order.kwargs),
-                "queue": order.queue.map(CeleryValue.string) ?? .null, "at": at,
+                "args": .array(task.args),
+                "kwargs": .map(task.kwargs),
+                "queue": task.queue.map(CeleryValue.string) ?? .null,
+                "at": at,
             ]
-            return (order.call, Self(order.task, fields, order.args, order.kwargs))
+            return (task.call, Self(task.task, fields, task.args, task.kwargs))
         case .start(let call, let name, _, let input):
             return (call, Self(name, ["input": .map(input), "at": at], [], input))
         default: return nil
@@ -233,7 +270,7 @@ extension TestRun.Call {
     }
 
     private init(_ target: String, _ fields: CeleryMap, _ args: [CeleryValue], _ kwargs: CeleryMap) {
-        let arguments = args.map(ProcessText.json) + kwargs.map { "\($0)=\(ProcessText.json($1))" }
+        let arguments = args.map(ProcessText.json) + kwargs.map { "\($0.key)=\(ProcessText.json($0.value))" }
         self.init(target: target, fields: fields, text: "\(target)(\(arguments.joined(separator: ", ")))")
     }
 }

@@ -1,31 +1,40 @@
 /// The names that a test can refer to: those of a definition and of the subprocesses that it can reach.
 struct TestTargets {
-    /// The process under test first.
+    /// The reachable definitions, with the process under test first.
     let definitions: [ProcessDefinition]
 
     init(_ root: ProcessDefinition, _ library: [ProcessDefinition]) {
-        var found = [root]
+        var reachable = [root]
         var next = 0
-        while next < found.count {
-            for step in found[next].steps {
-                guard case .process(let name, let range, _) = step.work, let part = library.latest(name, range),
-                    !found.contains(where: { $0.title == part.title })
+        while next < reachable.count {
+            for step in reachable[next].steps {
+                guard case .process(let name, let range, _) = step.work, let subprocess = library.latest(name, range),
+                    !reachable.contains(where: { $0.title == subprocess.title })
                 else { continue }
-                found.append(part)
+                reachable.append(subprocess)
             }
             next += 1
         }
-        definitions = found
+        definitions = reachable
     }
 
     /// The tasks and subprocesses that can be called.
     var calls: Set<String> {
-        Set(definitions.flatMap { $0.tasks + $0.steps.filter(\.isProcess).compactMap(\.target) })
+        var names: Set<String> = []
+        for definition in definitions {
+            names.formUnion(definition.tasks)
+            names.formUnion(definition.steps.filter(\.isProcess).compactMap(\.target))
+        }
+        return names
     }
 
-    /// nil if a call can match a stub with this name.
+    /// Why no call can match a stub with this name, or nil if one can.
+    ///
+    /// The name is that of a task or a subprocess, or has the form `process/step[item].undo`, of which only the step is
+    /// required.
     func problem(withStub name: String) -> String? {
         if calls.contains(name) { return nil }
+
         var path = name[...]
         var owners = [definitions[0]]
         if let slash = path.firstIndex(of: "/") {
@@ -33,12 +42,14 @@ struct TestTargets {
             path = path[path.index(after: slash)...]
         }
         let isUndo = path.hasSuffix(".undo")
-        let job = Self.job(isUndo ? path.dropLast(5) : path)
+        let job = Self.job(isUndo ? path.dropLast(".undo".count) : path)
+
         guard let step = owners.lazy.compactMap({ $0[job.step] }).first else {
             let steps = (owners.first ?? definitions[0]).steps.filter(\.isCall).map(\.name)
-            let known = Set(steps).union(calls).sorted().joined(separator: ", ")
-            return "\(name) matches no step, task or subprocess" + (known.isEmpty ? "" : "; use one of \(known)")
+            let names = Set(steps).union(calls).sorted().joined(separator: ", ")
+            return "\(name) matches no step, task or subprocess" + (names.isEmpty ? "" : "; use one of \(names)")
         }
+
         if isUndo, !step.canBeUndone { return "\(name) matches nothing, because step \(step.name) has no undo" }
         if !isUndo, !step.isCall {
             return "\(name) is a step of type \(step.kind), which calls nothing; send approvals and signals as events"
@@ -53,6 +64,7 @@ struct TestTargets {
             let item = Int(text[open...].dropFirst().dropLast()), item >= 0
         else { return Job(String(text)) }
         let job = Job(String(text[..<open]), item: item)
+        // An index such as `+2` or `02` would never match the name of a job.
         return job.description == text ? job : Job(String(text))
     }
 }

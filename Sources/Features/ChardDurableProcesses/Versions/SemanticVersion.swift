@@ -1,9 +1,12 @@
 /// A version by semver.org 2.0.0, without build metadata, because two definitions must not differ only in that.
 package struct SemanticVersion: Sendable, Hashable {
+    private static let maxBytes = 64
+    private static let maxDigits = 9
+
     package var major: Int
     package var minor: Int
     package var patch: Int
-    /// `rc.1` of `2.0.0-rc.1`; empty for a release.
+    /// The identifiers after the hyphen, such as `rc` and `1` in `2.0.0-rc.1`. A release has none.
     package var prerelease: [String]
 
     package init(_ major: Int, _ minor: Int, _ patch: Int, prerelease: [String] = []) {
@@ -13,13 +16,13 @@ package struct SemanticVersion: Sendable, Hashable {
         self.prerelease = prerelease
     }
 
-    /// Reads `2.1.0` or `2.1.0-rc.1`; nil for anything else.
+    /// Reads `2.1.0` or `2.1.0-rc.1`. Returns nil for anything else.
     package init?(_ text: String) {
         let parts = text.split(separator: "-", maxSplits: 1, omittingEmptySubsequences: false)
         let numbers = parts[0].split(separator: ".", omittingEmptySubsequences: false).map(Self.number)
-        guard text.utf8.count <= 64, numbers.count == 3, let major = numbers[0], let minor = numbers[1],
-            let patch = numbers[2]
-        else { return nil }
+        guard text.utf8.count <= Self.maxBytes, numbers.count == 3 else { return nil }
+        guard let major = numbers[0], let minor = numbers[1], let patch = numbers[2] else { return nil }
+
         var prerelease: [String] = []
         if parts.count == 2 {
             prerelease = parts[1].split(separator: ".", omittingEmptySubsequences: false).map(String.init)
@@ -28,17 +31,21 @@ package struct SemanticVersion: Sendable, Hashable {
         self.init(major, minor, patch, prerelease: prerelease)
     }
 
-    /// A number without a leading zero.
+    /// Reads a number without a sign or a leading zero.
     static func number(_ text: Substring) -> Int? {
-        guard !text.isEmpty, text.utf8.count <= 9, text.utf8.allSatisfy({ (48...57).contains($0) }) else { return nil }
+        let isAllDigits = text.unicodeScalars.allSatisfy { ("0"..."9").contains($0) }
+        guard isAllDigits, (1...maxDigits).contains(text.utf8.count) else { return nil }
         return text.utf8.count > 1 && text.hasPrefix("0") ? nil : Int(text)
     }
 
     private static func isIdentifier(_ text: String) -> Bool {
-        !text.isEmpty
-            && text.utf8.allSatisfy {
-                (48...57).contains($0) || (65...90).contains($0) || (97...122).contains($0) || $0 == 45
+        guard !text.isEmpty else { return false }
+        return text.unicodeScalars.allSatisfy { scalar in
+            switch scalar {
+            case "0"..."9", "A"..."Z", "a"..."z", "-": true
+            default: false
             }
+        }
     }
 
     /// The three numbers, which order releases.
@@ -46,17 +53,18 @@ package struct SemanticVersion: Sendable, Hashable {
 }
 
 extension SemanticVersion: Comparable, CustomStringConvertible {
-    /// By rule 11 of semver.org: a pre-release comes before its release, numbers before words.
+    /// Orders versions by rule 11 of semver.org: a pre-release comes before its release, and numbers before words.
     package static func < (left: SemanticVersion, right: SemanticVersion) -> Bool {
         guard left.release == right.release else { return left.release < right.release }
         if left.prerelease.isEmpty || right.prerelease.isEmpty {
             return !left.prerelease.isEmpty && right.prerelease.isEmpty
         }
-        for (one, other) in zip(left.prerelease, right.prerelease) where one != other {
-            switch (Int(one), Int(other)) {
-            case (let one?, let other?): return one < other
-            case (nil, nil): return one < other
-            case (let one, _): return one != nil
+        for (leftPart, rightPart) in zip(left.prerelease, right.prerelease) where leftPart != rightPart {
+            switch (Int(leftPart), Int(rightPart)) {
+            case (let leftNumber?, let rightNumber?): return leftNumber < rightNumber
+            case (nil, nil): return leftPart < rightPart
+            case (.some, nil): return true
+            case (nil, .some): return false
             }
         }
         return left.prerelease.count < right.prerelease.count

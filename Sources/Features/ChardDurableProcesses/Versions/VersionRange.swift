@@ -1,43 +1,46 @@
 /// A range such as `^1`, `~1.2`, `1.2.3`, `1.x`, `>=1.2 <3` or `*`. It includes pre-releases only if it names them.
 package struct VersionRange: Sendable, Hashable {
-    /// As it was written.
+    /// The range as it was written.
     package let text: String
-    private var lowest = SemanticVersion(0, 0, 0)
+    /// The inclusive lower bound.
+    private var lowerBound = SemanticVersion(0, 0, 0)
     /// The exclusive upper bound.
-    private var limit: SemanticVersion?
+    private var upperBound: SemanticVersion?
 
     package static let any = VersionRange(text: "*")
 
     private init(text: String) { self.text = text }
 
-    /// Nil for an invalid or empty range.
+    /// Parses a range. Returns nil if it is invalid or contains no version.
     package init?(_ text: String) {
         self.init(text: text)
         let words = text.split(whereSeparator: \.isWhitespace)
         guard !words.isEmpty, text.utf8.count <= 100 else { return nil }
         for word in words {
             guard let (low, high) = Self.bounds(word) else { return nil }
-            if let low { lowest = max(lowest, low) }
-            if let high { limit = limit.map { min($0, high) } ?? high }
+            if let low { lowerBound = max(lowerBound, low) }
+            if let high { upperBound = upperBound.map { min($0, high) } ?? high }
         }
-        if let limit, limit <= lowest { return nil }
+        if let upperBound, upperBound <= lowerBound { return nil }
     }
 
     package func contains(_ version: SemanticVersion) -> Bool {
-        guard version >= lowest else { return false }
-        if !version.prerelease.isEmpty, lowest.prerelease.isEmpty || version.release != lowest.release { return false }
-        return limit.map { version < $0 } ?? true
+        guard version >= lowerBound else { return false }
+        let namesItsPrereleases = !lowerBound.prerelease.isEmpty && version.release == lowerBound.release
+        guard version.prerelease.isEmpty || namesItsPrereleases else { return false }
+        return upperBound.map { version < $0 } ?? true
     }
 
     private typealias Bounds = (low: SemanticVersion?, high: SemanticVersion?)
 
+    /// The bounds that one term such as `>=1.2` sets, or nil if it is invalid.
     private static func bounds(_ word: Substring) -> Bounds? {
         let sign = word.prefix { "^~<>=".contains($0) }
         guard let (version, given) = partial(word.dropFirst(sign.count)) else { return nil }
         switch (sign, given) {
         case ("", 0): return (nil, nil)
         case (_, 0): return nil
-        case ("^", _): return (version, after(version, parts: compatible(version, given)))
+        case ("^", _): return (version, after(version, parts: caretParts(version, given)))
         case ("~", _): return (version, after(version, parts: min(given, 2)))
         case ("", _), ("=", _): return (version, after(version, parts: given))
         case (">=", _): return (version, nil)
@@ -48,13 +51,13 @@ package struct VersionRange: Sendable, Hashable {
         }
     }
 
-    /// How many parts stay the same below `^`: up to the first that is not zero.
-    private static func compatible(_ version: SemanticVersion, _ given: Int) -> Int {
+    /// How many leading parts `^` keeps fixed: those up to the first that is not zero.
+    private static func caretParts(_ version: SemanticVersion, _ given: Int) -> Int {
         if version.major > 0 || given == 1 { return 1 }
         return version.minor > 0 || given == 2 ? 2 : 3
     }
 
-    /// The first version that differs in those parts; after `1.2.3-rc.1` that is `1.2.3-rc.1.0`.
+    /// The first version that differs in one of the leading `parts`. After `1.2.3-rc.1` that is `1.2.3-rc.1.0`.
     private static func after(_ version: SemanticVersion, parts: Int) -> SemanticVersion {
         switch parts {
         case 1: SemanticVersion(version.major + 1, 0, 0)
@@ -66,19 +69,23 @@ package struct VersionRange: Sendable, Hashable {
         }
     }
 
-    /// `1`, `1.2`, `1.x`, `1.2.3`, `*`, and how many parts were given.
+    /// Parses a version that may be incomplete, such as `1`, `1.2`, `1.x` or `*`. Missing parts are 0, and `given`
+    /// counts the others.
     private static func partial(_ text: Substring) -> (SemanticVersion, given: Int)? {
         if let whole = SemanticVersion(String(text)) { return (whole, 3) }
         let parts = text.split(separator: ".", omittingEmptySubsequences: false)
         guard (1...3).contains(parts.count) else { return nil }
-        let known = parts.prefix { !["x", "X", "*"].contains($0) }
-        guard parts.dropFirst(known.count).allSatisfy({ ["x", "X", "*"].contains($0) }) else { return nil }
+
+        let wildcards: Set<Substring> = ["x", "X", "*"]
+        let fixedParts = parts.prefix { !wildcards.contains($0) }
+        guard parts.dropFirst(fixedParts.count).allSatisfy(wildcards.contains) else { return nil }
+
         var numbers: [Int] = []
-        for part in known {
+        for part in fixedParts {
             guard let number = SemanticVersion.number(part) else { return nil }
             numbers.append(number)
         }
         numbers += [0, 0, 0]
-        return (SemanticVersion(numbers[0], numbers[1], numbers[2]), known.count)
+        return (SemanticVersion(numbers[0], numbers[1], numbers[2]), fixedParts.count)
     }
 }

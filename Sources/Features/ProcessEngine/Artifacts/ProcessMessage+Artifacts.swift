@@ -2,12 +2,12 @@ import CeleryProtocol
 import OrderedCollections
 
 extension ProcessMessage {
-    /// The signature with its artifact arguments replaced.
+    /// The signature with each argument that is an artifact replaced by what `value` returns for its ID.
     func replacing(_ signature: Signature, _ value: (String) -> CeleryValue) -> Signature {
         var signature = signature
         for (name, id) in artifacts {
-            if let place = Int(name) {
-                if signature.args.indices.contains(place) { signature.args[place] = value(id) }
+            if let index = Int(name) {
+                if signature.args.indices.contains(index) { signature.args[index] = value(id) }
             } else {
                 signature.kwargs[name] = value(id)
             }

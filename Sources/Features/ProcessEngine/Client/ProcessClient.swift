@@ -11,6 +11,7 @@ import Foundation
 /// let receipt = try await processes.start(order, ["order_id": 7]).output()
 /// ```
 public final class ProcessClient: Sendable {
+    /// The environment variable with the default database.
     private static let variable = "CHARD_PROCESSES_URL"
 
     private let engine: ProcessEngine
@@ -26,9 +27,9 @@ public final class ProcessClient: Sendable {
             throw ProcessRefusal("no database is configured for processes; pass its URL, or set \(Self.variable)")
         }
         let configuration = celery.configuration
-        // A program that has not registered the section knows only the shared block.
-        let own = configuration.section(ProcessSettings.self).tls
-        let block = own.isSet ? own : configuration.sharedTLS
+        // A program that has not registered the `processes` section knows only the shared `tls` block.
+        let ownTLS = configuration.section(ProcessSettings.self).tls
+        let block = ownTLS.isSet ? ownTLS : configuration.sharedTLS
         engine = ProcessEngine(celery, try PostgresURL(url, in: configuration.environment, tls: block))
     }
 
@@ -41,8 +42,8 @@ public final class ProcessClient: Sendable {
     /// - Throws: An error if the version is published with different content, or the database is unavailable.
     @discardableResult
     public func publish(_ process: DurableProcess, by publisher: String? = nil) async throws -> Bool {
-        let who = publisher ?? ProcessInfo.processInfo.processName
-        return try await engine.publish(process.yaml, file: process.definition.title, by: who).isNew
+        let publisherName = publisher ?? ProcessInfo.processInfo.processName
+        return try await engine.publish(process.yaml, file: process.definition.title, by: publisherName).isNew
     }
 
     /// Starts a process from a definition in this program.

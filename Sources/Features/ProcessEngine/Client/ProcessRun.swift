@@ -7,7 +7,8 @@ public struct ProcessRun: Sendable {
     public let id: String
     let engine: ProcessEngine
 
-    /// Its status: `queued`, `running`, `undoing`, `stuck`, `completed`, `failed`, `cancelled` or `undone`.
+    /// The status of the process: `queued`, `running`, `undoing`, `stuck`, `completed`, `failed`, `cancelled` or
+    /// `undone`.
     ///
     /// - Throws: An error if the process does not exist, or the database is unavailable.
     public func status() async throws -> String { try await summary().status.rawValue }
@@ -55,28 +56,22 @@ public struct ProcessRun: Sendable {
     /// - Parameter timeout: How long to wait.
     /// - Throws: ``ProcessFailure`` if it failed, was cancelled, or did not end in time.
     public func output(timeout: Duration = .seconds(60)) async throws -> CeleryValue {
-        let end = ContinuousClock.now + timeout
-        var pause = Duration.milliseconds(10)
+        let deadline = ContinuousClock.now + timeout
+        var delay = Duration.milliseconds(10)
         while true {
             do {
                 let process = try await summary()
                 if process.status.isOver, let state = try await engine.process(id)?.state, state.status.isOver {
-                    if state.status == .completed, !state.completedWithoutOutput { return state.output }
-                    throw ProcessFailure(
-                        id: id,
-                        status: state.status.rawValue,
-                        reason: state.reason,
-                        errorType: state.errorType?.name
-                    )
+                    return try output(of: state)
                 }
-                guard ContinuousClock.now < end else {
+                guard ContinuousClock.now < deadline else {
                     throw ProcessFailure(id: id, status: process.status.rawValue, reason: process.reason)
                 }
             } catch let error as PostgresError {
-                if error.isFinal || ContinuousClock.now >= end { throw error }
+                if error.isFinal || ContinuousClock.now >= deadline { throw error }
             }
-            try await Task.sleep(for: pause)
-            pause = min(pause * 1.5, .milliseconds(500))
+            try await Task.sleep(for: delay)
+            delay = min(delay * 1.5, .milliseconds(500))
         }
     }
 
@@ -93,16 +88,27 @@ public struct ProcessRun: Sendable {
         try CeleryDecoder().decode(type, from: try await output(timeout: timeout))
     }
 
+    /// The output of a process that has ended, or its failure.
+    private func output(of state: ProcessState) throws -> CeleryValue {
+        if state.status == .completed, !state.completedWithoutOutput { return state.output }
+        throw ProcessFailure(
+            id: id,
+            status: state.status.rawValue,
+            reason: state.reason,
+            errorType: state.errorType?.name
+        )
+    }
+
     private func summary() async throws -> ProcessSummary {
-        guard let found = try await engine.summary(of: id) else { throw ProcessMissing(id: id) }
-        return found
+        guard let process = try await engine.summary(of: id) else { throw ProcessMissing(id: id) }
+        return process
     }
 }
 
 /// A process that has no output: it did not complete, or not yet.
 public struct ProcessFailure: Error, Sendable, Hashable, CustomStringConvertible {
     public var id: String
-    /// `failed`, `cancelled` or `undone`, or its status at the timeout.
+    /// The status: `failed`, `cancelled` or `undone`, or the one that the process had at the timeout.
     public var status: String
     public var reason: String?
     /// The type of the error that failed it, such as `Timeout` or an exception's class.

@@ -3,34 +3,38 @@ import ChardPostgres
 
 /// Selects ended processes to delete with their subprocesses. Those with an unfinished parent are never selected.
 package struct HistoryFilter: Sendable {
-    /// The minimum time since they ended.
+    /// The minimum time since a process ended.
     package var age: Duration
     package var name: String?
     package var project: String?
+    /// The final statuses to select. If there are none, all are selected.
     package var statuses: Set<ProcessState.Status> = []
 
     package init(olderThan age: Duration) { self.age = age }
 
     /// Selects the next thousand processes by start time, each with whether it matches.
     ///
-    /// - Parameter place: The end of the previous page.
-    func statement(after place: HistoryLocation) -> PostgresStatement {
-        var values: [PostgresValue] = [.text(place.started), .text(place.id), .int(Int(age / .milliseconds(1)))]
+    /// - Parameter cursor: The end of the previous page.
+    func statement(after cursor: HistoryCursor) -> PostgresStatement {
+        var values: [PostgresValue] = [.text(cursor.started), .text(cursor.id), .int(Int(age / .milliseconds(1)))]
         var conditions = [
             "p.ended < clock_timestamp() - $3::bigint * interval '1 ms'",
             "(p.parent IS NULL OR NOT EXISTS (SELECT 1 FROM chard.processes o WHERE o.id = p.parent))",
         ]
+
         func add(_ condition: String, _ value: PostgresValue?) {
             guard let value else { return }
             values.append(value)
             conditions.append("\(condition) ($\(values.count))")
         }
+
         add("p.name =", name.map(PostgresValue.text))
         add("p.project =", project.map(PostgresValue.text))
         if !statuses.isEmpty {
             values.append(ArrayText.of(statuses.map(\.rawValue)))
             conditions.append("p.status = ANY ($\(values.count)::text[])")
         }
+
         let sql = """
             SELECT p.id::text, p.started::text, coalesce(\(conditions.joined(separator: " AND ")), false) FROM (
               SELECT id, started, ended, parent, name, project, status FROM chard.processes
@@ -43,7 +47,8 @@ package struct HistoryFilter: Sendable {
 }
 
 /// A cursor for a scan of all processes, oldest first.
-struct HistoryLocation: Sendable {
+struct HistoryCursor: Sendable {
+    /// The start time of the last process so far, as PostgreSQL writes it.
     var started = "-infinity"
-    var id = ProcessID.least
+    var id = ProcessID.smallestKey
 }

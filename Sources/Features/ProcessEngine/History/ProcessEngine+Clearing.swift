@@ -3,16 +3,16 @@ import ChardPostgres
 
 /// Deletes processes and all their data from the history.
 extension ProcessEngine {
-    /// Processes per transaction. The subprocesses of the last one may exceed it.
-    private static let most = 200
-    /// Only one engine at a time deletes automatically.
-    private static let lock = "SELECT pg_try_advisory_xact_lock(7235413)"
+    /// The number of top-level processes per transaction. Their subprocesses come on top.
+    private static let batchSize = 200
+    /// Takes the lock that lets only one engine at a time delete automatically.
+    private static let tryLock = "SELECT pg_try_advisory_xact_lock(7235413)"
 
-    /// Deletes in small batches, with pauses that limit the load on the database.
+    /// Deletes the selected processes in small batches, with pauses that limit the load on the database.
     ///
     /// - Parameters:
-    ///   - isDryRun: Only counts them.
-    ///   - share: The fraction of the time spent working.
+    ///   - isDryRun: Whether to only count the processes.
+    ///   - share: The fraction of the time that is spent working instead of pausing.
     ///   - isExclusive: Whether to stop if another engine is already deleting.
     /// - Returns: The number of processes, including subprocesses.
     package func clear(
@@ -21,19 +21,20 @@ extension ProcessEngine {
         share: Double = 0.5,
         isExclusive: Bool = false
     ) async throws -> Int {
-        try await prepare(makes: false)
-        var place = HistoryLocation()
+        try await prepare(createsTables: false)
+        var cursor = HistoryCursor()
         var count = 0
         while true {
             try Task.checkCancellation()
             var began = ContinuousClock.now
-            let statement = filter.statement(after: place)
+            let statement = filter.statement(after: cursor)
             let rows = try await pool.query(statement.sql, statement.parameters)
             guard let last = rows.last else { return count }
-            place = HistoryLocation(started: try last.text(1), id: try last.text(0))
-            let found = try rows.filter { try $0.bool(2) }.map { try $0.text(0) }
-            for start in stride(from: 0, to: found.count, by: Self.most) {
-                let families = try await families(of: Array(found[start..<min(found.count, start + Self.most)]))
+            cursor = HistoryCursor(started: try last.text(1), id: try last.text(0))
+
+            let selected = try rows.filter { try $0.bool(2) }.map { try $0.text(0) }
+            for start in stride(from: 0, to: selected.count, by: Self.batchSize) {
+                let families = try await families(of: Array(selected[start...].prefix(Self.batchSize)))
                 if isDryRun {
                     count += families.values.reduce(0) { $0 + $1.count }
                 } else {
@@ -46,7 +47,8 @@ extension ProcessEngine {
         }
     }
 
-    /// Each process with all its descendants, if all of them have ended.
+    /// The keys of each root and all its descendants, by the root's key. A family with an unfinished process is left
+    /// out.
     private func families(of roots: [String]) async throws -> [String: [String]] {
         let rows = try await pool.query(
             """
@@ -57,20 +59,24 @@ extension ProcessEngine {
             """,
             [ArrayText.of(roots)]
         )
+
         var families = [String: [String]]()
-        var open = Set<String>()
+        var unfinished = Set<String>()
         for row in rows {
             let root = try row.text(0)
             families[root, default: []].append(try row.text(1))
-            if try !row.bool(2) { open.insert(root) }
+            if try !row.bool(2) { unfinished.insert(root) }
         }
-        return families.filter { !open.contains($0.key) }
+        return families.filter { !unfinished.contains($0.key) }
     }
 
-    /// - Returns: The number deleted, or nil if another engine holds the lock.
+    /// Deletes the families whose rows can all be locked.
+    ///
+    /// - Returns: The number of deleted processes, or nil if another engine holds the lock.
     private func remove(_ families: [String: [String]], isExclusive: Bool) async throws -> Int? {
         try await pool.transaction { connection in
-            if isExclusive, try await !connection.query(Self.lock)[0].bool(0) { return nil }
+            if isExclusive, try await !connection.query(Self.tryLock)[0].bool(0) { return nil }
+
             // A concurrent retry or command may be reopening one of them.
             let locked = try await connection.query(
                 """
@@ -79,37 +85,41 @@ extension ProcessEngine {
                 """,
                 [ArrayText.of(families.values.joined())]
             )
-            let free = Set(try locked.map { try $0.text(0) })
-            let ids = families.values.filter { $0.allSatisfy(free.contains) }.flatMap(\.self)
+            let lockedIDs = Set(try locked.map { try $0.text(0) })
+            let ids = families.values.filter { $0.allSatisfy(lockedIDs.contains) }.flatMap(\.self)
             guard !ids.isEmpty else { return 0 }
-            let those = [ArrayText.of(ids)]
-            let answers = try await connection.pipeline([
-                PostgresStatement(InputChanges.forget, those),
-                PostgresStatement("DELETE FROM chard.process_events WHERE process = ANY ($1::uuid[])", those),
+
+            let parameters = [ArrayText.of(ids)]
+            let results = try await connection.pipeline([
+                PostgresStatement(InputChanges.deleteEntries, parameters),
+                PostgresStatement("DELETE FROM chard.process_events WHERE process = ANY ($1::uuid[])", parameters),
                 PostgresStatement(
                     "DELETE FROM chard.process_artifact_uses WHERE process = ANY ($1::uuid[]) RETURNING artifact",
-                    those
+                    parameters
                 ),
-                PostgresStatement("DELETE FROM chard.process_requests WHERE process = ANY ($1::uuid[])", those),
-                PostgresStatement("DELETE FROM chard.processes WHERE id = ANY ($1::uuid[])", those),
+                PostgresStatement("DELETE FROM chard.process_requests WHERE process = ANY ($1::uuid[])", parameters),
+                PostgresStatement("DELETE FROM chard.processes WHERE id = ANY ($1::uuid[])", parameters),
             ])
-            let artifacts = Set(try answers[2].map { try $0.text(0) })
+            let artifacts = Set(try results[2].map { try $0.text(0) })
             if !artifacts.isEmpty { try await Self.removeUnused(artifacts, connection) }
             return ids.count
         }
     }
 
-    /// New users of an artifact wait for the lock, and the second statement sees all earlier ones.
+    /// Deletes those of the artifacts that no process uses any more.
+    ///
+    /// Their rows are locked first. New users of an artifact then wait for the lock, and the deletion sees all earlier
+    /// ones.
     private static func removeUnused(_ artifacts: Set<String>, _ connection: PostgresConnection) async throws {
-        let those = [ArrayText.of(artifacts)]
-        let ids = "SELECT id FROM chard.process_artifacts WHERE id = ANY ($1::text[]) ORDER BY id FOR UPDATE"
-        _ = try await connection.query(ids, those)
+        let parameters = [ArrayText.of(artifacts)]
+        let lockRows = "SELECT id FROM chard.process_artifacts WHERE id = ANY ($1::text[]) ORDER BY id FOR UPDATE"
+        _ = try await connection.query(lockRows, parameters)
         _ = try await connection.query(
             """
             DELETE FROM chard.process_artifacts a WHERE id = ANY ($1::text[])
               AND NOT EXISTS (SELECT 1 FROM chard.process_artifact_uses u WHERE u.artifact = a.id)
             """,
-            those
+            parameters
         )
     }
 }

@@ -8,11 +8,14 @@ import Logging
 extension ProcessEngine {
     private static let batchSize = 500
 
+    /// Sends a batch of the messages that clients have left for any worker.
+    ///
     /// - Returns: Whether there may be more.
     func takeOverFromClients() async throws -> Bool {
         try await takeOver(where: "driver = \(ProcessDriver.anyWorker)", mayRepeat: false) == Self.batchSize
     }
 
+    /// Sends the messages of drivers whose heartbeat has stopped. They may have been sent before.
     func takeOverFromDead() async throws {
         let isAbandoned = """
             driver NOT IN ($1, \(ProcessDriver.anyWorker)) AND NOT EXISTS (
@@ -28,9 +31,11 @@ extension ProcessEngine {
         }
     }
 
+    /// Makes this engine the driver of a batch of messages, and sends them.
+    ///
     /// - Returns: How many messages it took.
     private func takeOver(where condition: String, mayRepeat: Bool) async throws -> Int {
-        let own = try await driver.id()
+        let driverID = try await driver.id()
         do {
             let rows = try await pool.query(
                 """
@@ -39,18 +44,21 @@ extension ProcessEngine {
                   ORDER BY id LIMIT \(Self.batchSize) FOR UPDATE SKIP LOCKED
                 )) RETURNING id, message::text
                 """,
-                [.int(own)]
+                [.int(driverID)]
             )
             sender.send(try await read(rows).sorted { $0.id < $1.id }, mayRepeat: mayRepeat)
             return rows.count
         } catch {
-            // They may belong to this driver now, unsent. It finds them again under a new driver ID.
+            // The messages may belong to this driver now, although they are unsent. Under a new driver ID, it takes
+            // them over again.
             await driver.renew()
             throw error
         }
     }
 
-    /// - Parameter rows: IDs of messages, and their JSON.
+    /// Decodes stored messages, and restores their artifacts.
+    ///
+    /// - Parameter rows: The ID and the JSON of each message.
     private func read(_ rows: PostgresRows) async throws -> [ProcessSender.Item] {
         var items: [ProcessSender.Item] = []
         for row in rows {
@@ -61,7 +69,7 @@ extension ProcessEngine {
                 }
                 items.append((try row.int(0), message.filled(values)))
             } catch is ProcessRefusal {
-                // Its process was deleted from the history.
+                // An artifact is missing, so the message's process was deleted from the history.
                 let sql = "DELETE FROM chard.process_messages WHERE id = $1"
                 _ = try await pool.query(sql, [.int(try row.int(0))])
             }

@@ -5,9 +5,9 @@ import ChardPostgres
 extension ProcessEngine {
     private static let today = "(now() AT TIME ZONE 'UTC')::date"
 
-    /// The limits and their usage, by project.
+    /// The quotas and their usage, of one project or, if it is nil, of all projects.
     package func limits(of project: String? = nil) async throws -> [ProjectLimit] {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         func count(_ statuses: String) -> String {
             """
             (SELECT count(*) FROM chard.processes p WHERE p.project = l.project AND p.status IN (\(statuses))
@@ -34,7 +34,7 @@ extension ProcessEngine {
         }
     }
 
-    /// Sets or removes limits.
+    /// Sets or removes the limits of a project.
     package func limit(_ project: String, running: LimitChange = .keep, aDay: LimitChange = .keep) async throws {
         try await prepare()
         // Processes that started today before the limit was set count too.
@@ -47,6 +47,8 @@ extension ProcessEngine {
               a_day = CASE WHEN $4::boolean THEN excluded.a_day ELSE l.a_day END,
               begun = CASE WHEN l.day = excluded.day THEN l.begun ELSE excluded.begun END, day = excluded.day
             """
+
+        // Each limit has two parameters: whether it changes, and its new value.
         func values(_ change: LimitChange) -> [PostgresValue] {
             switch change {
             case .keep: [false, .null]
@@ -54,6 +56,7 @@ extension ProcessEngine {
             case .to(let number): [true, .int(max(0, number))]
             }
         }
+
         _ = try await pool.pipeline([
             PostgresStatement(sql, [.text(project)] + values(running) + values(aDay)),
             PostgresStatement(
@@ -83,13 +86,13 @@ extension ProcessEngine {
         await applyToEach(try rows.map { try $0.text(0) }, .admit)
     }
 
-    /// Adds started processes to the daily counts.
+    /// A statement that adds started processes to the daily counts.
     ///
     /// - Parameters:
-    ///   - begun: The number for each project.
+    ///   - counts: The number of started processes, by project.
     ///   - now: Milliseconds since 1970.
-    static func counting(_ begun: [String: Int], now: Int) -> PostgresStatement {
-        let sorted = begun.sorted { $0.key < $1.key }
+    static func countStarts(_ counts: [String: Int], now: Int) -> PostgresStatement {
+        let sorted = counts.sorted { $0.key < $1.key }
         let sql = """
             UPDATE chard.process_limits l SET begun = CASE WHEN l.day = r.day THEN l.begun ELSE 0 END + r.count, day = r.day
             FROM (

@@ -1,12 +1,13 @@
 /// A project's quota and its usage. Subprocesses do not count, and are never queued.
 package struct ProjectLimit: Sendable {
     package var project: String
-    /// Concurrent processes; nil for no limit.
+    /// The maximum number of concurrent processes, or nil for no limit.
     package var running: Int?
-    /// Starts per day, in UTC.
+    /// The maximum number of starts per day in UTC, or nil for no limit.
     package var aDay: Int?
     package var runningNow = 0
     package var begunToday = 0
+    /// The number of queued processes.
     package var waiting = 0
 }
 

@@ -4,25 +4,33 @@ import OrderedCollections
 
 /// Collects the attempts of a process from its events.
 struct AttemptLog {
-    /// By call, in the order in which they began.
+    /// The attempts by their calls, in the order in which they began.
     private(set) var attempts: OrderedDictionary<Int, StepReport.Attempt> = [:]
+    /// The key of the process, from which the IDs of its calls are derived.
     private let process: String
-    private var latest: [Job: Int] = [:]
-    private var compensations: [Job: Int] = [:]
+    /// The call of each job's latest attempt, because most events do not name it.
+    private var latestCalls: [Job: Int] = [:]
+    /// The call of each compensation that is under way.
+    private var undoCalls: [Job: Int] = [:]
 
     init(process: String) { self.process = process }
 
+    /// Updates the attempts with the next event.
+    ///
     /// - Parameter time: Milliseconds since 1970.
     mutating func apply(_ event: ProcessEvent, at time: Int) {
         if event.kind == .finished {
-            for call in attempts.keys where attempts[call]?.ended == nil { attempts[call]?.ended = time }
+            for call in attempts.keys where attempts[call]?.ended == nil {
+                attempts[call]?.ended = time
+            }
         }
         guard let job = event.job else { return }
-        let call = event.call ?? latest[job] ?? 0
+
+        let call = event.call ?? latestCalls[job] ?? 0
         let isRunning = attempts[call]?.outcome == .running
         switch event.kind {
         case .began:
-            latest[job] = call
+            latestCalls[job] = call
             begin(call, job, at: time)
         case .ended where isRunning: end(call, .succeeded, event, at: time)
         case .failed where isRunning: end(call, .failed, event, at: time)
@@ -30,16 +38,17 @@ struct AttemptLog {
         case .lapsed where isRunning, .skipped where isRunning: end(call, .inDoubt, event, at: time)
         case .late:
             end(call, .late, event, at: time)
-            if job.former != nil { latest[job] = call }
-        case .retired: latest[job] = latest[Job(job.step, item: job.item)]
+            if job.former != nil { latestCalls[job] = call }
+        case .retired: latestCalls[job] = latestCalls[Job(job.step, item: job.item)]
         case .undoBegan:
             guard let call = event.call else { return }
-            compensations[job] = call
+            undoCalls[job] = call
             begin(call, job, at: time, isCompensation: true)
-        case .undoFailed, .undoHalved, .undone:
-            if event.kind == .undone { attempts[call]?.isCompensated = true }
-            guard let call = compensations.removeValue(forKey: job) else { return }
-            end(call, event.kind == .undoFailed ? .failed : .succeeded, event, at: time)
+        case .undoFailed: endCompensation(of: job, .failed, event, at: time)
+        case .undoHalved: endCompensation(of: job, .succeeded, event, at: time)
+        case .undone:
+            attempts[call]?.isCompensated = true
+            endCompensation(of: job, .succeeded, event, at: time)
         default: break
         }
     }
@@ -48,6 +57,16 @@ struct AttemptLog {
         guard attempts[call] == nil else { return }
         let id = ProcessID.of(call: call, by: process)
         attempts[call] = StepReport.Attempt(id: id, job: job, isCompensation: isCompensation, began: time)
+    }
+
+    private mutating func endCompensation(
+        of job: Job,
+        _ outcome: StepReport.Attempt.Outcome,
+        _ event: ProcessEvent,
+        at time: Int
+    ) {
+        guard let call = undoCalls.removeValue(forKey: job) else { return }
+        end(call, outcome, event, at: time)
     }
 
     private mutating func end(_ call: Int, _ outcome: StepReport.Attempt.Outcome, _ event: ProcessEvent, at time: Int) {

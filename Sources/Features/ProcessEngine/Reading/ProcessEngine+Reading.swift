@@ -4,18 +4,20 @@ import ChardPostgres
 
 /// Queries for pages and commands. They change nothing and block no process.
 extension ProcessEngine {
-    /// The newest processes first.
+    /// One page of processes, the newest first.
     ///
     /// - Parameters:
     ///   - filter: Selects the processes.
-    ///   - last: The last process of the previous page; nil for the first page.
-    ///   - limit: The maximum number.
+    ///   - last: The last process of the previous page, or nil for the first page.
+    ///   - limit: The maximum number of processes.
     package func processes(
         _ filter: ProcessFilter = ProcessFilter(),
         after last: ProcessSummary? = nil,
         limit: Int = 50
     ) async throws -> [ProcessSummary] {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
+
+        // A search by input needs the index keys of every process name, and starts from the most selective index.
         var names = [String]()
         var counts = [Int]()
         if !filter.inputs.isEmpty {
@@ -24,15 +26,16 @@ extension ProcessEngine {
                 counts = try await readers.query(counting.sql, counting.parameters).map { try $0.int(0) }
             }
         }
+
         var query = ProcessQuery(filter, names: names)
-        let statement = query.statement(ProcessQuery.lead(counts, filter), after: last, limit: limit)
+        let statement = query.statement(ProcessQuery.drivingIndex(counts, filter), after: last, limit: limit)
         let rows = try await readers.query(statement.sql, statement.parameters)
         return try rows.map(ProcessSummary.init)
     }
 
     /// The summary of one process, or nil if it does not exist.
     package func summary(of id: String) async throws -> ProcessSummary? {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         let id = ProcessID.of(task: id)
         let sql = "SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id = $1::uuid"
         return try await readers.query(sql, [.text(id)]).first.map(ProcessSummary.init)
@@ -40,13 +43,18 @@ extension ProcessEngine {
 
     /// The processes with these IDs, by the ID that was given.
     package func summaries(of ids: [String]) async throws -> [String: ProcessSummary] {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         let keys = Dictionary(grouping: ids, by: ProcessID.of(task:))
         let sql = "SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id = ANY ($1::uuid[])"
-        let found = try await readers.query(sql, [ArrayText.of(keys.keys)]).map(ProcessSummary.init)
-        return try await withApprovals(found).reduce(into: [:]) { all, process in
-            for id in keys[process.id] ?? [] { all[id] = process }
+        let processes = try await readers.query(sql, [ArrayText.of(keys.keys)]).map(ProcessSummary.init)
+
+        var summaries: [String: ProcessSummary] = [:]
+        for process in try await withApprovals(processes) {
+            for id in keys[process.id] ?? [] {
+                summaries[id] = process
+            }
         }
+        return summaries
     }
 
     /// The same processes, with `needsApproval` set.
@@ -64,10 +72,10 @@ extension ProcessEngine {
 
     /// The processes whose key begins with this text.
     package func summaries(withPrefix prefix: String, limit: Int) async throws -> [ProcessSummary] {
-        let rest = ProcessID.least.dropFirst(prefix.count)
-        let bounds = [prefix + rest, prefix + rest.replacing("0", with: "f")]
+        let padding = ProcessID.smallestKey.dropFirst(prefix.count)
+        let bounds = [prefix + padding, prefix + padding.replacing("0", with: "f")]
         guard bounds.allSatisfy(ProcessID.isUUID) else { return [] }
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         let sql =
             "SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id BETWEEN $1::uuid AND $2::uuid LIMIT $3"
         return try await readers.query(sql, bounds.map { .text($0) } + [.int(limit)]).map(ProcessSummary.init)
@@ -89,24 +97,27 @@ extension ProcessEngine {
                 latest[try row.text(0)] = event
             }
         }
-        let ids = Set(latest.values.compactMap(\.artifact))
-        let large = ids.isEmpty ? [:] : try await artifacts.read(ids) { try await readers.query($0.sql, $0.parameters) }
-        return latest.compactMapValues { ($0.artifact.flatMap { large[$0] } ?? $0.value)?.mapValue }
+
+        let values = try await readArtifacts(Set(latest.values.compactMap(\.artifact)))
+        return latest.compactMapValues { event in
+            let input = event.artifact.flatMap { values[$0] } ?? event.value
+            return input?.mapValue
+        }
     }
 
     /// One process with its history, or nil if it does not exist.
     ///
     /// - Parameters:
-    ///   - id: Its ID or key.
+    ///   - id: The process's ID or key.
     ///   - edit: Changes what was read, before the state is built from it.
     package func process(
         _ id: String,
         editing edit: (inout ProcessSummary, inout [ProcessDetails.Change]) -> Void = { _, _ in }
     ) async throws -> ProcessDetails? {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         let id = ProcessID.of(task: id)
-        // Both come from the same snapshot.
-        let answers = try await readers.pipeline([
+        // The row and the events come from the same snapshot of the database.
+        let results = try await readers.pipeline([
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
             PostgresStatement("SELECT \(ProcessSummary.columns) FROM chard.processes WHERE id = $1::uuid", [.text(id)]),
             PostgresStatement(
@@ -118,20 +129,15 @@ extension ProcessEngine {
             ),
             "COMMIT",
         ])
-        guard var summary = try answers[1].first.map(ProcessSummary.init),
+        guard var summary = try results[1].first.map(ProcessSummary.init),
             let version = SemanticVersion(summary.version),
             let (definition, _) = try await definition(summary.name, version)
         else { return nil }
-        var changes = try answers[2].map { row in
-            let time = try row.int(1)
-            return ProcessDetails.Change(
-                number: try row.int(0),
-                time: Timestamp(microsecondsSince1970: Int64(time) * 1000),
-                events: try StoredProcess.events(try row.bytes(2))
-            )
-        }
-        try await fillIn(&changes)
+        var changes = try results[2].map(Self.change)
+
+        try await restoreArtifacts(&changes)
         edit(&summary, &changes)
+
         var state = ProcessState()
         for change in changes {
             for event in change.events { state.apply(event, at: Int(change.time.microsecondsSince1970 / 1000)) }
@@ -139,16 +145,31 @@ extension ProcessEngine {
         return ProcessDetails(summary: summary, definition: definition, state: state, changes: changes)
     }
 
+    /// Decodes a row of `chard.process_events`.
+    private static func change(_ row: PostgresRow) throws -> ProcessDetails.Change {
+        let time = try row.int(1)
+        return ProcessDetails.Change(
+            number: try row.int(0),
+            time: Timestamp(microsecondsSince1970: Int64(time) * 1000),
+            events: try StoredProcess.events(try row.bytes(2))
+        )
+    }
+
+    private func readArtifacts(_ ids: Set<String>) async throws -> [String: CeleryValue] {
+        guard !ids.isEmpty else { return [:] }
+        return try await artifacts.read(ids) { try await readers.query($0.sql, $0.parameters) }
+    }
+
     /// Replaces references to artifacts with their values.
-    private func fillIn(_ changes: inout [ProcessDetails.Change]) async throws {
+    private func restoreArtifacts(_ changes: inout [ProcessDetails.Change]) async throws {
         let ids = Set(changes.flatMap(\.events).compactMap(\.artifact))
         guard !ids.isEmpty else { return }
-        let values = try await artifacts.read(ids) { try await readers.query($0.sql, $0.parameters) }
+        let values = try await readArtifacts(ids)
         for change in changes.indices {
-            for place in changes[change].events.indices {
-                guard let id = changes[change].events[place].artifact else { continue }
-                changes[change].events[place].value = values[id]
-                changes[change].events[place].artifact = nil
+            for index in changes[change].events.indices {
+                guard let id = changes[change].events[index].artifact else { continue }
+                changes[change].events[index].value = values[id]
+                changes[change].events[index].artifact = nil
             }
         }
     }
@@ -156,10 +177,10 @@ extension ProcessEngine {
     /// The pending approvals, oldest first.
     ///
     /// - Parameters:
-    ///   - roles: Only approvals that one of these roles may decide; nil for all.
-    ///   - limit: The maximum number.
+    ///   - roles: Selects the approvals that one of these roles may decide. With nil, all are selected.
+    ///   - limit: The maximum number of approvals.
     package func approvals(for roles: Set<String>? = nil, limit: Int = 100) async throws -> [WaitingApproval] {
-        try await prepare(makes: false)
+        try await prepare(createsTables: false)
         let rows = try await readers.query(
             """
             SELECT \(ProcessSummary.columns), a.step, a.role, (extract(epoch FROM a.since) * 1000000)::bigint,
@@ -170,13 +191,13 @@ extension ProcessEngine {
             [roles.map(ArrayText.of) ?? .null, .int(limit)]
         )
         return try rows.map { row in
-            let width = ProcessSummary.width
+            let columnCount = ProcessSummary.columnCount
             return WaitingApproval(
                 process: try ProcessSummary(row),
-                step: try row.text(.number(width)),
-                role: try row.nullableText(.number(width + 1)),
-                since: try row.time(width + 2),
-                until: try row.nullableTime(width + 3)
+                step: try row.text(.number(columnCount)),
+                role: try row.nullableText(.number(columnCount + 1)),
+                since: try row.time(columnCount + 2),
+                until: try row.nullableTime(columnCount + 3)
             )
         }
     }

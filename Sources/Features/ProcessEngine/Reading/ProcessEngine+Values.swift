@@ -3,7 +3,7 @@ import ChardDurableProcesses
 import ChardPostgres
 
 extension ProcessEngine {
-    /// A list would otherwise read the whole history of every process.
+    /// How many transitions are read. A list would otherwise read the whole history of every process.
     private static let earlyTransitions = 100
 
     /// The current input of each process, and the small values of its first transitions: results and signals.

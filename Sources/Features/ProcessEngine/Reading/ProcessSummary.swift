@@ -12,24 +12,25 @@ package struct ProcessSummary: Sendable {
     package var name: String
     package var version: String
     package var project: String?
-    /// The parent of a subprocess.
+    /// The key of the parent, if this is a subprocess.
     package var parent: String?
     package var status: ProcessState.Status
     package var started: Timestamp
     /// The time of its last event.
     package var changed: Timestamp
     package var ended: Timestamp?
-    /// Why it fails, or is stuck.
+    /// Why the process fails, or is stuck.
     package var reason: String?
-    /// Set only by `ProcessEngine.withApprovals`.
+    /// Whether the process waits for an approval. Only `ProcessEngine.withApprovals` sets it.
     package var needsApproval = false
 
+    /// The columns of `chard.processes` that `init(_:)` reads.
     static let columns = """
         id::text, name, version, project, parent::text, status, reason, (extract(epoch FROM started) * 1000000)::bigint,
           (extract(epoch FROM changed) * 1000000)::bigint, (extract(epoch FROM ended) * 1000000)::bigint, label
         """
     /// The number of columns.
-    static let width = 11
+    static let columnCount = 11
 
     init(_ row: PostgresRow) throws {
         id = try row.text(0)
@@ -49,14 +50,14 @@ package struct ProcessSummary: Sendable {
 /// Selects the processes of a list. A nil or empty field matches all.
 package struct ProcessFilter: Sendable {
     package var name: String?
-    /// Any of these names.
+    /// Selects processes with any of these names.
     package var names: [String] = []
     package var version: String?
     package var project: String?
     package var statuses: Set<ProcessState.Status> = []
     package var startedAfter: Timestamp?
     package var startedBefore: Timestamp?
-    /// Only the subprocesses of this process.
+    /// Selects the subprocesses of this process.
     package var parent: String?
     /// Conditions on the input, all of which must hold.
     package var inputs: [InputCondition] = []
@@ -75,12 +76,12 @@ package struct ProcessDetails: Sendable {
 
     package var summary: ProcessSummary
     package var definition: ProcessDefinition
-    /// Its steps with their times, results and errors.
+    /// The state, which has the steps with their times, results and errors.
     package var state: ProcessState
-    /// Its history, oldest first.
+    /// The history, oldest first.
     package var changes: [Change]
 
-    /// The ID of a job's latest task or subprocess; nil before its first call.
+    /// The ID of a job's latest task or subprocess, or nil before its first call.
     package func called(_ job: Job) -> String? {
         let call = state[job].call
         return call > 0 ? ProcessID.of(call: call, by: summary.id) : nil
@@ -91,8 +92,9 @@ package struct ProcessDetails: Sendable {
 package struct WaitingApproval: Sendable {
     package var process: ProcessSummary
     package var step: String
-    /// The role that may decide; nil for any.
+    /// The role that may decide, or nil if any operator may.
     package var role: String?
     package var since: Timestamp
+    /// When the approval times out.
     package var until: Timestamp?
 }

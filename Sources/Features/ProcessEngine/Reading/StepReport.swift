@@ -17,7 +17,7 @@ package struct StepReport: Sendable {
         package var job: Job
         package var outcome = Outcome.running
         package var isCompensated = false
-        /// Whether it is the compensation of an attempt.
+        /// Whether this is the compensation of an attempt.
         package var isCompensation = false
         /// Milliseconds since 1970.
         package var began = 0
@@ -25,27 +25,38 @@ package struct StepReport: Sendable {
         package var result = CeleryValue.null
         package var error: String?
 
+        /// The outcome in words.
         package var text: String {
-            outcome.rawValue.split(separator: "_").joined(separator: " ") + (isCompensated ? ", compensated" : "")
+            let words = outcome.rawValue.replacing("_", with: " ")
+            return isCompensated ? words + ", compensated" : words
         }
 
-        /// At most `limit` of them, in their order. Plain successes are left out first, then failures.
+        /// At most `limit` attempts, in their order. Plain successes are left out first, then failures, and older
+        /// attempts before newer ones.
         package static func mostRelevant(_ attempts: [Attempt], limit: Int) -> [Attempt] {
-            let ranks: [Outcome: Int] = [.late: 0, .inDoubt: 0, .running: 1, .failed: 2]
-            let places = attempts.indices.sorted {
-                (ranks[attempts[$0].outcome] ?? 3, $1) < (ranks[attempts[$1].outcome] ?? 3, $0)
+            let byRelevance = attempts.indices.sorted { left, right in
+                (attempts[left].relevance, left) > (attempts[right].relevance, right)
             }
-            return places.prefix(limit).sorted().map { attempts[$0] }
+            return byRelevance.prefix(limit).sorted().map { attempts[$0] }
+        }
+
+        private var relevance: Int {
+            switch outcome {
+            case .late, .inDoubt: 3
+            case .running: 2
+            case .failed: 1
+            case .succeeded: 0
+            }
         }
     }
 
     package var definition: StepDefinition
     package var state: StepState
-    /// Of all items and rounds, oldest first.
+    /// The attempts of all items and rounds, oldest first.
     package var attempts: [Attempt]
     /// The attempts, their compensations, and the waits of approvals, timers and signals.
     package var runs: [Attempt]
-    /// Whether it succeeded twice, and an operator must keep or compensate the extra success.
+    /// Whether the step succeeded twice, and an operator must keep or compensate the extra success.
     package var hasExtraSuccess: Bool
     /// Whether its compensation, or that of an item or an earlier attempt, has begun and not succeeded.
     package var isCompensating: Bool
@@ -54,12 +65,13 @@ package struct StepReport: Sendable {
 
     package var name: String { definition.name }
 
-    /// The latest task or subprocess. nil with `each`, which has one for each item.
+    /// The ID of the latest task or subprocess. It is nil for a step with `each`, which has one for each item.
     package var calledID: String? { definition.each == nil ? attempts.last?.id : nil }
 
-    /// nil: the routes of the worker that sends the task decide.
+    /// The queue that the step names. Without one, the routes of the worker that sends the task decide.
     package var queue: String? { if case .task(let task) = definition.work { task.queue } else { nil } }
 
+    /// The current round, if this is the last step of a loop.
     package var round: Int? { definition.loop == nil ? nil : state.job.round }
 
     /// What the status alone does not say.
@@ -89,37 +101,48 @@ package struct StepReport: Sendable {
         func time(_ time: Int?) -> CeleryValue {
             text(time.map { Timestamp(microsecondsSince1970: Int64($0) * 1000).iso })
         }
+
         let attempts = attempts.map { attempt -> CeleryValue in
             [
-                "id": .string(attempt.id), "item": attempt.job.item.map(CeleryValue.int) ?? .null,
-                "outcome": .string(attempt.outcome.rawValue), "compensated": .bool(attempt.isCompensated),
+                "id": .string(attempt.id),
+                "item": attempt.job.item.map(CeleryValue.int) ?? .null,
+                "outcome": .string(attempt.outcome.rawValue),
+                "compensated": .bool(attempt.isCompensated),
             ]
         }
         return [
-            "kind": .string(definition.kind), "target": text(definition.target), "queue": text(queue),
-            "finally": .bool(definition.isFinally), "status": .string(state.job.status.rawValue),
-            "result": state.result, "error": text(error), "error_type": text(state.job.errorType?.name),
-            "round": round.map(CeleryValue.int) ?? .null, "started": time(state.job.began),
-            "ended": time(state.job.ended), "succeeded_twice": .bool(hasExtraSuccess), "attempts": .array(attempts),
+            "kind": .string(definition.kind),
+            "target": text(definition.target),
+            "queue": text(queue),
+            "finally": .bool(definition.isFinally),
+            "status": .string(state.job.status.rawValue),
+            "result": state.result,
+            "error": text(error),
+            "error_type": text(state.job.errorType?.name),
+            "round": round.map(CeleryValue.int) ?? .null,
+            "started": time(state.job.began),
+            "ended": time(state.job.ended),
+            "succeeded_twice": .bool(hasExtraSuccess),
+            "attempts": .array(attempts),
         ]
     }
 }
 
 extension ProcessDetails {
-    /// In the order of the definition.
+    /// A report for each step, in the order of the definition.
     package var steps: [StepReport] {
         let attempts = Dictionary(grouping: attempts(), by: \.job.step)
         return definition.steps.map { step in
-            let known = state.steps[step.name] ?? StepState()
+            let stepState = state.steps[step.name] ?? StepState()
             let runs = attempts[step.name] ?? []
             let formers = state.formers.values.filter { $0.job.step == step.name }
-            let undoing = ([known.job] + known.items + formers.map(\.state)).filter {
-                $0.status == .undoing || $0.status == .undoResting
-            }
+            let jobs = [stepState.job] + stepState.items + formers.map(\.state)
+            let undoing = jobs.filter { $0.status == .undoing || $0.status == .undoResting }
+            let makesCalls = ["task", "map", "process"].contains(step.kind)
             return StepReport(
                 definition: step,
-                state: known,
-                attempts: ["task", "map", "process"].contains(step.kind) ? runs.filter { !$0.isCompensation } : [],
+                state: stepState,
+                attempts: makesCalls ? runs.filter { !$0.isCompensation } : [],
                 runs: runs,
                 hasExtraSuccess: state.outcome == nil && formers.contains { $0.fate == .held },
                 isCompensating: !undoing.isEmpty,
@@ -128,7 +151,7 @@ extension ProcessDetails {
         }
     }
 
-    /// The approvals that it waits for.
+    /// The approvals that the process waits for.
     package var approvals: [WaitingApproval] {
         func time(_ milliseconds: Int) -> Timestamp { Timestamp(microsecondsSince1970: Int64(milliseconds) * 1000) }
         return OpenApproval.all(in: state, definition).map {
@@ -142,7 +165,7 @@ extension ProcessDetails {
         }
     }
 
-    /// The state keeps only the attempts that still matter, so these come from the history.
+    /// All attempts, from the history, because the state keeps only those that still matter.
     private func attempts() -> [StepReport.Attempt] {
         var log = AttemptLog(process: summary.id)
         for change in changes {

@@ -3,37 +3,43 @@ struct MissingSteps: Sendable, Codable {
     /// What one search has learned about a step.
     enum Finding: Sendable, Equatable {
         case found
-        /// It may be in a backlog, or on a worker that does not reply.
+        /// The task may be in a backlog, or on a worker that does not reply.
         case unknown
-        /// It is in no place that can be searched. `isCertain` is false if it could be in another place.
+        /// The task is nowhere that can be searched. `isCertain` is false if it could be somewhere else.
         case missing(isCertain: Bool)
     }
 
+    /// A step that searches have missed.
     struct Entry: Sendable, Codable {
+        /// The key of the step's process.
         let process: String
+        /// When a search first missed the step.
         let since: Int
         var misses = 0
     }
 
-    /// How long a missing step is awaited if it could be in a place that cannot be searched.
-    static let longestDoubt = 86_400_000
-    /// One search can miss a message that is on its way from one place to the next.
-    private static let leastMisses = 3
+    /// How long a step must be missing if it could be somewhere that cannot be searched: one day.
+    static let uncertainTimeout = 86_400_000
+    /// How many searches must miss a step, because one can miss a message that is moving between a queue and a worker.
+    private static let minMisses = 3
 
-    /// The first search. Redis may lack the wait locations of older steps, after an upgrade or a flush.
+    /// The time of the first search. Redis may lack the wait locations of older steps, after an upgrade or a flush.
     let since: Int
-    /// By queue, when a Celery worker last consumed it.
+    /// When a Celery worker last consumed each queue.
     private(set) var celeryQueues: [String: Int] = [:]
-    /// By task ID.
+    /// The missing steps, by task ID.
     var entries: [String: Entry] = [:]
 
     init(since: Int) { self.since = since }
 
+    /// Records the queues that Celery workers consume now, and forgets those that they stopped consuming long ago.
     mutating func noteCeleryWorkers(on queues: Set<String>, now: Int) {
         for queue in queues { celeryQueues[queue] = now }
-        celeryQueues = celeryQueues.filter { now - $0.value < Self.longestDoubt }
+        celeryQueues = celeryQueues.filter { now - $0.value < Self.uncertainTimeout }
     }
 
+    /// Records what a search has learned about a step.
+    ///
     /// - Parameter grace: How long a step must be missing, so that a worker can reconnect or a lease can end.
     /// - Returns: Whether the step is lost.
     mutating func update(_ id: String, of process: String, with finding: Finding, grace: Int, now: Int) -> Bool {
@@ -44,6 +50,7 @@ struct MissingSteps: Sendable, Codable {
         var entry = entries[id] ?? Entry(process: process, since: now)
         entry.misses += 1
         entries[id] = entry
-        return entry.misses >= Self.leastMisses && now - entry.since >= max(grace, isCertain ? 0 : Self.longestDoubt)
+        let timeout = max(grace, isCertain ? 0 : Self.uncertainTimeout)
+        return entry.misses >= Self.minMisses && now - entry.since >= timeout
     }
 }

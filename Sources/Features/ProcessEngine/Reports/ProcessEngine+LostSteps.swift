@@ -10,17 +10,22 @@ import Synchronization
 ///
 /// The workers take turns, and share a `MissingSteps` in Redis.
 extension ProcessEngine {
+    /// The maximum number of processes in one search.
     private static let searchSize = 1000
 
+    /// The time between two searches.
     var searchInterval: Duration { min(max(celery.configuration.worker.leaseDuration / 4, .seconds(1)), .seconds(15)) }
 
-    /// Milliseconds. The leased task of a dead worker is back in its queue well before this time.
+    /// The milliseconds for which a step must be missing. The leased task of a dead worker is back in its queue well
+    /// before.
     private var searchGrace: Int {
         let worker = celery.configuration.worker
         return (worker.leaseDuration * 2 + worker.leaseCheck).milliseconds
     }
 
-    /// - Parameter isFirst: The first round creates the record even if no process is running.
+    /// Runs one search, if it is this worker's turn.
+    ///
+    /// - Parameter isFirst: Whether this is the first round, which creates the record even if no process is running.
     func searchForLostSteps(isFirst: Bool) async throws {
         // Polling moves each process to the back of this order, so all are searched in turn.
         let rows = try await pool.query(
@@ -33,36 +38,49 @@ extension ProcessEngine {
         let now = try rows[0].int(0)
         let keys = try rows.compactMap { try $0.nullableText(1) }
         guard isFirst || !keys.isEmpty else { return }
+
         // Several databases may share a result backend.
         let name = TaskID.named(settings.url.map { "\($0)" } ?? "")
         do {
             try await celery.takeTurn(inSearch: name, every: searchInterval) { stored in
-                let known = stored.flatMap { try? CeleryDecoder().decode(MissingSteps.self, json: $0) }
-                var record = known ?? MissingSteps(since: now)
+                let previous = stored.flatMap { try? CeleryDecoder().decode(MissingSteps.self, json: $0) }
+                var record = previous ?? MissingSteps(since: now)
                 try await search(Set(keys).union(record.entries.values.map(\.process)), &record, now: now)
                 hasSearchFailed.store(false, ordering: .relaxed)
                 return try CeleryEncoder().json(record)
             }
         } catch  where !(error is PostgresError) {
-            // Not a matter of health: a worker needs no permission to send remote control commands.
+            // This does not affect the worker's health, because a worker needs no permission to send remote control
+            // commands.
             if !Task.isCancelled, !hasSearchFailed.exchange(true, ordering: .relaxed) {
                 celery.logger.warning("processes: cannot search for lost steps: \(error)")
             }
         }
     }
 
+    /// Looks for the awaited steps of these processes, updates the record, and reports the steps that are lost.
     private func search(_ processes: Set<String>, _ record: inout MissingSteps, now: Int) async throws {
         let steps = try await awaitedSteps(of: processes, before: now - searchInterval.milliseconds)
         let ids = Set(steps.map(\.id))
         record.entries = record.entries.filter { ids.contains($0.key) }
+
         let isRunning = try await subprocesses(of: steps)
-        let delegated = Set(steps.filter { Self.subprocess(of: $0).flatMap { isRunning[$0] } == true }.map(\.id))
-        for id in delegated { record.entries[id] = nil }
+        // A step whose subprocess is running is not lost. The subprocess's own steps are searched instead.
+        var delegated: Set<String> = []
+        for step in steps {
+            guard let subprocess = Self.subprocess(of: step), isRunning[subprocess] == true else { continue }
+            delegated.insert(step.id)
+            record.entries[step.id] = nil
+        }
+
+        // Neither is a step whose message, or whose subprocess's report, has yet to be sent.
         guard delegated.count < steps.count, let unsent = try await processesWithUnsentMessages() else { return }
         let sent = steps.filter { step in
-            !delegated.contains(step.id) && !unsent.contains(step.process)
-                && Self.subprocess(of: step).map(unsent.contains) != true
+            guard !delegated.contains(step.id), !unsent.contains(step.process) else { return false }
+            guard let subprocess = Self.subprocess(of: step) else { return true }
+            return !unsent.contains(subprocess)
         }
+
         var finder = try await StepFinder(celery)
         record.noteCeleryWorkers(on: finder.celeryQueues, now: now)
         let findings = try await finder.search(sent, record)
@@ -76,14 +94,16 @@ extension ProcessEngine {
         await reportLoss(of: lost, subprocesses: Set(isRunning.keys))
     }
 
-    /// - Parameter subprocesses: The keys of those that exist.
+    /// Fails the lost steps, which leaves them in doubt.
+    ///
+    /// - Parameter subprocesses: The keys of the subprocesses that exist.
     private func reportLoss(of steps: [StepFinder.Step], subprocesses: Set<String>) async {
         let text = "its task was lost: it is in no queue and on no worker, and has no result"
         await withDiscardingTaskGroup { group in
             for step in steps {
                 celery.logger.warning("processes: task \(step.id) of process \(step.process) was lost")
                 group.addTask {
-                    // A subprocess that never started has had no effect, and could not answer a compensation.
+                    // A subprocess that never started has had no effect, and could not reply to a compensation.
                     if case .subprocess(let start) = step.awaited.target,
                         !subprocesses.contains(ProcessID.of(call: start, by: step.process))
                     {
@@ -96,13 +116,14 @@ extension ProcessEngine {
         }
     }
 
+    /// The calls that these processes wait for, of jobs that began before `time`.
     private func awaitedSteps(of keys: Set<String>, before time: Int) async throws -> [StepFinder.Step] {
         guard !keys.isEmpty else { return [] }
         var steps: [StepFinder.Step] = []
         for process in try await load(Array(keys)) {
             if definitions[process.name, process.version] == nil {
                 let key = DefinitionStore.Key(name: process.name, version: process.version)
-                // A definition of a later release does not hide the others.
+                // A definition that only a later release can read must not hide the other processes.
                 _ = try? await pool.withConnection { try await self.definitions.load([key], $0) }
             }
             guard let definition = definitions[process.name, process.version] else { continue }
@@ -114,21 +135,22 @@ extension ProcessEngine {
         return steps
     }
 
+    /// The key of the subprocess that a step waits for, or nil if it waits for a task.
     private static func subprocess(of step: StepFinder.Step) -> String? {
         guard case .subprocess(let call) = step.awaited.target else { return nil }
         return ProcessID.of(call: call, by: step.process)
     }
 
-    /// By key, whether each subprocess that exists is still running.
+    /// Whether each subprocess that exists is still running, by its key.
     private func subprocesses(of steps: [StepFinder.Step]) async throws -> [String: Bool] {
         let keys = steps.compactMap(Self.subprocess)
         guard !keys.isEmpty else { return [:] }
         let sql = "SELECT id::text, ended IS NULL FROM chard.processes WHERE id = ANY ($1::uuid[])"
         let rows = try await pool.query(sql, [ArrayText.of(keys)])
-        return Dictionary(try rows.map { (try $0.text(0), try $0.bool(1)) }) { $1 }
+        return Dictionary(try rows.map { (try $0.text(0), try $0.bool(1)) }) { _, last in last }
     }
 
-    /// Nil if there are too many messages to read.
+    /// The keys of the processes that have unsent messages, or nil if there are too many messages to read.
     private func processesWithUnsentMessages() async throws -> Set<String>? {
         let sql = "SELECT message::text FROM chard.process_messages ORDER BY id LIMIT \(Self.searchSize)"
         let rows = try await pool.query(sql)

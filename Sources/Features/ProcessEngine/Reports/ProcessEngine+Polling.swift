@@ -8,13 +8,16 @@ import ChardStores
 ///
 /// A process with open calls has a time in `poll_at`. Workers take the most overdue first, so none starves.
 extension ProcessEngine {
-    /// The time from sending a task to the first poll.
+    /// The time from sending a task to the first poll, as a PostgreSQL interval.
     static let firstPoll = "3 s"
+    /// The number of processes in one round, and of results in one request.
     private static let pollSize = 200
-    /// Milliseconds. After this time without a change, an ended process stops waiting for late results.
-    private static let latestResult = 86_400_000
+    /// The milliseconds without a change after which an ended process stops waiting for late results.
+    private static let lateResultTimeout = 86_400_000
     /// Milliseconds by which a worker's clock may be behind the database's.
     private static let clockSkew: Int64 = 60_000
+    /// A poll takes time in proportion to the number of jobs, so processes with more jobs are polled less often.
+    private static let largeProcessSize = 100
 
     private struct OpenCall {
         let process: String
@@ -24,7 +27,10 @@ extension ProcessEngine {
         let started: Int
     }
 
-    /// - Returns: The pause before the next round. A backlog takes at most a tenth of the time.
+    /// Reads the stored results of the open calls of the most overdue processes, and reports those that have ended.
+    ///
+    /// - Returns: The delay before the next round, or nil for the usual one. A backlog takes at most a tenth of the
+    ///   time.
     func pollResults() async throws -> Duration? {
         let began = ContinuousClock.now
         // The interval grows with the time since the last change.
@@ -40,22 +46,35 @@ extension ProcessEngine {
         )
         guard let now = try rows.first?.int(1) else { return nil }
         let processes = try await load(try rows.map { try $0.text(0) })
+
         var calls: [String: OpenCall] = [:]
         var delays: [(process: StoredProcess, delay: Int?)] = []
         for process in processes {
             let state = process.state
-            let open = state.status.isOver && now - process.progress.time > Self.latestResult ? [] : state.openCalls
+            let hasStoppedWaiting = state.status.isOver && now - process.progress.time > Self.lateResultTimeout
+            let open = hasStoppedWaiting ? [] : state.openCalls
             for (call, isLate) in open {
                 calls[ProcessID.of(call: call, by: process.key)] =
                     OpenCall(process: process.key, call: call, isLate: isLate, started: state.started)
             }
-            // A poll takes time in proportion to the number of jobs, so large processes are polled less often.
-            if open.isEmpty || state.size > 100 { delays.append((process, open.isEmpty ? nil : state.size)) }
+            if open.isEmpty {
+                delays.append((process, nil))
+            } else if state.size > Self.largeProcessSize {
+                delays.append((process, state.size))
+            }
         }
         try await postpone(delays)
+        try await reportEnded(calls)
+
+        guard rows.count == Self.pollSize else { return nil }
+        return min((ContinuousClock.now - began) * 9, .seconds(5))
+    }
+
+    /// Reports the calls that have a final state in the result backend. `calls` is keyed by task ID.
+    private func reportEnded(_ calls: [String: OpenCall]) async throws {
         let ids = Array(calls.keys)
         for start in stride(from: 0, to: ids.count, by: Self.pollSize) {
-            let ends = try await celery.finalStates(of: Array(ids[start..<min(ids.count, start + Self.pollSize)]))
+            let ends = try await celery.finalStates(of: Array(ids[start...].prefix(Self.pollSize)))
             await withDiscardingTaskGroup { group in
                 for (id, end) in ends {
                     guard let call = calls[id], let report = Self.report(end, of: call) else { continue }
@@ -63,16 +82,16 @@ extension ProcessEngine {
                 }
             }
         }
-        return rows.count == Self.pollSize ? min((ContinuousClock.now - began) * 9, .seconds(5)) : nil
     }
 
+    /// The report for a call's stored final state, or nil if that state does not count.
     private static func report(_ end: StoredFinalState, of open: OpenCall) -> ProcessCommand? {
         switch end {
-        case .unreadable(let why): return .unexplained(call: open.call, "its result could not be read: \(why)")
+        case .unreadable(let reason): return .unexplained(call: open.call, "its result could not be read: \(reason)")
         case .readable(let meta):
             // A revoke marks a task even if it is running, so its real end may still come.
             if open.isLate, meta.status == .revoked { return nil }
-            // The result belongs to a deleted process that had the same ID.
+            // An older result belongs to a deleted process that had the same ID.
             if let done = meta.doneAt, done.microsecondsSince1970 / 1000 < Int64(open.started) - clockSkew {
                 return nil
             }
@@ -80,21 +99,24 @@ extension ProcessEngine {
         }
     }
 
-    /// Reads states without locking them. A process that cannot be read does not hide the others.
+    /// Reads states without locking them. A process that cannot be read is left out, and does not hide the others.
     func load(_ keys: [String]) async throws -> [StoredProcess] {
         let loader = ProcessLoader(keys, states)
         do {
             return try await pool.withConnection { connection in
                 let select = loader.select(locks: false)
-                return Array(try await loader.load(connection.query(select.sql, select.parameters), connection).values)
+                let rows = try await connection.query(select.sql, select.parameters)
+                return Array(try await loader.load(rows, connection).values)
             }
         } catch let error where !(error is PostgresError) {
             guard keys.count > 1 else { return [] }
-            return try await load(Array(keys[..<(keys.count / 2)])) + load(Array(keys[(keys.count / 2)...]))
+            let middle = keys.count / 2
+            return try await load(Array(keys[..<middle])) + load(Array(keys[middle...]))
         }
     }
 
-    /// - Parameter delays: Milliseconds. nil ends the polling, unless the process has changed since it was read.
+    /// Delays the next poll of each process by some milliseconds. A delay of nil ends the polling, unless the process
+    /// has changed since it was read.
     private func postpone(_ delays: [(process: StoredProcess, delay: Int?)]) async throws {
         guard !delays.isEmpty else { return }
         var milliseconds = ArrayText()
@@ -108,7 +130,8 @@ extension ProcessEngine {
             ) l WHERE p.id = l.id
             """,
             [
-                ArrayText.of(delays.map(\.process.key)), ArrayText.of(delays.map(\.process.progress.events)),
+                ArrayText.of(delays.map(\.process.key)),
+                ArrayText.of(delays.map(\.process.progress.events)),
                 milliseconds.value,
             ]
         )

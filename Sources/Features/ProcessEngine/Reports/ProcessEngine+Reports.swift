@@ -30,20 +30,20 @@ extension ProcessEngine {
         guard celery.results != nil else {
             return .unexplained(call: call, "the task failed; configure a Redis result backend to see why")
         }
-        var pauses = [0.2, 1, 2, 4, 8][...]
+        var retryDelays = [0.2, 1, 2, 4, 8][...]
         while true {
             do {
                 switch try await celery.finalStates(of: [task])[task] {
                 case .readable(let meta): return ProcessCommand(call: call, meta)
-                case .unreadable(let why): return .unexplained(call: call, "its error could not be read: \(why)")
+                case .unreadable(let reason): return .unexplained(call: call, "its error could not be read: \(reason)")
                 case nil:
                     return .unexplained(call: call, "the task failed, and the result backend has no JSON result for it")
                 }
             } catch {
-                guard let pause = pauses.popFirst() else {
+                guard let delay = retryDelays.popFirst() else {
                     return .unexplained(call: call, "the task failed, and its error could not be read: \(error)")
                 }
-                try? await Task.sleep(for: .seconds(pause))
+                try? await Task.sleep(for: .seconds(delay))
             }
         }
     }

@@ -9,12 +9,16 @@ import OrderedCollections
 /// Unlike beat's `RunFinder`, it searches for many tasks at once, and never rules out a backlog: a wrong verdict would
 /// compensate a step that is about to run.
 struct StepFinder {
+    /// A call that a process waits for.
     struct Step: Sendable {
+        /// The ID of the task.
         let id: String
+        /// The key of the process.
         let process: String
         let awaited: AwaitedCall
     }
 
+    /// What decides the queues that a task can be in.
     private struct Route: Hashable {
         let task: String
         let queue: String?
@@ -24,13 +28,14 @@ struct StepFinder {
         let description = "no worker replied to remote control"
     }
 
-    /// Limits the size of a query to the workers.
-    private static let mostSteps = 1000
+    /// The maximum number of steps in one search, which limits the size of the query to the workers.
+    private static let maxSteps = 1000
 
     private let celery: Celery
-    /// By worker, its queues.
+    /// The queues that each worker consumes.
     private var workers: [String: Set<String>] = [:]
     private var celeryWorkers: Set<String> = []
+    /// What the broker has reported during this search, so that it is asked only once.
     private var statuses: [String: QueueStatus] = [:]
     private var hasDelayedTasks: Bool?
 
@@ -39,31 +44,35 @@ struct StepFinder {
         self.celery = celery
         async let stats = celery.inspect()("stats")
         async let queues = celery.inspect()("active_queues")
-        let kinds = try await stats
+        let statsByWorker = try await stats
         let consumed = try await queues
         for (worker, reply) in consumed {
-            guard let kind = kinds[worker], let list = reply.arrayValue else { continue }
+            guard let workerStats = statsByWorker[worker], let list = reply.arrayValue else { continue }
             workers[worker] = Set(list.compactMap { $0["name"]?.stringValue })
-            if kind["chard"] == nil { celeryWorkers.insert(worker) }
+            if workerStats["chard"] == nil { celeryWorkers.insert(worker) }
         }
         if workers.isEmpty { throw NoReplies() }
     }
 
+    /// The queues that Celery's workers consume.
     var celeryQueues: Set<String> { Set(celeryWorkers.flatMap { workers[$0] ?? [] }) }
 
-    /// Follows the order in which a message passes the places: its queue, a worker, and where workers put it.
+    /// Searches in the order in which a message moves: its queue, a worker, and the queues where workers put it.
     ///
-    /// - Returns: By task ID. A step that is left out is `unknown`.
+    /// - Returns: The findings by task ID. A step that is left out is `unknown`.
     mutating func search(_ steps: [Step], _ record: MissingSteps) async throws -> [String: MissingSteps.Finding] {
         var unqueued: [Step] = []
         for (route, steps) in Dictionary(grouping: steps, by: Self.route) {
-            // A step's report may be all that is left of it.
+            // The task may have ended, with its report still in the queue of reports.
             if try await !hasBacklog(queues(of: route).union([ProcessMessage.queue])) { unqueued += steps }
         }
+
+        // Steps that were missed before come first, so that they reach a verdict.
         let suspects = unqueued.filter { record.entries[$0.id] != nil }
         let others = unqueued.filter { record.entries[$0.id] == nil }
-        let chosen = Array((suspects + others.shuffled()).prefix(Self.mostSteps))
+        let chosen = Array((suspects + others.shuffled()).prefix(Self.maxSteps))
         guard !chosen.isEmpty else { return [:] }
+
         let (held, repliers) = try await askWorkers(about: Set(chosen.map(\.id)))
         var findings: [String: MissingSteps.Finding] = [:]
         for id in held { findings[id] = .found }
@@ -74,6 +83,7 @@ struct StepFinder {
         return findings
     }
 
+    /// What is known about a step that is neither in its queue nor on a worker.
     private mutating func finding(
         _ step: Step,
         _ route: Route,
@@ -84,16 +94,18 @@ struct StepFinder {
         do {
             state = try await celery.results?.meta(of: step.id)?.status
         } catch  where !ErrorKind.isOfServer(error) {
-            // It is not JSON, so it may or may not be a final state.
+            // The stored state is not JSON, so it may or may not be final.
             return .missing(isCertain: false)
         }
         if state?.isReady == true { return .found }
-        let own = queues(of: route)
-        let hasConsumer = workers.values.contains { !$0.isDisjoint(with: own) }
+
+        let routeQueues = queues(of: route)
+        let hasConsumer = workers.values.contains { !$0.isDisjoint(with: routeQueues) }
         // A delayed task that is due may stay in its delay queue until there is a consumer.
         if !hasConsumer, try await hasDelays() { return .unknown }
+
         // A Celery worker does not report a task while it shuts down, or a workflow that has replaced the task.
-        var isCertain = hasConsumer && own.isDisjoint(with: record.celeryQueues.keys)
+        var isCertain = hasConsumer && routeQueues.isDisjoint(with: record.celeryQueues.keys)
         var mayWait = step.awaited.began < record.since ? try await hasDelays() : false
         // A retry may choose another queue, and so may the routes of the worker that sent the task.
         if !mayWait, state == .retry || route.queue == nil { mayWait = try await hasBacklog(allQueues) }
@@ -107,17 +119,20 @@ struct StepFinder {
 
     // MARK: Workers
 
+    /// Returns the tasks that a worker has, and the workers that have replied to all queries.
     private func askWorkers(about ids: Set<String>) async throws -> (held: Set<String>, repliers: Set<String>) {
         let replies = try await celery.inspect()("query_task", arguments: ["ids": .array(ids.map { .string($0) })])
         var held = ids.filter { id in replies.values.contains { $0[id] != nil } }
         var repliers = Set(replies.keys).intersection(workers.keys)
         if repliers.isEmpty { throw NoReplies() }
         guard held.count < ids.count, !celeryWorkers.isEmpty else { return (held, repliers) }
+
         // Celery's reply to query_task may leave out tasks with an ETA.
         let scheduled = try await celery.inspect(Array(celeryWorkers))("scheduled")
         repliers.subtract(celeryWorkers.subtracting(scheduled.keys))
         for reply in scheduled.values {
-            held.formUnion(ids.intersection(reply.arrayValue?.compactMap { $0["request"]?["id"]?.stringValue } ?? []))
+            let scheduledIDs = reply.arrayValue?.compactMap { $0["request"]?["id"]?.stringValue } ?? []
+            held.formUnion(ids.intersection(scheduledIDs))
         }
         return (held, repliers)
     }
@@ -155,7 +170,7 @@ struct StepFinder {
     }
 
     private mutating func status(of queue: String) async throws -> QueueStatus {
-        if let known = statuses[queue] { return known }
+        if let cached = statuses[queue] { return cached }
         let status = try await celery.occupancy(of: queue) ?? QueueStatus(messages: 0, consumers: 0)
         statuses[queue] = status
         return status
@@ -163,8 +178,8 @@ struct StepFinder {
 
     private mutating func hasDelays() async throws -> Bool {
         if let hasDelayedTasks { return hasDelayedTasks }
-        let found = try await celery.hasDelayedTasks()
-        hasDelayedTasks = found
-        return found
+        let hasTasks = try await celery.hasDelayedTasks()
+        hasDelayedTasks = hasTasks
+        return hasTasks
     }
 }

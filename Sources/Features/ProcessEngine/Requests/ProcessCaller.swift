@@ -5,22 +5,30 @@ import OrderedCollections
 struct ProcessCaller: Sendable {
     /// The task ID.
     let id: String
-    /// Distinguishes a redelivery from another canvas with the same task ID. Empty without a canvas.
+    /// A hash of the canvas, which distinguishes a redelivery from another canvas with the same task ID. It is empty
+    /// without a canvas.
     let fingerprint: String
     let storesResult: Bool
-    /// The options that put a task in the start's place in its canvas. nil once the canvas has continued.
+    /// The options that put another task in the start's position in its canvas. They are nil once the canvas has
+    /// continued.
     var canvas: CeleryMap?
     var isNotified = false
 
     /// A caller that only reads the stored result.
-    init(id: String) { (self.id, fingerprint, storesResult) = (id, "", true) }
+    init(id: String) {
+        self.id = id
+        fingerprint = ""
+        storesResult = true
+    }
 
+    /// The caller of a start message. Returns nil if a stored result is all that the message needs.
+    ///
     /// - Parameter needsReply: Whether results are sent to the caller's reply queue (`rpc://`).
-    /// - Returns: nil if a stored result is all that the message needs.
     init?(_ message: TaskMessage, needsReply: Bool) throws {
         guard message.body.hasEmbed || needsReply else { return nil }
         let embed = try message.body.embed
         guard !embed.isEmpty || needsReply else { return nil }
+
         id = message.id
         storesResult = message.ignoreResult != true
         let fields: [(String, CeleryValue?)] = [
@@ -35,14 +43,17 @@ struct ProcessCaller: Sendable {
             ("reply_to", message.replyTo.map(CeleryValue.string)),
             ("priority", .int(Int(message.priority))),
         ]
-        let options = CeleryMap(fields.compactMap { name, value in value.map { (name, $0) } }) { $1 }
+        var options = CeleryMap()
+        for case (let name, let value?) in fields {
+            options[name] = value
+        }
         canvas = options
         fingerprint = TaskID.named(String(decoding: JSONWriter.bytes(.map(options)), as: UTF8.self))
     }
 
     func isSame(as other: ProcessCaller) -> Bool { id == other.id && fingerprint == other.fingerprint }
 
-    /// The task that takes the start's place, so that a worker continues the canvas as for any other task.
+    /// The task that takes the start's position, so that a worker continues the canvas as for any other task.
     func continuation(_ end: Result<CeleryValue, ExceptionRecord>, storesResult: Bool) -> Signature? {
         guard var options = canvas else { return nil }
         options["task_id"] = .string(id)
@@ -58,8 +69,11 @@ struct ProcessCaller: Sendable {
 
     var json: CeleryValue {
         [
-            "id": .string(id), "fingerprint": .string(fingerprint), "stores": .bool(storesResult),
-            "canvas": canvas.map(CeleryValue.map) ?? .null, "notified": .bool(isNotified),
+            "id": .string(id),
+            "fingerprint": .string(fingerprint),
+            "stores": .bool(storesResult),
+            "canvas": canvas.map(CeleryValue.map) ?? .null,
+            "notified": .bool(isNotified),
         ]
     }
 

@@ -4,7 +4,7 @@ import Synchronization
 
 /// A process right after a request was applied to it.
 struct ProcessResponse: Sendable {
-    /// As the user gave it.
+    /// The process ID as the user gave it.
     var id: String
     var name: String
     var version: String
@@ -14,7 +14,7 @@ struct ProcessResponse: Sendable {
     var errorType: String?
 }
 
-/// One request to one process, and the task that waits for the answer.
+/// One request to one process, and the task that waits for the reply.
 final class ProcessRequest: Sendable {
     enum Operation: Sendable {
         case start(ProcessStart)
@@ -23,25 +23,33 @@ final class ProcessRequest: Sendable {
 
     /// The task message that carries a command.
     struct Origin: Sendable {
-        /// A command with the same task ID counts once.
+        /// The ID of the task. A command with the same task ID counts once.
         var task: String
         /// Whether the command is kept for a process that has not started yet.
         var mayBeEarly = false
-        /// The sender times out then, so the request must not be applied later.
+        /// When the sender times out. The request must not be applied later.
         var expires: Timestamp?
     }
 
-    /// nil: the command was kept until the process starts.
-    typealias Answer = Result<ProcessResponse?, any Error>
+    /// The outcome of a request. The response is nil if the command was kept until the process starts.
+    typealias Reply = Result<ProcessResponse?, any Error>
+
+    private enum State {
+        /// There is no reply yet, and nobody waits for one yet.
+        case pending
+        case waiting(CheckedContinuation<Reply, Never>)
+        case complete(Reply)
+    }
 
     /// The process ID as the user gave it.
     let id: String
+    /// The key of the process's row.
     let key: String
     let operation: Operation
     let origin: Origin?
-    /// Whether it waits while the database is unavailable. Messages do; interactive callers get an error.
+    /// Whether the request waits while the database is unavailable. Messages do, and interactive callers get an error.
     let waitsForDatabase: Bool
-    private let waiter = Mutex<(continuation: CheckedContinuation<Answer, Never>?, answer: Answer?)>((nil, nil))
+    private let state = Mutex(State.pending)
 
     init(_ id: String, _ operation: Operation, origin: Origin? = nil, waitsForDatabase: Bool) {
         self.id = id
@@ -55,31 +63,44 @@ final class ProcessRequest: Sendable {
 
     var command: ProcessCommand? { if case .command(let command) = operation { command } else { nil } }
 
-    /// Nobody waits for the answer any more.
-    var isAnswered: Bool { waiter.withLock { $0.answer != nil } }
-
-    func answer(_ answer: Answer) {
-        let continuation = waiter.withLock { waiter in
-            guard waiter.answer == nil else { return CheckedContinuation<Answer, Never>?.none }
-            waiter.answer = answer
-            defer { waiter.continuation = nil }
-            return waiter.continuation
+    /// Whether the request has its reply, or its caller was cancelled.
+    var isComplete: Bool {
+        state.withLock { state in
+            if case .complete = state { true } else { false }
         }
-        continuation?.resume(returning: answer)
     }
 
+    /// Passes the reply to the caller. Only the first reply counts.
+    func complete(with reply: Reply) {
+        let continuation = state.withLock { state -> CheckedContinuation<Reply, Never>? in
+            switch state {
+            case .pending:
+                state = .complete(reply)
+                return nil
+            case .waiting(let continuation):
+                state = .complete(reply)
+                return continuation
+            case .complete:
+                return nil
+            }
+        }
+        continuation?.resume(returning: reply)
+    }
+
+    /// Waits for the reply. Only one task may wait.
     func wait() async throws -> ProcessResponse? {
-        let answer = await withTaskCancellationHandler {
+        let reply = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
-                let known = waiter.withLock { waiter in
-                    if waiter.answer == nil { waiter.continuation = continuation }
-                    return waiter.answer
+                let earlier = state.withLock { state -> Reply? in
+                    if case .complete(let reply) = state { return reply }
+                    state = .waiting(continuation)
+                    return nil
                 }
-                if let known { continuation.resume(returning: known) }
+                if let earlier { continuation.resume(returning: earlier) }
             }
         } onCancel: {
-            self.answer(.failure(CancellationError()))
+            self.complete(with: .failure(CancellationError()))
         }
-        return try answer.get()
+        return try reply.get()
     }
 }

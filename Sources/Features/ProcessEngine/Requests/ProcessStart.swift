@@ -5,16 +5,18 @@ import OrderedCollections
 /// A request to start a process.
 package struct ProcessStart: Sendable {
     package var name: String
-    /// nil: the latest release.
+    /// The versions that may be started, or nil for the latest release.
     package var version: VersionRange?
     package var input: CeleryMap
     package var project: String?
-    /// Sent with the start, atomically. If the process exists, it gets the signal, whatever its input is.
+    /// A signal that is sent atomically with the start. If the process exists, it gets the signal, whatever its input
+    /// is.
     package var signal: (name: String, value: CeleryValue, id: String?)?
     /// Whether the end is stored in the result backend under the process ID.
     package var replies = false
-    /// Replaces `input` for a definition with exactly one input.
+    /// A value that replaces `input` for a definition with exactly one input.
     var soleInput: CeleryValue?
+    /// The task that waits for the end, if it needs more than a stored result.
     var caller: ProcessCaller?
     var parent: ProcessState.Parent?
 
@@ -25,6 +27,7 @@ package struct ProcessStart: Sendable {
         self.project = project
     }
 
+    /// Parses the version that a request names.
     static func range(_ text: String?) throws(TemplateError) -> VersionRange? {
         guard let text else { return nil }
         guard let range = VersionRange(text) else {
@@ -45,13 +48,14 @@ package struct ProcessStart: Sendable {
         return [definition.inputs[0].name: soleInput]
     }
 
-    /// Whether it has the input that a process was started with. The process may have been migrated since.
+    /// Whether this start has the input that a process was started with. The process may have been migrated since.
     func matches(_ original: CeleryMap, _ definition: ProcessDefinition) -> Bool {
         guard let given = try? input(for: definition) else { return false }
         return Set(given.keys).union(original.keys).allSatisfy { name in
             var value = given[name] ?? .null
             if value.isNull, original[name] != nil {
-                value = definition.inputs.first { $0.name == name }?.standard ?? .null
+                let declared = definition.inputs.first { $0.name == name }
+                value = declared?.defaultValue ?? .null
             }
             return value.isEquivalent(to: original[name] ?? .null)
         }
@@ -62,10 +66,14 @@ extension CeleryValue {
     /// Equality that ignores the order of keys, and under which NaN equals itself.
     fileprivate func isEquivalent(to other: CeleryValue) -> Bool {
         switch (self, other) {
-        case (.map(let a), .map(let b)): a.count == b.count && a.allSatisfy { b[$0]?.isEquivalent(to: $1) == true }
-        case (.array(let a), .array(let b)): a.elementsEqual(b) { $0.isEquivalent(to: $1) }
-        case (.double(let a), .double(let b)): a == b || a.isNaN && b.isNaN
-        case (.int(let a), .double(let b)), (.double(let b), .int(let a)): Int(exactly: b) == a
+        case (.map(let left), .map(let right)):
+            left.count == right.count && left.allSatisfy { key, value in right[key]?.isEquivalent(to: value) == true }
+        case (.array(let left), .array(let right)):
+            left.elementsEqual(right) { $0.isEquivalent(to: $1) }
+        case (.double(let left), .double(let right)):
+            left == right || (left.isNaN && right.isNaN)
+        case (.int(let integer), .double(let float)), (.double(let float), .int(let integer)):
+            Int(exactly: float) == integer
         default: self == other
         }
     }

@@ -3,7 +3,7 @@ import ChardCrypto
 import ChardDurableProcesses
 import ChardPostgres
 
-/// A row of `chard.process_requests`.
+/// A row of `chard.process_requests`, which keeps requests that arrive before their process or more than once.
 struct StoredRequest: Sendable {
     enum Content: Sendable {
         /// A signal, cancel or undo that arrived before the start.
@@ -14,10 +14,10 @@ struct StoredRequest: Sendable {
         case rejectedStart(parent: String)
     }
 
-    /// Rows are deleted after this time.
+    /// The time after which rows are deleted, as a PostgreSQL interval.
     static let lifetime = "24 hours"
 
-    /// The ID of the task that carried it. Empty for a rejected start.
+    /// The ID of the task that carried the request. It is empty for a rejected start.
     let task: String
     let content: Content
 
@@ -27,7 +27,7 @@ struct StoredRequest: Sendable {
 
     var parentOfRejectedStart: String? { if case .rejectedStart(let parent) = content { parent } else { nil } }
 
-    /// nil for a receipt.
+    /// The stored form, which is nil for a receipt.
     var json: CeleryValue? {
         switch content {
         case .early(.signal(let name, let value, _)): ["kind": "signal", "name": .string(name), "value": value]
@@ -38,7 +38,10 @@ struct StoredRequest: Sendable {
         }
     }
 
-    init(task: String, _ content: Content) { (self.task, self.content) = (task, content) }
+    init(task: String, _ content: Content) {
+        self.task = task
+        self.content = content
+    }
 
     init(task: String, json: CeleryValue?) {
         self.task = task
@@ -78,8 +81,24 @@ struct StoredRequest: Sendable {
 
 /// What one transaction changes in `chard.process_requests`.
 struct StoredRequestChanges {
-    private var added = (processes: ArrayText(), tasks: ArrayText(), labels: ArrayText(), texts: ArrayText(), count: 0)
-    private var removed = (processes: ArrayText(), tasks: ArrayText(), count: 0)
+    /// The rows to add, as one array for each column.
+    private struct AddedRows {
+        var processes = ArrayText()
+        var tasks = ArrayText()
+        var labels = ArrayText()
+        var texts = ArrayText()
+        var count = 0
+    }
+
+    /// The primary keys of the rows to remove.
+    private struct RemovedRows {
+        var processes = ArrayText()
+        var tasks = ArrayText()
+        var count = 0
+    }
+
+    private var added = AddedRows()
+    private var removed = RemovedRows()
     private let keys: KeyRing?
 
     init(keys: KeyRing?) { self.keys = keys }

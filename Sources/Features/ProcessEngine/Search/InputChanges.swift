@@ -2,42 +2,57 @@ import ChardPostgres
 
 /// What one transaction changes in the index of inputs.
 struct InputChanges {
-    private var found = (processes: ArrayText(), started: ArrayText(), keys: ArrayText(), count: 0)
+    /// The inputs to index, as one array for each column.
+    private struct Rows {
+        var processes = ArrayText()
+        var started = ArrayText()
+        var keys = ArrayText()
+        var count = 0
+    }
+
+    private var added = Rows()
+    /// The processes whose input was replaced, so that their old entries must be deleted.
     private var corrected: [String] = []
 
+    /// Indexes the input of a process.
+    ///
     /// - Parameters:
-    ///   - keys: As a PostgreSQL array.
-    ///   - started: Milliseconds since 1970.
-    ///   - isNew: Whether it had no input before.
+    ///   - keys: The index keys of the input, as a PostgreSQL array.
+    ///   - started: When the process started, in milliseconds since 1970.
+    ///   - isNew: Whether the process had no input before.
     mutating func add(_ process: String, _ keys: String, started: Int, isNew: Bool) {
         if !isNew { corrected.append(process) }
         guard !isNew || keys != "{}" else { return }
-        found.processes.append(process)
-        found.started.append(started)
-        found.keys.append(keys)
-        found.count += 1
+        added.processes.append(process)
+        added.started.append(started)
+        added.keys.append(keys)
+        added.count += 1
     }
 
-    /// Run these after the processes are stored.
+    /// The statements that apply the changes. They must run after the processes are stored.
     var statements: [PostgresStatement] {
         var statements: [PostgresStatement] = []
-        let values = [found.processes.value, found.started.value, found.keys.value]
         if !corrected.isEmpty {
-            statements.append(PostgresStatement(Self.forget, [ArrayText.of(corrected)]))
-            statements.append(PostgresStatement(Self.update, [values[0], values[2]]))
+            statements.append(PostgresStatement(Self.deleteEntries, [ArrayText.of(corrected)]))
+            statements.append(PostgresStatement(Self.update, [added.processes.value, added.keys.value]))
         }
-        if found.count > 0 { statements.append(PostgresStatement(Self.insert, values)) }
+        if added.count > 0 {
+            statements.append(
+                PostgresStatement(Self.insert, [added.processes.value, added.started.value, added.keys.value])
+            )
+        }
         return statements
     }
 
-    static let forget = """
+    /// Deletes the index entries of the processes in `$1`.
+    static let deleteEntries = """
         DELETE FROM chard.process_inputs i USING (
           SELECT id, started, unnest(keys) AS key FROM chard.processes WHERE id = ANY ($1::uuid[])
         ) p WHERE i.key = p.key AND i.started = p.started AND i.process = p.id
         """
 
     /// Stores the keys in the rows of their processes.
-    static func noting(_ keys: [(process: String, keys: String)]) -> PostgresStatement {
+    static func storeKeys(_ keys: [(process: String, keys: String)]) -> PostgresStatement {
         PostgresStatement(update, [ArrayText.of(keys.map(\.process)), ArrayText.of(keys.map(\.keys))])
     }
 

@@ -6,7 +6,7 @@ package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
     package let path: String
     package let value: String
 
-    /// Nil if the name or the `=` is missing.
+    /// Parses `path=value`. Returns nil if the path or the `=` is missing.
     package init?(_ text: String) {
         let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else { return nil }
@@ -22,7 +22,12 @@ package struct InputCondition: Sendable, Hashable, CustomStringConvertible {
         return Set([value, parsed ?? value])
     }
 
+    /// The index keys of which a matching process has one, if it has one of these names.
     func keys(of processes: [String], in project: String?) -> [Int] {
-        processes.flatMap { process in texts.flatMap { InputKeys.candidates(process, project, path, $0) } }
+        processes.flatMap { process in
+            texts.flatMap { text in
+                InputKeys.candidates(process: process, project: project, path: path, text: text)
+            }
+        }
     }
 }

@@ -5,26 +5,32 @@ import ChardPostgres
 /// The query for one page of processes, newest first.
 struct ProcessQuery {
     /// The index that drives the query. Other conditions are checked for each process.
-    enum Lead: Hashable {
+    enum DrivingIndex: Hashable {
         /// An index of the processes table.
         case processes
         /// The input condition with this index.
         case input(Int)
     }
 
-    private static let mostCounted = 5000
+    /// How many rows of an index are counted to estimate how selective it is.
+    private static let maxCounted = 5000
 
     private let filter: ProcessFilter
     /// For each input condition, the keys of which one must match.
     private let keys: [[Int]]
+    /// The parameters of the statement so far.
     private var values: [PostgresValue] = []
 
-    /// - Parameter names: The names of all processes.
+    /// Prepares the query for a filter.
+    ///
+    /// - Parameter names: The names of all processes, which a search by input needs if the filter has no name.
     init(_ filter: ProcessFilter, names: [String]) {
         self.filter = filter
-        keys = filter.inputs.map { $0.keys(of: filter.name.map { [$0] } ?? names, in: filter.project) }
+        let processNames = filter.name.map { [$0] } ?? names
+        keys = filter.inputs.map { $0.keys(of: processNames, in: filter.project) }
     }
 
+    /// Adds a parameter, and returns its placeholder.
     private mutating func parameter(_ value: PostgresValue) -> String {
         values.append(value)
         return "$\(values.count)"
@@ -32,55 +38,59 @@ struct ProcessQuery {
 
     // MARK: Choosing an index
 
-    /// Counts, up to a limit, the rows that each index would yield. nil if there is only one choice.
+    /// A statement that counts, up to a limit, the rows that each index would yield. It is nil if there is only one
+    /// choice.
     static func counting(_ filter: ProcessFilter, names: [String]) -> PostgresStatement? {
         var query = ProcessQuery(filter, names: names)
-        let others = query.narrowing
+        let others = query.selectiveConditions()
         guard query.keys.count + others.count > 1 else { return nil }
+
         let keys = query.keys.map { keys in
             "process_inputs WHERE key = ANY (\(query.parameter(ArrayText.of(keys)))::bigint[])"
         }
         let counts = (keys + others.map { "processes WHERE \($0)" }).map {
-            "(SELECT count(*) FROM (SELECT 1 FROM chard.\($0) LIMIT \(mostCounted)) c)"
+            "(SELECT count(*) FROM (SELECT 1 FROM chard.\($0) LIMIT \(maxCounted)) c)"
         }
         return PostgresStatement("SELECT unnest(ARRAY[\(counts.joined(separator: ", "))])", query.values)
     }
 
-    /// Indexed conditions that may be selective.
-    private var narrowing: [String] {
-        mutating get {
-            var conditions: [String] = []
-            if !filter.statuses.isEmpty, !filter.statuses.contains(.completed) {
-                let statuses = parameter(ArrayText.of(filter.statuses.map(\.rawValue)))
-                conditions.append("status <> 'completed' AND status = ANY (\(statuses)::text[])")
-            }
-            if let name = filter.name, let version = filter.version {
-                conditions.append("name = \(parameter(.text(name))) AND version = \(parameter(.text(version)))")
-            }
-            return conditions
+    /// The other indexed conditions that may be selective.
+    private mutating func selectiveConditions() -> [String] {
+        var conditions: [String] = []
+        if !filter.statuses.isEmpty, !filter.statuses.contains(.completed) {
+            let statuses = parameter(ArrayText.of(filter.statuses.map(\.rawValue)))
+            conditions.append("status <> 'completed' AND status = ANY (\(statuses)::text[])")
         }
+        if let name = filter.name, let version = filter.version {
+            conditions.append("name = \(parameter(.text(name))) AND version = \(parameter(.text(version)))")
+        }
+        return conditions
     }
 
-    /// - Parameter counts: The result of `counting`.
-    static func lead(_ counts: [Int], _ filter: ProcessFilter) -> Lead {
-        guard let least = counts.indices.min(by: { counts[$0] < counts[$1] }) else {
+    /// The index that yields the fewest rows.
+    ///
+    /// - Parameter counts: The result of `counting`, which has the input conditions first.
+    static func drivingIndex(_ counts: [Int], _ filter: ProcessFilter) -> DrivingIndex {
+        guard let smallest = counts.indices.min(by: { counts[$0] < counts[$1] }) else {
             return filter.inputs.isEmpty ? .processes : .input(0)
         }
-        return least < filter.inputs.count ? .input(least) : .processes
+        return smallest < filter.inputs.count ? .input(smallest) : .processes
     }
 
     // MARK: The statement
 
-    mutating func statement(_ lead: Lead, after last: ProcessSummary?, limit: Int) -> PostgresStatement {
+    /// The statement for the page after the process `last`.
+    mutating func statement(_ drivingIndex: DrivingIndex, after last: ProcessSummary?, limit: Int) -> PostgresStatement
+    {
         let count = parameter(.int(max(1, limit)))
         let sql: String
-        switch lead {
+        switch drivingIndex {
         case .processes:
-            let conditions = conditions("p.started", "p.id", last, without: nil)
+            let conditions = conditions(started: "p.started", id: "p.id", after: last, without: nil)
             sql = "SELECT \(ProcessSummary.columns) FROM chard.processes p WHERE \(conditions)"
-        case .input(let place):
-            let keys = parameter(ArrayText.of(keys[place]))
-            let conditions = conditions("i.started", "i.process", last, without: place)
+        case .input(let index):
+            let keys = parameter(ArrayText.of(keys[index]))
+            let conditions = conditions(started: "i.started", id: "i.process", after: last, without: index)
             sql = """
                 SELECT \(ProcessSummary.columns) FROM unnest(\(keys)::bigint[]) AS wanted CROSS JOIN LATERAL (
                   SELECT p.* FROM chard.process_inputs i JOIN chard.processes p ON p.id = i.process
@@ -91,15 +101,17 @@ struct ProcessQuery {
         return PostgresStatement("\(sql) ORDER BY started DESC, id DESC LIMIT \(count)", values)
     }
 
+    /// The filter and the start of the page as a `WHERE` clause.
+    ///
     /// - Parameters:
     ///   - started: The start time column of the driving index.
-    ///   - id: Its ID column.
-    ///   - place: The input condition that the index already satisfies.
+    ///   - id: The ID column of the driving index.
+    ///   - index: The input condition that the driving index already satisfies.
     private mutating func conditions(
-        _ started: String,
-        _ id: String,
-        _ last: ProcessSummary?,
-        without place: Int?
+        started: String,
+        id: String,
+        after last: ProcessSummary?,
+        without index: Int?
     ) -> String {
         var conditions = ["true"]
         if let name = filter.name { conditions.append("p.name = \(parameter(.text(name)))") }
@@ -115,15 +127,17 @@ struct ProcessQuery {
         if !filter.statuses.isEmpty {
             let statuses = ArrayText.of(filter.statuses.map(\.rawValue))
             conditions.append("p.status = ANY (\(parameter(statuses))::text[])")
-            // Allows the partial index that excludes these.
+            // This redundant condition lets PostgreSQL use the partial index without completed processes.
             if !filter.statuses.contains(.completed) { conditions.append("p.status <> 'completed'") }
         }
-        if let time = filter.startedAfter { conditions.append("\(started) >= \(moment(time))") }
-        if let time = filter.startedBefore { conditions.append("\(started) < \(moment(time))") }
+
+        if let time = filter.startedAfter { conditions.append("\(started) >= \(timestamp(time))") }
+        if let time = filter.startedBefore { conditions.append("\(started) < \(timestamp(time))") }
         if let last {
-            conditions.append("(\(started), \(id)) < (\(moment(last.started)), \(parameter(.text(last.id)))::uuid)")
+            conditions.append("(\(started), \(id)) < (\(timestamp(last.started)), \(parameter(.text(last.id)))::uuid)")
         }
-        for (other, keys) in keys.enumerated() where other != place {
+
+        for (other, keys) in keys.enumerated() where other != index {
             let keys = parameter(ArrayText.of(keys))
             conditions.append(
                 """
@@ -135,7 +149,7 @@ struct ProcessQuery {
         return conditions.joined(separator: " AND ")
     }
 
-    private mutating func moment(_ time: Timestamp) -> String {
+    private mutating func timestamp(_ time: Timestamp) -> String {
         "to_timestamp(\(parameter(.int(time.microsecondsSince1970)))::bigint / 1000000.0)"
     }
 }

@@ -7,7 +7,7 @@ import Synchronization
 actor ProcessDriver {
     /// The owner of messages that clients leave for any worker to send.
     static let anyWorker = 0
-    /// Others take over after this time without a heartbeat.
+    /// The time without a heartbeat after which other engines take over, as a PostgreSQL interval.
     static let takeoverTimeout = "5 s"
 
     private let pool: PostgresPool
@@ -15,7 +15,7 @@ actor ProcessDriver {
     private let celery: Celery
     private var registration: Task<Int, any Error>?
     private var heartbeats: Task<Void, Never>?
-    private let messages = Atomic(0)
+    private let messageCount = Atomic(0)
 
     init(_ pool: PostgresPool, name: String, celery: Celery) {
         self.pool = pool
@@ -23,28 +23,32 @@ actor ProcessDriver {
         self.celery = celery
     }
 
-    /// Its ID. Registers the driver if necessary.
+    /// The driver's ID. The driver is registered on first use.
     func id() async throws -> Int {
         if let registration { return try await registration.value }
-        let (pool, name) = (pool, name)
-        let new = Task {
-            let sql = "INSERT INTO chard.process_drivers (name, seen) VALUES ($1, now()) RETURNING id"
-            do {
-                return try await pool.query(sql, [.text(name)])[0].int(0)
-            } catch let error as PostgresError where error.isMissingTable {
-                // No definition has been published yet.
-                try await ProcessSchema.install(pool)
-                return try await pool.query(sql, [.text(name)])[0].int(0)
-            }
-        }
-        registration = new
+
+        let newRegistration = Task { [pool, name] in try await Self.register(name, in: pool) }
+        registration = newRegistration
         do {
-            let id = try await new.value
-            heartbeats = heartbeats ?? Task { await Self.sendHeartbeats(pool, id, celery) }
+            let id = try await newRegistration.value
+            if heartbeats == nil {
+                heartbeats = Task { await Self.sendHeartbeats(pool, id, celery) }
+            }
             return id
         } catch {
             registration = nil
             throw error
+        }
+    }
+
+    private static func register(_ name: String, in pool: PostgresPool) async throws -> Int {
+        let sql = "INSERT INTO chard.process_drivers (name, seen) VALUES ($1, now()) RETURNING id"
+        do {
+            return try await pool.query(sql, [.text(name)])[0].int(0)
+        } catch  where error.isMissingTable {
+            // No definition has been published yet.
+            try await ProcessSchema.install(pool)
+            return try await pool.query(sql, [.text(name)])[0].int(0)
         }
     }
 
@@ -63,9 +67,12 @@ actor ProcessDriver {
         }.run()
     }
 
-    /// A unique message ID.
-    nonisolated func nextMessage(of driver: Int) -> Int { driver << 36 | messages.add(1, ordering: .relaxed).newValue }
+    /// A unique message ID, which has the driver's ID in its upper bits and a counter in the lower 36.
+    nonisolated func nextMessage(of driver: Int) -> Int {
+        driver << 36 | messageCount.add(1, ordering: .relaxed).newValue
+    }
 
+    /// Ends the registration, so that other engines take over the remaining messages at once.
     func close() async {
         heartbeats?.cancel()
         guard let id = try? await registration?.value else { return }

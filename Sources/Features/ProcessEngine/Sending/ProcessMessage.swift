@@ -9,18 +9,19 @@ struct ProcessMessage: Sendable {
     static let queue = QueueCatalogue.processQueue
 
     enum Content: Sendable {
-        /// `call`: the number under which the task reports its end; nil: it does not report.
+        /// A task to send. It reports its end under the number `call`, or not at all if that is nil.
         case task(Signature, call: Int?)
-        /// Stored in the result backend.
+        /// The end of a process, which is stored in the result backend.
         case end(Result<CeleryValue, ExceptionRecord>)
         /// The ID of a task that should not start.
         case revoke(String)
     }
 
-    /// The key of its process. For an end, the task ID to store it under.
+    /// The key of the message's process. For an end, it is the task ID to store the result under.
     let process: String
     let content: Content
-    /// By position or name, the arguments that are artifacts and so are not stored again.
+    /// The IDs of the arguments that are artifacts, by position or name. Their values are not stored again with the
+    /// message.
     let artifacts: [String: String]
 
     init(_ process: String, _ content: Content, artifacts: [String: String] = [:]) {
@@ -34,7 +35,10 @@ struct ProcessMessage: Sendable {
     /// A `queue` would have to be in `task_queues`, and would be declared with the app's arguments. An exchange with a
     /// routing key wins over `task_routes`, and the empty `declare` keeps the app from declaring its default queue.
     private static let reportOptions: CeleryMap = [
-        "exchange": .string(queue), "routing_key": .string(queue), "declare": [], "serializer": "json",
+        "exchange": .string(queue),
+        "routing_key": .string(queue),
+        "declare": [],
+        "serializer": "json",
         "ignore_result": true,
     ]
 
@@ -59,11 +63,11 @@ struct ProcessMessage: Sendable {
         if case .revoke(let task) = content { return ["revoker": .string(process), "revoke": .string(task)] }
         var map: CeleryMap = [artifacts.isEmpty ? "process" : "owner": .string(process)]
         if !artifacts.isEmpty {
-            map["artifacts"] = .map(CeleryMap(uniqueKeysWithValues: artifacts.map { ($0, .string($1)) }))
+            map["artifacts"] = .map(CeleryMap(uniqueKeysWithValues: artifacts.map { ($0.key, .string($0.value)) }))
         }
         switch content {
-        case .task(let whole, let call):
-            let signature = artifacts.isEmpty ? whole : replacing(whole) { _ in .null }
+        case .task(let original, let call):
+            let signature = artifacts.isEmpty ? original : replacing(original) { _ in .null }
             map["task"] = .string(signature.task)
             map["args"] = .array(signature.args)
             if !signature.kwargs.isEmpty { map["kwargs"] = .map(signature.kwargs) }
@@ -88,14 +92,11 @@ struct ProcessMessage: Sendable {
                 kwargs: json["kwargs"]?.mapValue ?? [:],
                 options: options
             )
-            let artifacts = (json["artifacts"]?.mapValue ?? [:]).compactMap { name, id in
-                id.stringValue.map { (name, $0) }
+            var artifacts: [String: String] = [:]
+            for (name, id) in json["artifacts"]?.mapValue ?? [:] {
+                artifacts[name] = id.stringValue
             }
-            self.init(
-                process,
-                .task(signature, call: json["call"]?.intValue),
-                artifacts: Dictionary(artifacts) { $1 }
-            )
+            self.init(process, .task(signature, call: json["call"]?.intValue), artifacts: artifacts)
         } else if let error = json["error"].flatMap(ExceptionRecord.init) {
             self.init(process, .end(.failure(error)))
         } else {

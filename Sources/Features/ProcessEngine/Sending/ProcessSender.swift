@@ -7,68 +7,78 @@ import Synchronization
 
 /// Delivers the messages of committed transitions, and then deletes them from the database.
 final class ProcessSender: Sendable {
+    /// A message and the ID of its row.
     typealias Item = (id: Int, message: ProcessMessage)
-    typealias Refusal = @Sendable (ProcessMessage, _ error: String) async throws -> Void
+    typealias RejectionHandler = @Sendable (ProcessMessage, _ error: String) async throws -> Void
+    /// The end of a process, and the task ID to store it under.
+    private typealias FinalState = (id: String, result: Result<CeleryValue, ExceptionRecord>)
 
     private struct State {
-        /// Batches in flight.
+        /// The number of batches in flight.
         var inFlight = 0
+        /// The IDs of delivered messages whose rows are still to be deleted.
         var sent: [Int] = []
-        var isSweeping = false
+        var isDeleting = false
         var isClosed = false
     }
 
     private let celery: Celery
-    /// Deletes without waiting for the disk. After a crash of the server, those messages are sent again.
+    /// The connection that deletes messages. It does not wait for the disk, so after a crash of the server those
+    /// messages are sent again.
     private let pool: PostgresPool
     private let state = Mutex(State())
-    private let refusal = Mutex<Refusal?>(nil)
+    private let rejectionHandler = Mutex<RejectionHandler?>(nil)
 
     /// Called with a message that can never be sent.
-    var refused: Refusal? {
-        get { refusal.withLock { $0 } }
-        set { refusal.withLock { $0 = newValue } }
+    var onRejection: RejectionHandler? {
+        get { rejectionHandler.withLock { $0 } }
+        set { rejectionHandler.withLock { $0 = newValue } }
     }
 
     init(_ celery: Celery, _ url: PostgresURL) {
         self.celery = celery
-        let settings = ProcessEngine.byKey.merging(["synchronous_commit": "off"]) { $1 }
+        var settings = ProcessEngine.indexScanSettings
+        settings["synchronous_commit"] = "off"
         pool = PostgresPool(url, options: PostgresPoolOptions(size: 1, settings: settings), logger: celery.logger)
     }
 
-    /// Returns at once.
+    /// Delivers messages in the background.
     ///
-    /// - Parameter mayRepeat: Whether they may have been sent before.
+    /// - Parameter mayRepeat: Whether the messages may have been sent before.
     func send(_ items: [Item], mayRepeat: Bool = false) {
-        // Each kind has its own connection. Tasks must not wait for a result backend that is down.
+        // Each route is delivered on its own, so that tasks do not wait for a result backend that is down.
         for items in Dictionary(grouping: items, by: \.message.content.route).values {
             state.withLock { $0.inFlight += 1 }
             Task {
-                await deliver(items, mayRepeat)
+                await deliver(items, mayRepeat: mayRepeat)
                 state.withLock { $0.inFlight -= 1 }
             }
         }
     }
 
-    /// Retries until all are delivered.
-    private func deliver(_ items: [Item], _ mayRepeat: Bool) async {
-        var (items, mayRepeat) = (items, mayRepeat)
+    /// Retries until all messages are delivered or rejected, or the sender is closed.
+    private func deliver(_ items: [Item], mayRepeat: Bool) async {
+        var items = items
+        var mayRepeat = mayRepeat
         var backoff = Backoff(from: .milliseconds(200), to: .seconds(10))
         while !items.isEmpty {
-            let failures = await attempt(items, mayRepeat)
-            forget(items.indices.filter { failures[$0] == nil }.map { items[$0].id })
+            let failures = await attempt(items, mayRepeat: mayRepeat)
+            let delivered = items.indices.filter { failures[$0] == nil }
+            scheduleDeletion(delivered.map { items[$0].id })
             guard !failures.isEmpty else { return }
-            var rest: [Item] = []
-            for (place, error) in failures.sorted(by: { $0.key < $1.key }) {
-                if error.isFinal, await reportFailure(items[place], error) { continue }
-                rest.append(items[place])
+
+            var remaining: [Item] = []
+            for (index, error) in failures.sorted(by: { $0.key < $1.key }) {
+                if error.isFinal, await reportFailure(items[index], error) { continue }
+                remaining.append(items[index])
             }
             if let error = failures.values.first(where: { !$0.isFinal }) {
                 celery.logger.warning(
                     "processes: \(failures.count.counted("message")) could not be sent: \(error); retrying"
                 )
             }
-            items = rest
+
+            items = remaining
             mayRepeat = true
             if state.withLock(\.isClosed) { return }
             if !items.isEmpty { try? await Task.sleep(for: backoff.pause) }
@@ -76,11 +86,12 @@ final class ProcessSender: Sendable {
         }
     }
 
-    /// - Parameter items: Of one route.
-    /// - Returns: By position, why a message was not delivered.
-    private func attempt(_ items: [Item], _ mayRepeat: Bool) async -> [Int: Celery.Undelivered] {
+    /// Tries once to deliver messages that all have the same route.
+    ///
+    /// - Returns: The error of each message that was not delivered, by its index.
+    private func attempt(_ items: [Item], mayRepeat: Bool) async -> [Int: Celery.Undelivered] {
         var signatures: [Signature] = []
-        var ends: [(id: String, result: Result<CeleryValue, ExceptionRecord>)] = []
+        var ends: [FinalState] = []
         var revoked: [String] = []
         for (_, message) in items {
             switch message.content {
@@ -90,6 +101,7 @@ final class ProcessSender: Sendable {
             case .revoke(let task): revoked.append(task)
             }
         }
+
         if !signatures.isEmpty { return await celery.deliver(signatures, mayRepeat: mayRepeat) }
         if !ends.isEmpty { return await store(ends) }
         do {
@@ -100,28 +112,35 @@ final class ProcessSender: Sendable {
         }
     }
 
-    private func store(
-        _ ends: [(id: String, result: Result<CeleryValue, ExceptionRecord>)]
-    ) async -> [Int: Celery.Undelivered] {
+    private func store(_ ends: [FinalState]) async -> [Int: Celery.Undelivered] {
         await withTaskGroup(of: (Int, Celery.Undelivered?).self) { [celery] group in
-            for (place, end) in ends.enumerated() {
+            for (index, end) in ends.enumerated() {
                 group.addTask {
-                    do { try await celery.storeFinalState(of: end.id, end.result) } catch {
-                        return (place, Celery.Undelivered(reason: error))
+                    do {
+                        try await celery.storeFinalState(of: end.id, end.result)
+                        return (index, nil)
+                    } catch {
+                        return (index, Celery.Undelivered(reason: error))
                     }
-                    return (place, nil)
                 }
             }
-            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+
+            var failures: [Int: Celery.Undelivered] = [:]
+            for await (index, failure) in group {
+                failures[index] = failure
+            }
+            return failures
         }
     }
 
-    /// - Returns: Whether its process has been notified.
+    /// Reports a message that can never be sent to its process, and deletes it.
+    ///
+    /// - Returns: Whether the process has been notified.
     private func reportFailure(_ item: Item, _ error: Celery.Undelivered) async -> Bool {
         celery.logger.error("processes: a message of process \(item.message.process) cannot be sent: \(error)")
         do {
-            try await refused?(item.message, error.description)
-            forget([item.id])
+            try await onRejection?(item.message, error.description)
+            scheduleDeletion([item.id])
             return true
         } catch {
             return false
@@ -130,21 +149,22 @@ final class ProcessSender: Sendable {
 
     // MARK: Deleting
 
-    private func forget(_ ids: [Int]) {
+    private func scheduleDeletion(_ ids: [Int]) {
         guard !ids.isEmpty else { return }
-        let begins = state.withLock { state in
+        let mustStart = state.withLock { state in
             state.sent += ids
-            defer { state.isSweeping = true }
-            return !state.isSweeping
+            defer { state.isDeleting = true }
+            return !state.isDeleting
         }
-        if begins { Task { await sweep() } }
+        if mustStart { Task { await deleteSent() } }
     }
 
-    private func sweep() async {
+    /// Deletes the rows of delivered messages, until none is left.
+    private func deleteSent() async {
         while true {
             let ids = state.withLock { state in
                 defer { state.sent = [] }
-                state.isSweeping = !state.sent.isEmpty
+                state.isDeleting = !state.sent.isEmpty
                 return state.sent
             }
             guard !ids.isEmpty else { return }
@@ -163,7 +183,7 @@ final class ProcessSender: Sendable {
 
     /// Waits up to five seconds for deliveries in progress.
     func close() async {
-        for _ in 0..<1000 where state.withLock({ $0.inFlight > 0 || $0.isSweeping }) {
+        for _ in 0..<1000 where state.withLock({ $0.inFlight > 0 || $0.isDeleting }) {
             try? await Task.sleep(for: .milliseconds(5))
         }
         state.withLock { $0.isClosed = true }
@@ -172,6 +192,7 @@ final class ProcessSender: Sendable {
 }
 
 extension ProcessMessage.Content {
+    /// Where a message is delivered.
     fileprivate enum Route {
         case broker, resultBackend, remoteControl
     }

@@ -26,12 +26,12 @@ package struct ProcessSettings: SettingsSection {
         )
     }
 
-    /// nil: no processes.
+    /// The database, or nil if durable processes are not used.
     package var url: PostgresURL?
     let tls: TLSBlock
-    /// Bytes of JSON.
+    /// The bytes of JSON above which a value is stored as an artifact.
     var artifactsAbove = 64 << 10
-    /// How long the history is kept; nil for ever.
+    /// How long processes are kept after their end, or nil to keep them forever.
     var keep: Duration?
 
     package init(reading reader: SettingsReader) {
@@ -44,20 +44,24 @@ package struct ProcessSettings: SettingsSection {
 }
 
 extension WorkerConfiguration {
-    /// Reports wait only for shared transactions, so many can run at once.
-    private static let reportsAtOnce = 1000
+    /// The concurrency of the queue of reports. Reports wait only for shared transactions, so many can run at once.
+    private static let reportConcurrency = 1000
 
-    /// Adds the queue of requests and reports, if the worker has no `-Q` or names that queue in it.
+    /// The configuration with the queue of requests and reports. The worker consumes that queue if it has no `-Q`, or
+    /// names the queue in it.
     package var drivingProcesses: WorkerConfiguration {
         guard section(ProcessSettings.self).url != nil else { return self }
+
         var queue = catalogue[ProcessEngine.queue] ?? QueueSettings(name: ProcessEngine.queue)
         // Under -A, -Q creates the queue with the concurrency of the app's pool.
-        if catalogue[queue.name] == nil || isPythonProcessDriver && queue.concurrency == worker.concurrency {
-            queue.concurrency = Self.reportsAtOnce
-            queue.prefetch = Self.reportsAtOnce
+        let hasPoolConcurrency = isPythonProcessDriver && queue.concurrency == worker.concurrency
+        if catalogue[queue.name] == nil || hasPoolConcurrency {
+            queue.concurrency = Self.reportConcurrency
+            queue.prefetch = Self.reportConcurrency
         }
         // Reports are published to the exchange of this name, whatever a Python app binds the queue to.
         queue.bindings?.append(QueueBinding(exchange: queue.name, routingKey: queue.name))
+
         var configuration = self
         configuration.catalogue = QueueCatalogue(
             queues: catalogue.queues.filter { $0.name != queue.name } + [queue],
@@ -66,10 +70,10 @@ extension WorkerConfiguration {
             partitions: catalogue.partitions
         )
         let isNamed = consumedQueues.contains { $0.name == queue.name }
-        guard isNamed || worker.queues == nil && !worker.excludeQueues.contains(queue.name) else {
-            return configuration
+        let consumesAll = worker.queues == nil && !worker.excludeQueues.contains(queue.name)
+        if isNamed || consumesAll {
+            configuration.consumedQueues = consumedQueues.filter { $0.name != queue.name } + [queue]
         }
-        configuration.consumedQueues = consumedQueues.filter { $0.name != queue.name } + [queue]
         return configuration
     }
 }

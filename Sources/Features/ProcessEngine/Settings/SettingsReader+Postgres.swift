@@ -3,7 +3,8 @@ import ChardIO
 import ChardPostgres
 
 extension SettingsReader {
-    /// A database URL with the environment and the `tls` block applied. Nil if the URL is invalid.
+    /// A database URL with the environment and the `tls` block applied. Returns nil, and records a problem, if the URL
+    /// is invalid.
     package func postgresURL(_ value: Value, _ key: ConfigKey, tls block: TLSBlock) -> PostgresURL? {
         do {
             let url = try PostgresURL(value.text, in: context.deployment, tls: block)
@@ -20,6 +21,7 @@ extension SettingsReader {
 }
 
 extension PostgresURL {
+    /// Parses a URL, with the environment's defaults for databases and the `tls` block if it is set.
     package init(_ text: String, in environment: DeploymentEnvironment, tls block: TLSBlock) throws(ConnectionURLError)
     {
         try self.init(text, database: environment.database)

@@ -5,16 +5,18 @@ import ChardPostgres
 struct OpenApproval: Hashable {
     let step: String
     let role: String?
+    /// When the approval times out, in milliseconds since 1970.
     let until: Int?
-    /// Tells a new request from the previous one of the same step.
+    /// When the approval began, which distinguishes it from an earlier one of the same step.
     let began: Int?
 
+    /// The approvals that a process waits for.
     static func all(in state: ProcessState, _ definition: ProcessDefinition) -> [OpenApproval] {
         guard !state.status.isOver else { return [] }
         return definition.steps.compactMap { step in
-            guard case .approval(let role) = step.work, let job = state.steps[step.name]?.job, job.status == .running,
-                state.outcome == nil || step.isFinally
-            else { return nil }
+            guard case .approval(let role) = step.work else { return nil }
+            guard let job = state.steps[step.name]?.job, job.status == .running else { return nil }
+            guard state.outcome == nil || step.isFinally else { return nil }
             return OpenApproval(step: step.name, role: role, until: job.due, began: job.began)
         }
     }
@@ -22,9 +24,26 @@ struct OpenApproval: Hashable {
 
 /// What one transaction changes in `chard.process_approvals`.
 struct ApprovalChanges {
-    private var opened = (processes: ArrayText(), steps: ArrayText(), roles: ArrayText(), until: ArrayText(), count: 0)
-    private var closed = (processes: ArrayText(), steps: ArrayText(), count: 0)
+    /// The rows to insert, as one array for each column.
+    private struct OpenedRows {
+        var processes = ArrayText()
+        var steps = ArrayText()
+        var roles = ArrayText()
+        var until = ArrayText()
+        var count = 0
+    }
 
+    /// The primary keys of the rows to delete.
+    private struct ClosedRows {
+        var processes = ArrayText()
+        var steps = ArrayText()
+        var count = 0
+    }
+
+    private var opened = OpenedRows()
+    private var closed = ClosedRows()
+
+    /// Records how a transition has changed the open approvals of a process.
     mutating func add(_ process: String, from before: [OpenApproval], to after: [OpenApproval]) {
         for approval in before where !after.contains(approval) {
             closed.processes.append(process)

@@ -10,15 +10,15 @@ final class DefinitionStore: Sendable {
         let version: SemanticVersion
     }
 
-    private let known = Mutex<[Key: ProcessDefinition]>([:])
+    private let cache = Mutex<[Key: ProcessDefinition]>([:])
 
     subscript(name: String, version: SemanticVersion) -> ProcessDefinition? {
-        known.withLock { $0[Key(name: name, version: version)] }
+        cache.withLock { $0[Key(name: name, version: version)] }
     }
 
-    /// Loads those that are not cached.
+    /// Loads the definitions that are not cached.
     func load(_ keys: Set<Key>, _ connection: PostgresConnection) async throws {
-        let missing = known.withLock { known in keys.filter { known[$0] == nil } }
+        let missing = cache.withLock { cache in keys.filter { cache[$0] == nil } }
         guard !missing.isEmpty else { return }
         let rows = try await connection.query(
             """
@@ -33,7 +33,7 @@ final class DefinitionStore: Sendable {
                 language: try row.int(3),
                 title: "\(try row.text(0)) \(try row.text(1))"
             )
-            known.withLock { $0[Key(name: definition.name, version: definition.version)] = definition }
+            cache.withLock { $0[Key(name: definition.name, version: definition.version)] = definition }
         }
     }
 
@@ -45,7 +45,7 @@ final class DefinitionStore: Sendable {
         return try DefinitionFile.read(source, file: title, language: language)
     }
 
-    /// The versions that may be started, by the names of their processes.
+    /// A statement that selects the names and versions of these processes that are not retired.
     static func startable(_ names: Set<String>) -> PostgresStatement {
         PostgresStatement(
             """

@@ -2,6 +2,7 @@
 package struct EncryptedColumn: Sendable {
     package let table: String
     package let name: String
+    /// The column's SQL type.
     package let type: String
 
     package static let all = [

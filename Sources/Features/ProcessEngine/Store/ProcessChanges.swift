@@ -11,18 +11,96 @@ struct ProcessChanges {
         case unchanged, begins, ends
     }
 
-    private var new = Columns()
-    private var old = Columns()
-    private var events = (processes: ArrayText(), numbers: ArrayText(), events: ArrayText(), count: 0)
-    private var messages = (ids: ArrayText(), texts: ArrayText(), count: 0)
+    /// The rows of `chard.process_events`, as one array for each column.
+    private struct EventRows {
+        var processes = ArrayText()
+        var numbers = ArrayText()
+        var events = ArrayText()
+        var count = 0
+    }
+
+    /// The rows of `chard.process_messages`.
+    private struct MessageRows {
+        var ids = ArrayText()
+        var texts = ArrayText()
+        var count = 0
+    }
+
+    /// The columns of `chard.processes` that every transition writes.
+    private struct StateColumns {
+        private static let maxReasonLength = 500
+
+        private var keys = ArrayText()
+        private var statuses = ArrayText()
+        private var ended = ArrayText()
+        private var wakeTimes = ArrayText()
+        private var reasons = ArrayText()
+        private var eventNumbers = ArrayText()
+        private var snapshotNumbers = ArrayText()
+        private var snapshots = ArrayText()
+        private var polling = ArrayText()
+        private(set) var count = 0
+
+        /// The parameters `$1` to `$9` of the statements `insert` and `update`.
+        var values: [PostgresValue] {
+            [keys, statuses, ended, wakeTimes, reasons, eventNumbers, snapshotNumbers, snapshots, polling].map(\.value)
+        }
+
+        mutating func append(_ process: StoredProcess, snapshot: [UInt8]?, polling: Polling, encryption: KeyRing?) {
+            let state = process.state
+            let reason = state.reason.map { String($0.prefix(Self.maxReasonLength)) }
+            keys.append(process.key)
+            statuses.append(state.status.rawValue)
+            ended.append(state.ended)
+            wakeTimes.append(state.due)
+            reasons.append(reason.map { encryption?.encrypt($0) ?? $0 })
+            eventNumbers.append(process.progress.events)
+            snapshotNumbers.append(process.progress.snapshot)
+            snapshots.append(json: snapshot.map { StoredJSON.encrypted($0, with: encryption) })
+            self.polling.append(polling.rawValue)
+            count += 1
+        }
+    }
+
+    /// The columns of `chard.processes` that are written only when a row is inserted.
+    private struct StartColumns {
+        private var names = ArrayText()
+        private var versions = ArrayText()
+        private var projects = ArrayText()
+        private var parents = ArrayText()
+        private var replies = ArrayText()
+        private var inputKeys = ArrayText()
+        private var labels = ArrayText()
+
+        /// The parameters `$10` to `$16` of the statement `insert`.
+        var values: [PostgresValue] {
+            [names, versions, projects, parents, replies, inputKeys, labels].map(\.value)
+        }
+
+        mutating func append(_ process: StoredProcess, inputKeys: String) {
+            names.append(process.name)
+            versions.append(process.version.description)
+            projects.append(process.project)
+            parents.append(process.state.parent?.process)
+            replies.append(process.replies)
+            self.inputKeys.append(inputKeys)
+            labels.append(process.label)
+        }
+    }
+
+    private var inserted = StateColumns()
+    private var insertedStarts = StartColumns()
+    private var updated = StateColumns()
+    private var events = EventRows()
+    private var messages = MessageRows()
     private var inputs = InputChanges()
     /// Rare updates of single processes.
     private var updates: [PostgresStatement] = []
     var approvals = ApprovalChanges()
     var requests: StoredRequestChanges
-    /// By artifact, the processes that use it.
+    /// The processes that use each artifact.
     private(set) var artifacts: [String: Set<String>] = [:]
-    /// By project, how many queued processes are admitted.
+    /// How many queued processes are admitted, by project.
     private var admitted: [String: Int] = [:]
     /// Milliseconds since 1970, by the database's clock.
     let now: Int
@@ -35,40 +113,9 @@ struct ProcessChanges {
         requests = StoredRequestChanges(keys: keys)
     }
 
-    private struct Columns {
-        static let changing = 9
-
-        var arrays = [ArrayText](repeating: ArrayText(), count: 16)
-        var count = 0
-
-        mutating func append(_ process: StoredProcess, snapshot: [UInt8]?, _ polling: Polling, _ keys: KeyRing?) {
-            let state = process.state
-            arrays[0].append(process.key)
-            arrays[1].append(state.status.rawValue)
-            arrays[2].append(state.ended)
-            arrays[3].append(state.due)
-            arrays[4].append(state.reason.map { String($0.prefix(500)) }.map { keys?.encrypt($0) ?? $0 })
-            arrays[5].append(process.progress.events)
-            arrays[6].append(process.progress.snapshot)
-            arrays[7].append(json: snapshot.map { StoredJSON.encrypted($0, with: keys) })
-            arrays[8].append(polling.rawValue)
-            count += 1
-        }
-
-        mutating func appendConstants(_ process: StoredProcess, _ keys: String) {
-            arrays[9].append(process.name)
-            arrays[10].append(process.version.description)
-            arrays[11].append(process.project)
-            arrays[12].append(process.state.parent?.process)
-            arrays[13].append(process.replies)
-            arrays[14].append(keys)
-            arrays[15].append(process.label)
-        }
-    }
-
     /// Adds a transition.
     ///
-    /// - Parameter input: Evaluated only if the events have changed it.
+    /// - Parameter input: The process's input. It is evaluated only if the events have changed it.
     mutating func add(
         _ process: inout StoredProcess,
         _ events: [ProcessEvent],
@@ -79,18 +126,18 @@ struct ProcessChanges {
         let json = StoredJSON.bytes(.array(events.map(\.json)))
         let snapshot = process.advance(by: json.count, at: now)
         let hasNewInput = events.contains { $0.kind == .started || $0.kind == .corrected }
-        let keys =
-            hasNewInput
-            ? ArrayText.text(InputKeys.of(input(), of: process.name, in: process.project, keys: encryption)) : nil
+        let keys = hasNewInput ? indexKeys(of: input(), for: process) : nil
+
         if isNew {
-            new.append(process, snapshot: snapshot, polling, encryption)
-            new.appendConstants(process, keys ?? "{}")
+            inserted.append(process, snapshot: snapshot, polling: polling, encryption: encryption)
+            insertedStarts.append(process, inputKeys: keys ?? "{}")
         } else {
-            old.append(process, snapshot: snapshot, polling, encryption)
-            // A row that had lost its start. The index of inputs needs both times to agree.
+            updated.append(process, snapshot: snapshot, polling: polling, encryption: encryption)
+            // This row had lost its start. The index of inputs needs its start time to agree with the state's.
             if events.first?.kind == .started { set("started = \(Self.time("$2::bigint"))", .int(now), of: process) }
         }
         if let keys { inputs.add(process.key, keys, started: process.state.started, isNew: isNew) }
+
         self.events.processes.append(process.key)
         self.events.numbers.append(process.progress.events)
         self.events.events.append(StoredJSON.encrypted(json, with: encryption))
@@ -98,6 +145,11 @@ struct ProcessChanges {
         for event in events {
             if let artifact = event.artifact { artifacts[artifact, default: []].insert(process.key) }
         }
+    }
+
+    /// The index keys of an input, as a PostgreSQL array.
+    private func indexKeys(of input: CeleryMap, for process: StoredProcess) -> String {
+        ArrayText.text(InputKeys.of(input, of: process.name, in: process.project, keys: encryption))
     }
 
     mutating func setVersion(of process: StoredProcess) {
@@ -109,6 +161,7 @@ struct ProcessChanges {
         set("callers = $2::json", .text(String(decoding: json, as: UTF8.self)), of: process)
     }
 
+    /// Adds an update of one process's row. `assignment` refers to the value as `$2`.
     private mutating func set(_ assignment: String, _ value: PostgresValue, of process: StoredProcess) {
         let sql = "UPDATE chard.processes SET \(assignment) WHERE id = $1::uuid"
         updates.append(PostgresStatement(sql, [.text(process.key), value]))
@@ -122,13 +175,16 @@ struct ProcessChanges {
         messages.count += 1
     }
 
+    /// The statements that store all changes.
+    ///
     /// - Parameter driver: The engine that sends the messages.
     func statements(driver: Int) -> [PostgresStatement] {
         var statements: [PostgresStatement] = []
-        if new.count > 0 { statements.append(PostgresStatement(Self.insert, new.arrays.map(\.value) + [.int(now)])) }
-        if old.count > 0 {
-            let values = old.arrays.prefix(Columns.changing).map(\.value) + [.int(now)]
-            statements.append(PostgresStatement(Self.update, values))
+        if inserted.count > 0 {
+            statements.append(PostgresStatement(Self.insert, inserted.values + insertedStarts.values + [.int(now)]))
+        }
+        if updated.count > 0 {
+            statements.append(PostgresStatement(Self.update, updated.values + [.int(now)]))
         }
         if events.count > 0 {
             let values = [events.processes.value, events.numbers.value, events.events.value, .int(now)]
@@ -139,10 +195,11 @@ struct ProcessChanges {
                 PostgresStatement(Self.insertMessages, [messages.ids.value, .int(driver), messages.texts.value])
             )
         }
-        if !admitted.isEmpty { statements.append(ProcessEngine.counting(admitted, now: now)) }
+        if !admitted.isEmpty { statements.append(ProcessEngine.countStarts(admitted, now: now)) }
         return statements + updates + approvals.statements(now: now) + requests.statements + inputs.statements
     }
 
+    /// SQL that converts an expression in milliseconds since 1970 to a timestamp.
     static func time(_ milliseconds: String) -> String { "to_timestamp(\(milliseconds) / 1000.0)" }
 
     private static let firstPoll = "now() + interval '\(ProcessEngine.firstPoll)'"
@@ -159,7 +216,7 @@ struct ProcessChanges {
             replies, keys, label)
         """
 
-    /// `poll_at` usually keeps its value, so that the row is updated in place.
+    /// Updates the rows of processes. `poll_at` usually keeps its value, so that a row is updated in place.
     static let update = """
         UPDATE chard.processes p SET status = r.status, ended = \(time("r.ended")), wake_at = \(time("r.wake")),
           reason = r.reason, events = r.events, snapshot = r.snapshot, state = coalesce(r.state, p.state),

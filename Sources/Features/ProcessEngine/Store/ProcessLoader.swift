@@ -2,10 +2,19 @@ import CeleryProtocol
 import ChardDurableProcesses
 import ChardPostgres
 
+/// The states of recently used processes, by key.
 typealias StateCache = RecentCache<StoredProcess.Progress>
 
 /// Loads the current states of processes: from the cache or the snapshot, plus the events since.
 struct ProcessLoader {
+    /// The rows of events that a process's loaded state lacks. A cached state also reads its own last row, to check it.
+    private typealias Gap = (key: String, first: Int, last: Int)
+
+    /// A process that has ended stays in the cache only if it has more bytes than this.
+    private static let largeProcessSize = 16 << 10
+    /// The least that a cached state counts, for its overhead.
+    private static let minCachedSize = 2 << 10
+
     private let keys: [String]
     private let cache: StateCache
     private var cached: [String: StoredProcess.Progress] = [:]
@@ -16,6 +25,7 @@ struct ProcessLoader {
         for key in keys { cached[key] = cache[key] }
     }
 
+    /// A statement that selects the processes' rows, and the snapshots of those that are not cached.
     func select(locks: Bool) -> PostgresStatement {
         var flags = ArrayText()
         for key in keys { flags.append(cached[key] != nil) }
@@ -38,51 +48,65 @@ struct ProcessLoader {
         ORDER BY r.process, e.number
         """
 
-    /// - Parameter rows: The answer to `select`.
+    /// Builds the states from the rows, and reads the events that they lack.
+    ///
+    /// - Parameter rows: The result of `select(locks:)`.
     func load(_ rows: PostgresRows, _ connection: PostgresConnection) async throws -> [String: StoredProcess] {
         var processes = [String: StoredProcess](minimumCapacity: rows.count)
-        var behind: [(key: String, first: Int, last: Int)] = []
+        var gaps: [Gap] = []
         for row in rows {
             var process = try Self.process(row)
             let key = process.key
             let last = try row.int(7)
             let snapshot = try row.int(9)
-            if let known = cached[key] {
-                // The ID was reused, or the database was restored from a backup.
-                guard try known.events < last || known.events == last && known.time == row.int(8) else {
-                    throw outdated(key)
-                }
-                process.progress = known
-                if known.events < last { behind.append((key, known.events, last)) }
+            if let progress = cached[key] {
+                // The cache is ahead or differs if the ID was reused, or if the database was restored from a backup.
+                let isUpToDate = try progress.events == last && progress.time == row.int(8)
+                guard isUpToDate || progress.events < last else { throw outdated(key) }
+                process.progress = progress
+                if progress.events < last { gaps.append((key, progress.events, last)) }
             } else {
                 let text = try row.bytes(10)
                 guard let state = ProcessState(json: try StoredJSON.parse(text)) else {
                     throw ProcessRefusal.laterVersion("process \(process.displayID)")
                 }
-                process.progress = .init(state: state, events: snapshot, time: try row.int(8), snapshotSize: text.count)
-                if snapshot < last { behind.append((key, snapshot + 1, last)) }
+                process.progress = StoredProcess.Progress(
+                    state: state,
+                    events: snapshot,
+                    time: try row.int(8),
+                    snapshotSize: text.count
+                )
+                if snapshot < last { gaps.append((key, snapshot + 1, last)) }
             }
             process.progress.snapshot = snapshot
             processes[key] = process
         }
-        guard !behind.isEmpty else { return processes }
-        let later = try await connection.query(
+
+        if !gaps.isEmpty { try await replay(gaps, onto: &processes, connection) }
+        return processes
+    }
+
+    private func replay(
+        _ gaps: [Gap],
+        onto processes: inout [String: StoredProcess],
+        _ connection: PostgresConnection
+    ) async throws {
+        let eventRows = try await connection.query(
             Self.selectEvents,
-            [ArrayText.of(behind.map(\.key)), ArrayText.of(behind.map(\.first)), ArrayText.of(behind.map(\.last))]
+            [ArrayText.of(gaps.map(\.key)), ArrayText.of(gaps.map(\.first)), ArrayText.of(gaps.map(\.last))]
         )
-        for row in later {
+        for row in eventRows {
             let key = try row.text(0)
             guard try processes[key]?.progress.replay(row) == true else { throw outdated(key) }
         }
-        return processes
     }
 
     /// Keeps a committed state for the next transaction.
     func remember(_ process: StoredProcess) {
         let size = process.progress.snapshotSize + process.progress.backlogSize
-        // A large one that has ended may still get a late report for each of its items.
-        guard !process.state.status.isOver || size > 16 << 10 else { return cache.remove(process.key) }
-        cache.insert(process.progress, size: max(size, 2 << 10), for: process.key)
+        // A large process that has ended may still get a late report for each of its items.
+        guard !process.state.status.isOver || size > Self.largeProcessSize else { return cache.remove(process.key) }
+        cache.insert(process.progress, size: max(size, Self.minCachedSize), for: process.key)
     }
 
     private static func process(_ row: PostgresRow) throws -> StoredProcess {
@@ -96,12 +120,13 @@ struct ProcessLoader {
             name: try row.text(2),
             version: version
         )
-        (process.project, process.replies) = (try row.nullableText(4), try row.bool(5))
+        process.project = try row.nullableText(4)
+        process.replies = try row.bool(5)
         process.callers = try row.nullableBytes(6).map { try StoredJSON.decrypted($0) }
         return process
     }
 
-    /// Forgets a cached state. The error makes the transaction start again.
+    /// Forgets a cached state, and returns a serialization failure, which makes the transaction start again.
     private func outdated(_ key: String) -> PostgresError {
         cache.remove(key)
         return PostgresError(.server(sqlState: "40001"), "the cached state of process \(key) is out of date")
@@ -109,16 +134,24 @@ struct ProcessLoader {
 }
 
 extension StoredProcess.Progress {
+    /// Applies a row of events, unless the state already includes it.
+    ///
     /// - Returns: False if the row shows that this state belongs to another history.
     fileprivate mutating func replay(_ row: PostgresRow) throws -> Bool {
         let number = try row.int(1)
         let time = try row.int(2)
         guard number > events else { return time == self.time }
+
         let bytes = try row.bytes(3)
         for event in try StoredProcess.events(bytes) { state.apply(event, at: time) }
-        (events, self.time, backlogSize) = (number, time, backlogSize + bytes.count)
-        // Another worker took a snapshot here. This is an upper bound for its size.
-        if number == snapshot { (snapshotSize, backlogSize) = (snapshotSize + backlogSize, 0) }
+        events = number
+        self.time = time
+        backlogSize += bytes.count
+        if number == snapshot {
+            // Another worker took a snapshot here. The sum is an upper bound for its size.
+            snapshotSize += backlogSize
+            backlogSize = 0
+        }
         return true
     }
 }

@@ -2,7 +2,8 @@
 extension ProcessSchema {
     static let steps = [tables, search, artifacts, quotas, ends, requests]
 
-    /// Idempotent, because databases that predate the migrations have these tables.
+    /// The first tables. The statements are idempotent, because databases that predate the migrations have these
+    /// tables.
     private static let tables = """
         CREATE TABLE IF NOT EXISTS chard.process_definitions (
           name text NOT NULL,
@@ -98,7 +99,8 @@ extension ProcessSchema {
         WHERE EXISTS (SELECT 1 FROM chard.processes);
         """
 
-    /// Large values, compressed with zstd and keyed by the SHA-256 of their JSON, and their users.
+    /// The tables of large values, compressed with zstd and keyed by the SHA-256 of their JSON, and of the processes
+    /// that use them.
     private static let artifacts = """
         CREATE TABLE chard.process_artifacts (id text PRIMARY KEY, value bytea NOT NULL);
         ALTER TABLE chard.process_artifacts ALTER value SET STORAGE EXTERNAL;
@@ -116,12 +118,13 @@ extension ProcessSchema {
           ADD COLUMN day date NOT NULL DEFAULT '-infinity', ADD COLUMN begun integer NOT NULL DEFAULT 0;
         """
 
-    /// Recently ended processes, for alerts.
+    /// An index of recently ended processes, for alerts.
     private static let ends = """
         CREATE INDEX processes_ended ON chard.processes (ended) WHERE ended IS NOT NULL AND parent IS NULL;
         """
 
-    /// Users' own IDs, the second definition language, canvases, early requests, and the polling of stored results.
+    /// Adds users' own IDs, the second definition language, canvases, early requests, and the polling of stored
+    /// results.
     private static let requests = """
         ALTER TABLE chard.process_definitions ADD COLUMN language integer NOT NULL DEFAULT 1;
         ALTER TABLE chard.processes ADD COLUMN label text, ADD COLUMN callers json, ADD COLUMN poll_at timestamptz;

@@ -3,7 +3,7 @@ import Synchronization
 
 /// The database schema of processes, and its migration.
 enum ProcessSchema {
-    /// Indexing a long history is slow.
+    /// The timeout of each statement of a migration. It is long because indexing a long history is slow.
     private static let migrationTimeout = Duration.seconds(1800)
 
     /// Whether all migrations have been applied.
@@ -21,9 +21,11 @@ enum ProcessSchema {
             if try await connection.query("SELECT 1 FROM pg_namespace WHERE nspname = 'chard'").isEmpty {
                 try await connection.script("CREATE SCHEMA chard")
             }
+
             try await connection.script("CREATE TABLE IF NOT EXISTS chard.process_schema (version integer NOT NULL)")
             let version = try await connection.query("SELECT version FROM chard.process_schema").first?.int(0) ?? 0
             guard version < steps.count else { return }
+
             for step in steps[version...] { try await connection.script(step, timeout: migrationTimeout) }
             _ = try await connection.query("DELETE FROM chard.process_schema")
             _ = try await connection.query("INSERT INTO chard.process_schema VALUES ($1)", [.int(steps.count)])
@@ -34,13 +36,14 @@ enum ProcessSchema {
 extension ProcessEngine {
     /// Migrates the tables before their first use.
     ///
-    /// - Parameter makes: Whether to create the tables. Otherwise missing tables are an error.
-    func prepare(makes: Bool = true) async throws {
+    /// - Parameter createsTables: Whether to create missing tables. Otherwise they are an error.
+    func prepare(createsTables: Bool = true) async throws {
         guard !isPrepared.load(ordering: .relaxed) else { return }
         do {
             if try await ProcessSchema.isCurrent(pool) { return isPrepared.store(true, ordering: .relaxed) }
         } catch let error as PostgresError where error.isMissingTable {
-            if !makes { _ = try await pool.query("SELECT 1 FROM chard.processes LIMIT 1") }
+            // This query throws unless the database has the tables from before the migrations.
+            if !createsTables { _ = try await pool.query("SELECT 1 FROM chard.processes LIMIT 1") }
         }
         try await ProcessSchema.install(pool)
         isPrepared.store(true, ordering: .relaxed)

@@ -7,6 +7,7 @@ final class RecentCache<Value: Sendable>: Sendable {
     private struct Generations {
         var newer: [String: (value: Value, size: Int)] = [:]
         var older: [String: (value: Value, size: Int)] = [:]
+        /// The total size of the newer generation.
         var size = 0
 
         mutating func remove(_ key: String) {
@@ -21,7 +22,11 @@ final class RecentCache<Value: Sendable>: Sendable {
             self.size += size
         }
 
-        mutating func age() { (older, newer, size) = (newer, [:], 0) }
+        mutating func age() {
+            older = newer
+            newer = [:]
+            size = 0
+        }
     }
 
     private let generationSize: Int
@@ -29,6 +34,7 @@ final class RecentCache<Value: Sendable>: Sendable {
 
     init(size: Int) { generationSize = size / 2 }
 
+    /// The cached value. Reading it counts as a use, which moves it to the newer generation.
     subscript(key: String) -> Value? {
         generations.withLock { generations in
             if let entry = generations.newer[key] { return entry.value }

@@ -8,20 +8,23 @@ import OrderedCollections
 /// are stored as a map with the single key `__chard__`.
 enum StoredJSON {
     private static let marker = "__chard__"
-    private static let encryptedHead = Array("{\"\(marker)\": \"".utf8)
-    /// A value at the depth limit of a message lies some levels deeper in a state.
+    private static let encryptedPrefix = Array("{\"\(marker)\": \"".utf8)
+    /// The parser's limits. A value at the depth limit of a message lies some levels deeper in a state.
     private static let limits = DecodingLimits(maxBodyBytes: .max, maxDepth: 512)
 
     static func bytes(_ value: CeleryValue) -> [UInt8] { JSONWriter.bytes(needsEscape(value) ? escaped(value) : value) }
 
-    /// With keys, the ciphertext under the marker, where no escaped value has such a string.
+    /// With keys, the encrypted JSON as a string under the marker. No escaped value can be mistaken for such a string.
     static func encrypted(_ json: [UInt8], with keys: KeyRing?) -> [UInt8] {
-        keys.map { encryptedHead + $0.encrypt(json) + #""}"#.utf8 } ?? json
+        guard let keys else { return json }
+        return encryptedPrefix + keys.encrypt(json) + #""}"#.utf8
     }
 
+    /// The JSON inside an encrypted value. Any other JSON is returned as it is.
     static func decrypted(_ json: [UInt8]) throws(DecryptionError) -> [UInt8] {
-        let rest = json.dropFirst(encryptedHead.count).dropLast(2)
-        return json.starts(with: encryptedHead) && Ciphertext.matches(rest) ? try Ciphertext.decrypt(rest) : json
+        let ciphertext = json.dropFirst(encryptedPrefix.count).dropLast(2)
+        guard json.starts(with: encryptedPrefix), Ciphertext.matches(ciphertext) else { return json }
+        return try Ciphertext.decrypt(ciphertext)
     }
 
     static func parse(_ bytes: [UInt8]) throws -> CeleryValue {
@@ -29,6 +32,7 @@ enum StoredJSON {
         return needsEscape(value) ? restored(value) : value
     }
 
+    /// Whether a map would be read back as something else: an escaped value, or one of kombu's envelopes.
     private static func isAmbiguous(_ map: CeleryMap) -> Bool {
         switch map.count {
         case 1: map.keys[0] == marker
@@ -50,17 +54,20 @@ enum StoredJSON {
         switch value {
         case .double(let number) where !number.isFinite: .map([marker: .string(number.isNaN ? "nan" : "\(number)")])
         case .array(let items): .array(items.map(escaped))
-        case .map(let map) where isAmbiguous(map): .map([marker: .array(map.map { [.string($0), escaped($1)] })])
+        case .map(let map) where isAmbiguous(map):
+            .map([marker: .array(map.map { [.string($0.key), escaped($0.value)] })])
         case .map(let map): .map(map.mapValues(escaped))
         default: value
         }
     }
 
+    /// Reverses `escaped(_:)`.
     private static func restored(_ value: CeleryValue) -> CeleryValue {
         if let items = value.arrayValue { return .array(items.map(restored)) }
         guard let map = value.mapValue else { return value }
         if map.count == 1, let number = map[marker]?.stringValue.flatMap({ Double($0) }) { return .double(number) }
         guard map.count == 1, let pairs = map[marker]?.arrayValue else { return .map(map.mapValues(restored)) }
+
         var original = CeleryMap()
         for case .array(let pair) in pairs where pair.count == 2 {
             original[pair[0].stringValue ?? ""] = restored(pair[1])

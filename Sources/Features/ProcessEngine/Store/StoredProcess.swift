@@ -17,23 +17,25 @@ struct StoredProcess: Sendable {
         var backlogSize = 0
     }
 
-    /// A process with fewer bytes of events keeps its first snapshot.
+    /// A process with fewer bytes of events than this keeps its first snapshot.
     private static let smallBacklog = 4 << 10
 
+    /// The key of the process's row, a UUID.
     let key: String
     /// The user's ID, if it differs from the key.
     let label: String?
     let name: String
     var version: SemanticVersion
     var project: String?
-    /// Whether its end is stored in the result backend under `displayID`.
+    /// Whether the end is stored in the result backend under `displayID`.
     var replies = false
-    /// The JSON of its `ProcessCaller`s, which only a start and the end need.
+    /// The JSON of the process's `ProcessCaller`s. It is not parsed, because only a start and the end need it.
     var callers: [UInt8]?
     var progress = Progress()
 
     var displayID: String { label ?? key }
     var state: ProcessState { progress.state }
+    /// Whether the process has no row yet.
     var isNew: Bool { progress.events == 0 }
 
     init(key: String, id: String, name: String, version: SemanticVersion) {
@@ -47,13 +49,15 @@ struct StoredProcess: Sendable {
     ///
     /// A snapshot is taken when the events since the last one are as large as it is. Its cost for each event is then
     /// constant, however large the state is.
+    ///
     /// - Returns: The snapshot, if one is due.
     mutating func advance(by bytes: Int, at time: Int) -> [UInt8]? {
         let isFirst = isNew
-        progress.events = progress.events + 1
+        progress.events += 1
         progress.time = time
         progress.backlogSize += bytes
         guard isFirst || progress.backlogSize >= max(progress.snapshotSize, Self.smallBacklog) else { return nil }
+
         let text = StoredJSON.bytes(state.json)
         progress.snapshot = progress.events
         progress.snapshotSize = text.count
@@ -71,13 +75,15 @@ struct StoredProcess: Sendable {
 }
 
 extension ProcessRefusal {
-    static func laterVersion(_ what: String) -> ProcessRefusal {
-        ProcessRefusal("\(what) was stored by a later version of Chard; upgrade this program")
+    /// The error for data that this version cannot read.
+    static func laterVersion(_ subject: String) -> ProcessRefusal {
+        ProcessRefusal("\(subject) was stored by a later version of Chard; upgrade this program")
     }
 }
 
 extension ProcessState {
-    /// Release a8a5932 stored a process without its start if a signal overtook it.
+    /// Whether the state lacks its `started` event. Release a8a5932 stored such a process if a signal overtook its
+    /// start.
     var hasLostItsStart: Bool { started == 0 }
 
     /// Whether a definition of the first language has completed although its output could not be evaluated.

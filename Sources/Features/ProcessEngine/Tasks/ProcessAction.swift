@@ -3,13 +3,14 @@ import CeleryWorker
 import ChardDurableProcesses
 import OrderedCollections
 
-/// A request with an answer, for clients without access to the database. The answer is this task's own result.
+/// A request that gets a response, for clients without access to the database. The response is this task's own result.
 struct ProcessAction: CeleryTask {
     typealias Output = CeleryValue
 
     static let name = "chard.process.request"
     static let options = TaskOptions(queue: ProcessMessage.queue, ignoreResult: false)
 
+    /// What to do: `start`, `signal`, `approve`, `reject`, `cancel` or `state`. It decides which other fields apply.
     var action: String
     /// The process ID.
     var process: String
@@ -35,6 +36,7 @@ struct ProcessAction: CeleryTask {
         do {
             try ProcessID.check(process)
             if action == "state" { return try await state(engine) }
+
             let origin = ProcessRequest.Origin(task: context.id, expires: context.message.expires)
             let request = ProcessRequest(
                 process,
@@ -49,6 +51,7 @@ struct ProcessAction: CeleryTask {
         }
     }
 
+    /// The engine's operation for the action. `task` is this task's ID, which is the default ID of a signal.
     func operation(task: String) throws -> ProcessRequest.Operation {
         switch action {
         case "start": .start(try start(task: task))
@@ -75,7 +78,8 @@ struct ProcessAction: CeleryTask {
         return start
     }
 
-    /// Without its ID, a repeated signal would count twice.
+    /// The ID that a start gives its signal. An ID of another type is rejected, because without it a repeated signal
+    /// would count twice.
     private func id(of signal: CeleryValue) throws -> String? {
         guard let id = signal["id"], !id.isNull else { return nil }
         guard let text = id.stringValue ?? AgentID.text(id) else {
@@ -89,6 +93,7 @@ struct ProcessAction: CeleryTask {
         return text
     }
 
+    /// The response to the action `state`.
     private func state(_ engine: ProcessEngine) async throws -> CeleryValue {
         try await engine.prepare()
         guard let details = try await engine.process(process) else { throw ProcessMissing(id: process) }
@@ -103,14 +108,19 @@ struct ProcessAction: CeleryTask {
             reason: state.reason,
             errorType: state.errorType?.name
         ).fields
+
         var steps = CeleryMap()
         for name in details.definition.steps.map(\.name) {
             let step = state.steps[name] ?? StepState()
             steps[name] = [
-                "status": .string(step.job.status.rawValue), "result": step.result, "error": .text(step.job.error),
+                "status": .string(step.job.status.rawValue),
+                "result": step.result,
+                "error": .text(step.job.error),
             ]
         }
-        (fields["input"], fields["output"], fields["steps"]) = (.map(state.input), state.output, .map(steps))
+        fields["input"] = .map(state.input)
+        fields["output"] = state.output
+        fields["steps"] = .map(steps)
         return .map(fields)
     }
 }
@@ -118,8 +128,13 @@ struct ProcessAction: CeleryTask {
 extension ProcessResponse {
     fileprivate var fields: CeleryMap {
         [
-            "id": .string(id), "name": .string(name), "version": .string(version), "project": .text(project),
-            "status": .string(status.rawValue), "reason": .text(reason), "error_type": .text(errorType),
+            "id": .string(id),
+            "name": .string(name),
+            "version": .string(version),
+            "project": .text(project),
+            "status": .string(status.rawValue),
+            "reason": .text(reason),
+            "error_type": .text(errorType),
         ]
     }
 }

@@ -8,9 +8,9 @@ import OrderedCollections
 /// The tasks on the queue `chard.process`: requests that any Celery client can send, and the reports of steps.
 extension ProcessEngine {
     func register(in celery: Celery) {
-        celery.register(ProcessBegin.self) { try await $0.run(self, $1) }
-        celery.register(ProcessBeginWithInput.self) { try await $0.run(self, $1) }
-        celery.register(ProcessAction.self) { try await $0.run(self, $1) }
+        celery.register(ProcessBegin.self) { task, context in try await task.run(self, context) }
+        celery.register(ProcessBeginWithInput.self) { task, context in try await task.run(self, context) }
+        celery.register(ProcessAction.self) { task, context in try await task.run(self, context) }
         celery.register(ProcessEnd.self) { task, _ in try task.run() }
         celery.register(ProcessSignal.self) { task, context in
             try await self.deliver(.signal(task.name, task.value ?? .null, id: context.id), to: task.process, context)
@@ -53,9 +53,10 @@ extension ProcessEngine {
         let origin = ProcessRequest.Origin(task: context.id, mayBeEarly: true)
         do {
             try ProcessID.check(process)
-            if try await submit(ProcessRequest(process, .command(command), origin: origin, waitsForDatabase: true))
-                == nil
-            {
+            let response = try await submit(
+                ProcessRequest(process, .command(command), origin: origin, waitsForDatabase: true)
+            )
+            if response == nil {
                 context.logger.info(
                     "process \(process) has not started; keeping the request for \(StoredRequest.lifetime)"
                 )
@@ -89,7 +90,7 @@ extension ProcessNotification {
     static var options: TaskOptions { TaskOptions(queue: ProcessMessage.queue, ignoreResult: true) }
 }
 
-/// A callback: a step's task or subprocess has succeeded.
+/// The callback of a step, which reports that its task or subprocess has succeeded.
 struct ProcessDone: ProcessNotification {
     static let name = "chard.process.done"
 
@@ -98,7 +99,7 @@ struct ProcessDone: ProcessNotification {
     var call: Int
 }
 
-/// An errback, which is called with the ID of the failed task.
+/// The errback of a step, which is called with the ID of the failed task.
 struct ProcessFailed: ProcessNotification {
     static let name = "chard.process.failed"
 
@@ -107,7 +108,7 @@ struct ProcessFailed: ProcessNotification {
     var call: Int
 }
 
-/// A subprocess has failed.
+/// Reports to a parent process that its subprocess has failed.
 struct ProcessBroken: ProcessNotification {
     static let name = "chard.process.broken"
 
@@ -116,6 +117,7 @@ struct ProcessBroken: ProcessNotification {
     var error: String
 }
 
+/// Cancels a process, for a client or for its parent.
 struct ProcessCancel: ProcessNotification {
     static let name = "chard.process.cancel"
 
@@ -123,7 +125,7 @@ struct ProcessCancel: ProcessNotification {
     var reason: String?
 }
 
-/// The parent compensates this subprocess.
+/// Compensates a subprocess for its parent, which waits for the report under `call`.
 struct ProcessUndo: ProcessNotification {
     static let name = "chard.process.undo"
 
@@ -131,6 +133,7 @@ struct ProcessUndo: ProcessNotification {
     var call: Int
 }
 
+/// Sends a signal to a process.
 struct ProcessSignal: ProcessNotification {
     static let name = "chard.process.signal"
 

@@ -43,15 +43,17 @@ struct ProcessBeginWithInput: CeleryTask {
 
     func run(_ engine: ProcessEngine, _ context: TaskContext) async throws {
         try await engine.start(for: context) {
-            let isSole = input.map { !$0.isNull && $0.mapValue == nil } ?? false
-            var start = try ProcessStart(process, version: version, input: isSole ? nil : input, project: project)
-            start.soleInput = isSole ? input : nil
+            // A value that is not a map is the process's only input.
+            let isSoleInput = input.map { !$0.isNull && $0.mapValue == nil } ?? false
+            var start = try ProcessStart(process, version: version, input: isSoleInput ? nil : input, project: project)
+            start.soleInput = isSoleInput ? input : nil
             return start
         }
     }
 }
 
-/// Ends as a process has ended. It has the ID and the canvas of the task that started the process.
+/// Continues a canvas with the output or the error of a process. It has the ID and the canvas of the task that started
+/// the process.
 struct ProcessEnd: CeleryTask {
     typealias Output = CeleryValue
 
@@ -68,7 +70,7 @@ struct ProcessEnd: CeleryTask {
 }
 
 extension ProcessStart {
-    /// From the arguments of a task.
+    /// Creates a start from the arguments of a task.
     init(_ name: String, version: String?, input: CeleryValue?, project: String?) throws {
         let input = input ?? .null
         guard let map = input.isNull ? [:] : input.mapValue else {
@@ -79,6 +81,9 @@ extension ProcessStart {
 }
 
 extension ProcessEngine {
+    /// How long the wait location of a start task says that it has become a process.
+    private static let waitLocationLifetime = Duration.seconds(90 * 86_400)
+
     /// Starts the process that a task asks for. The task stores nothing, because its result is the end of the process.
     fileprivate func start(for context: TaskContext, _ request: () throws -> ProcessStart) async throws {
         let message = context.message
@@ -89,20 +94,37 @@ extension ProcessEngine {
             let isRPC = storesResult && celery.configuration.resultBackend.isRPC
             caller = try ProcessCaller(message, needsReply: isRPC)
             var start = try request()
-            if start.parent == nil { (start.caller, start.replies) = (caller, storesResult && caller == nil) }
+            if start.parent == nil {
+                start.caller = caller
+                start.replies = storesResult && caller == nil
+            }
             try await submit(ProcessRequest(context.id, .start(start), waitsForDatabase: true))
-            await celery.note(message, in: .process, for: .seconds(90 * 86_400))
+            await celery.note(message, in: .process, for: Self.waitLocationLifetime)
         } catch {
             guard let exception = ExceptionRecord(rejection: error) else { throw error }
-            // A failure stored under the ID of an existing process would replace the result of its first start.
-            guard await error is ProcessConflict ? true : (try? summary(of: context.id)) != nil else { throw exception }
-            context.logger.error("rejected a start: \(exception.pythonString)")
-            if let signature = caller?.continuation(.failure(exception), storesResult: false),
-                let failure = await celery.deliver([signature]).values.first, !failure.isFinal
-            {
-                throw TaskRejected("its canvas could not be notified: \(failure)", requeue: true)
-            }
+            try await rejectStart(for: context, with: exception, isConflict: error is ProcessConflict, caller: caller)
         }
         throw TaskIgnored()
+    }
+
+    /// Fails a start task by throwing the exception, unless a process with its ID exists.
+    ///
+    /// A failure stored under that ID would replace the result of the first start. So it is only logged, and passed on
+    /// to the task's canvas.
+    private func rejectStart(
+        for context: TaskContext,
+        with exception: ExceptionRecord,
+        isConflict: Bool,
+        caller: ProcessCaller?
+    ) async throws {
+        if !isConflict {
+            guard (try? await summary(of: context.id)) != nil else { throw exception }
+        }
+
+        context.logger.error("rejected a start: \(exception.pythonString)")
+        guard let signature = caller?.continuation(.failure(exception), storesResult: false) else { return }
+        if let failure = await celery.deliver([signature]).values.first, !failure.isFinal {
+            throw TaskRejected("its canvas could not be notified: \(failure)", requeue: true)
+        }
     }
 }

@@ -5,12 +5,13 @@ import ChardDurableProcesses
 struct BatchOutcome {
     var changes: ProcessChanges
     var messages: [ProcessMessage] = []
-    var answers: [(ProcessRequest, ProcessRequest.Answer)] = []
+    /// The reply to each request, which is passed on after the commit.
+    var replies: [(request: ProcessRequest, reply: ProcessRequest.Reply)] = []
     /// The processes as they are after the commit.
     var processes: [StoredProcess] = []
     /// Log lines for an operator who must act.
     var alerts: [String] = []
-    /// Log lines about rejected requests whose senders get no answer.
+    /// Log lines about rejected requests whose senders get no reply.
     var warnings: [String] = []
     /// Whether a process with a project has joined its queue or has made room in it.
     var affectsQuotas = false
@@ -27,9 +28,40 @@ struct BatchOutcome {
         do {
             transition = try batch.processes[key].map { try ProcessTransition($0, batch) }
         } catch {
-            answers += requests.map { ($0, .failure(error)) }
+            replies += requests.map { ($0, .failure(error)) }
             return
         }
+
+        var accepted = applyStarts(requests, to: &transition, key: key, kept: &kept, batch)
+        guard var transition = transition.take() else { return replyWithoutProcess(requests, key, kept) }
+
+        var applied = Set(kept.filter(\.isReceipt).map(\.task))
+        applyKept(kept, to: &transition, applied: &applied)
+        for request in requests {
+            guard let command = request.command else { continue }
+            do {
+                try handle(command, from: request.origin?.task, &transition, &applied)
+                accepted.append(request)
+            } catch {
+                replies.append((request, .failure(error)))
+            }
+        }
+
+        transition.finish(into: &self)
+        let response = transition.response
+        for request in accepted { replies.append((request, .success(response))) }
+    }
+
+    /// Applies the starts among the requests. The first valid one creates the transition of a process without a row.
+    ///
+    /// - Returns: The starts that were accepted.
+    private mutating func applyStarts(
+        _ requests: [ProcessRequest],
+        to transition: inout ProcessTransition?,
+        key: String,
+        kept: inout [StoredRequest],
+        _ batch: ProcessBatch
+    ) -> [ProcessRequest] {
         var accepted: [ProcessRequest] = []
         for request in requests {
             guard let start = request.start else { continue }
@@ -39,42 +71,42 @@ struct BatchOutcome {
                 }
                 // A rejected start must leave nothing behind, so it works on a copy.
                 var attempt = try transition ?? ProcessTransition(starting: start, as: request, batch)
-                let isStopped = (kept.map(\.command) + requests.map(\.command)).contains { $0?.stopsProcess == true }
+                let commands = kept.map(\.command) + requests.map(\.command)
+                let isStopped = commands.contains { $0?.stopsProcess == true }
                 try attempt.start(start, as: request.id, isStopped: isStopped, firstEvent: batch.firstEvents[key])
                 transition = attempt
                 accepted.append(request)
             } catch {
-                answers.append((request, .failure(error)))
+                replies.append((request, .failure(error)))
                 guard let parent = start.parent, transition == nil else { continue }
+
+                // The parent's step fails, and later requests to the subprocess are not kept for a start.
                 messages.append(.broken(key, parent, "\(error)", type: nil, id: ProcessID.of(task: "\(key).rejected")))
-                let note = StoredRequest(task: "", .rejectedStart(parent: parent.process))
-                changes.requests.add(note, key: key, id: request.id)
-                kept.append(note)
+                let rejection = StoredRequest(task: "", .rejectedStart(parent: parent.process))
+                changes.requests.add(rejection, key: key, id: request.id)
+                kept.append(rejection)
             }
         }
-        guard var transition = transition.take() else { return answerWithoutProcess(requests, key, kept) }
-        var applied = Set(kept.filter(\.isReceipt).map(\.task))
+        return accepted
+    }
+
+    /// Applies the requests that arrived before the start. Their senders no longer wait, so a rejection is only logged.
+    private mutating func applyKept(
+        _ kept: [StoredRequest],
+        to transition: inout ProcessTransition,
+        applied: inout Set<String>
+    ) {
         for request in kept {
             guard let command = request.command else { continue }
-            changes.requests.remove(task: request.task, key: key)
-            do { try handle(command, from: request.task, &transition, &applied) } catch {
+            changes.requests.remove(task: request.task, key: transition.process.key)
+            do {
+                try handle(command, from: request.task, &transition, &applied)
+            } catch {
                 warnings.append(
                     "rejected a request that was kept for process \(transition.process.displayID): \(error)"
                 )
             }
         }
-        for request in requests {
-            guard let command = request.command else { continue }
-            do {
-                try handle(command, from: request.origin?.task, &transition, &applied)
-                accepted.append(request)
-            } catch {
-                answers.append((request, .failure(error)))
-            }
-        }
-        transition.finish(into: &self)
-        let response = transition.response
-        for request in accepted { answers.append((request, .success(response))) }
     }
 
     /// Applies a command once for each task ID. The machine does that itself for signals.
@@ -86,6 +118,7 @@ struct BatchOutcome {
     ) throws {
         guard let task, !command.isSignal else { return try transition.handle(command) }
         guard !applied.contains(task) else { return }
+
         if case .cancel(nil, let reason) = command, transition.machine.state.parent == nil {
             // Only a parent's cancel is ignored silently if it comes too late.
             try transition.handle(.cancel(by: "a client", reason: reason))
@@ -100,29 +133,36 @@ struct BatchOutcome {
         )
     }
 
-    private mutating func answerWithoutProcess(_ requests: [ProcessRequest], _ key: String, _ kept: [StoredRequest]) {
+    /// Handles the commands for a process that does not exist. Those that may be early are kept for its start, unless
+    /// that start was rejected.
+    private mutating func replyWithoutProcess(_ requests: [ProcessRequest], _ key: String, _ kept: [StoredRequest]) {
         let parent = kept.lazy.compactMap(\.parentOfRejectedStart).first
-        for request in kept where parent != nil && request.command != nil {
-            changes.requests.remove(task: request.task, key: key)
-            confirm(request.command, of: key, to: parent)
+        if let parent {
+            for request in kept {
+                guard let command = request.command else { continue }
+                changes.requests.remove(task: request.task, key: key)
+                confirmUndo(command, of: key, to: parent)
+            }
         }
+
         for request in requests {
             guard let command = request.command else { continue }
             guard let origin = request.origin, origin.mayBeEarly else {
-                answers.append((request, .failure(ProcessMissing(id: request.id))))
+                replies.append((request, .failure(ProcessMissing(id: request.id))))
                 continue
             }
-            if parent == nil {
+            if let parent {
+                confirmUndo(command, of: key, to: parent)
+            } else {
                 changes.requests.add(StoredRequest(task: origin.task, .early(command)), key: key, id: request.id)
             }
-            confirm(command, of: key, to: parent)
-            answers.append((request, .success(nil)))
+            replies.append((request, .success(nil)))
         }
     }
 
-    /// A subprocess that never started is compensated at once.
-    private mutating func confirm(_ command: ProcessCommand?, of key: String, to parent: String?) {
-        guard let parent, case .undo(let call)? = command else { return }
+    /// Replies to an `undo` at once, because a subprocess that never started has nothing to compensate.
+    private mutating func confirmUndo(_ command: ProcessCommand, of key: String, to parent: String) {
+        guard case .undo(let call) = command else { return }
         let id = ProcessID.of(task: "\(key).undone.\(call)")
         messages.append(.done(key, ProcessState.Parent(process: parent, call: call), .null, id: id))
     }

@@ -4,8 +4,9 @@ import ChardPostgres
 
 /// The requests of one transaction, and everything that the database says about their processes.
 struct ProcessBatch {
+    /// The requests by the keys of their processes, each in the order of arrival.
     let requests: [String: [ProcessRequest]]
-    /// In the order in which rows are written.
+    /// The keys of the processes, in the order in which their rows are written.
     let keys: [String]
     let loader: ProcessLoader
     let definitions: DefinitionStore
@@ -13,14 +14,16 @@ struct ProcessBatch {
 
     /// Milliseconds since 1970, by the database's clock.
     private(set) var now = 0
+    /// The processes that have a row, by key.
     private(set) var processes: [String: StoredProcess] = [:]
+    /// The stored requests of the processes, by key.
     private(set) var kept: [String: [StoredRequest]] = [:]
     /// The first event of each process that is started again.
     private(set) var firstEvents: [String: ProcessEvent] = [:]
     /// The versions that may be started, by name.
     private(set) var versions: [String: [SemanticVersion]] = [:]
-    /// Projects with a quota.
-    private(set) var limited: Set<String> = []
+    /// The projects of this batch that have a quota.
+    private(set) var projectsWithQuota: Set<String> = []
 
     init(
         _ requests: [ProcessRequest],
@@ -35,14 +38,16 @@ struct ProcessBatch {
         loader = ProcessLoader(keys, states)
     }
 
-    /// Begins the transaction, locks the processes and reads what their requests need. This usually takes one round trip.
+    /// Begins the transaction, locks the processes and reads what their requests need. This usually takes one round
+    /// trip.
     mutating func read(_ connection: PostgresConnection) async throws {
         let all = requests.values.joined()
         let starts = all.compactMap(\.start)
         let names = Set(starts.map(\.name))
         let projects = Set(starts.filter { $0.parent == nil }.compactMap(\.project))
-        let retried = all.filter { if case .command(.retry) = $0.operation { true } else { false } }.map(\.key)
+        let retried = all.filter { $0.command?.isRetry == true }.map(\.key)
         let needsQuotas = !projects.isEmpty || !retried.isEmpty
+        // Reports are never stored as requests, so a batch of reports does not read that table.
         let addressed = all.filter { $0.command?.isReport != true }.map(\.key)
 
         var statements = ["BEGIN", loader.select(locks: true), Self.time]
@@ -51,25 +56,42 @@ struct ProcessBatch {
             statements.append(PostgresStatement(Self.quotas, [ArrayText.of(projects), ArrayText.of(retried)]))
         }
         if !addressed.isEmpty { statements.append(StoredRequest.select(addressed)) }
-        var answers = try await connection.pipeline(statements).dropFirst()
+        var results = try await connection.pipeline(statements).dropFirst()
 
-        processes = try await loader.load(answers.removeFirst(), connection)
-        now = try answers.removeFirst()[0].int(0)
-        if !names.isEmpty {
-            for row in answers.removeFirst() {
-                if let version = SemanticVersion(try row.text(1)) {
-                    versions[try row.text(0), default: []].append(version)
-                }
+        processes = try await loader.load(results.removeFirst(), connection)
+        now = try results.removeFirst()[0].int(0)
+        if !names.isEmpty { try readVersions(results.removeFirst()) }
+        if needsQuotas { projectsWithQuota = Set(try results.removeFirst().map { try $0.text(0) }) }
+        if !addressed.isEmpty { try readKept(results.removeFirst()) }
+
+        let restarted = all.filter { $0.start != nil && processes[$0.key] != nil }.map(\.key)
+        try await readFirstEvents(restarted, connection)
+        try await loadDefinitions(for: starts, connection)
+    }
+
+    /// The latest version in the start's range. A pre-release must be named.
+    func version(for start: ProcessStart) -> SemanticVersion? {
+        let range = start.version ?? .any
+        return versions[start.name]?.filter(range.contains).max()
+    }
+
+    private mutating func readVersions(_ rows: PostgresRows) throws {
+        for row in rows {
+            if let version = SemanticVersion(try row.text(1)) {
+                versions[try row.text(0), default: []].append(version)
             }
         }
-        if needsQuotas { limited = Set(try answers.removeFirst().map { try $0.text(0) }) }
-        if !addressed.isEmpty {
-            for row in answers.removeFirst() {
-                let request = StoredRequest(task: try row.text(1), json: try row.nullableBytes(2).map(StoredJSON.parse))
-                kept[try row.text(0), default: []].append(request)
-            }
+    }
+
+    private mutating func readKept(_ rows: PostgresRows) throws {
+        for row in rows {
+            let request = StoredRequest(task: try row.text(1), json: try row.nullableBytes(2).map(StoredJSON.parse))
+            kept[try row.text(0), default: []].append(request)
         }
-        try await readFirstEvents(all.filter { $0.start != nil && processes[$0.key] != nil }.map(\.key), connection)
+    }
+
+    /// Loads the definitions of the existing processes, and those that the starts would choose.
+    private func loadDefinitions(for starts: [ProcessStart], _ connection: PostgresConnection) async throws {
         var needed = Set(processes.values.map { DefinitionStore.Key(name: $0.name, version: $0.version) })
         for start in starts {
             if let version = version(for: start) {
@@ -77,11 +99,6 @@ struct ProcessBatch {
             }
         }
         try await definitions.load(needed, connection)
-    }
-
-    /// The latest version in the range. A pre-release must be named.
-    func version(for start: ProcessStart) -> SemanticVersion? {
-        versions[start.name]?.filter { (start.version ?? .any).contains($0) }.max()
     }
 
     private mutating func readFirstEvents(_ keys: [String], _ connection: PostgresConnection) async throws {
@@ -93,9 +110,10 @@ struct ProcessBatch {
         for row in rows { firstEvents[try row.text(0)] = try StoredProcess.events(try row.bytes(1)).first }
     }
 
-    /// Read after the locks are held, so that the times of a process's events never decrease.
+    /// Reads the time. It runs after the locks are held, so that the times of a process's events never decrease.
     private static let time = PostgresStatement("SELECT (extract(epoch FROM clock_timestamp()) * 1000)::bigint")
 
+    /// Selects which of the projects `$1`, and of the projects of the processes `$2`, have a quota.
     private static let quotas = """
         SELECT project FROM chard.process_limits
         WHERE project = ANY ($1::text[] || ARRAY(SELECT project FROM chard.processes WHERE id = ANY ($2::uuid[])))
@@ -103,6 +121,7 @@ struct ProcessBatch {
 }
 
 extension ProcessCommand {
+    /// Whether the command reports the end of a call.
     var isReport: Bool {
         switch self {
         case .succeeded, .failed: true
@@ -110,7 +129,7 @@ extension ProcessCommand {
         }
     }
 
-    /// Whether a process that gets it before its start must not run any step.
+    /// Whether a process that gets this command before its start must not run any step.
     var stopsProcess: Bool {
         switch self {
         case .cancel, .undo: true
@@ -119,4 +138,6 @@ extension ProcessCommand {
     }
 
     var isSignal: Bool { if case .signal = self { true } else { false } }
+
+    fileprivate var isRetry: Bool { if case .retry = self { true } else { false } }
 }

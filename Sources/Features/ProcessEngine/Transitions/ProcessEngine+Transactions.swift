@@ -6,41 +6,51 @@ import Logging
 import Synchronization
 
 extension ProcessEngine {
-    /// Retries until every request has its answer.
+    /// Applies a batch in one transaction, and retries until every request has its reply.
     func execute(_ batch: [ProcessRequest]) async {
         var batch = batch
         var backoff = Backoff(from: .milliseconds(50), to: .seconds(5))
         while true {
-            for request in batch {
-                guard let expires = request.origin?.expires, expires.microsecondsSince1970 < WallClock.microseconds
-                else { continue }
-                request.answer(.failure(ExceptionRecord.taskRevoked("expired")))
-            }
-            batch.removeAll(where: \.isAnswered)
+            Self.failExpired(batch)
+            batch.removeAll(where: \.isComplete)
             guard !batch.isEmpty else { return }
             do {
                 try await transact(batch)
                 return logOutage(nil)
             } catch let error as PostgresError where !error.isFinal {
-                // 23505: another worker inserted the same process, which the next attempt sees. Class 40: a conflict.
-                if error.sqlState != "23505", error.sqlState?.hasPrefix("40") != true {
+                if !error.isConflict {
                     logOutage(error)
-                    // The transaction may have committed although the COMMIT got no answer.
+                    // The transaction may have committed although the COMMIT got no response.
                     await driver.renew()
-                    for request in batch where !request.waitsForDatabase { request.answer(.failure(error)) }
-                    if batch.allSatisfy(\.isAnswered) { return }
+                    for request in batch where !request.waitsForDatabase {
+                        request.complete(with: .failure(error))
+                    }
+                    if batch.allSatisfy(\.isComplete) { return }
                 }
                 try? await Task.sleep(for: backoff.pause)
                 backoff.grow()
             } catch {
-                // One request is to blame, and must not fail the others.
-                guard batch.count > 1 else { return batch[0].answer(.failure(error)) }
-                await execute(Array(batch[..<(batch.count / 2)]))
-                return await execute(Array(batch[(batch.count / 2)...]))
+                // One request has caused the error and must not fail the others, so the batch is halved until it is
+                // alone.
+                guard batch.count > 1 else { return batch[0].complete(with: .failure(error)) }
+                let middle = batch.count / 2
+                await execute(Array(batch[..<middle]))
+                await execute(Array(batch[middle...]))
+                return
             }
         }
     }
 
+    /// Fails the requests whose senders have stopped waiting, so that they are not applied later.
+    private static func failExpired(_ requests: [ProcessRequest]) {
+        for request in requests {
+            guard let expires = request.origin?.expires, expires.microsecondsSince1970 < WallClock.microseconds
+            else { continue }
+            request.complete(with: .failure(ExceptionRecord.taskRevoked("expired")))
+        }
+    }
+
+    /// Runs the transaction. Only after its commit does it send messages, reply to the requests and cache the states.
     private func transact(_ requests: [ProcessRequest]) async throws {
         try await prepare()
         let driver = try await driver.id()
@@ -52,16 +62,19 @@ extension ProcessEngine {
         )
         let (outcome, messages) = try await pool.withConnection { connection in
             try await batch.read(connection)
-            return try await commit(try await self.outcome(of: batch, connection), batch.artifacts, driver, connection)
+            let outcome = try await self.outcome(of: batch, connection)
+            return try await commit(outcome, batch.artifacts, driver, connection)
         }
+
         if sendsMessages { sender.send(messages) }
-        for (request, answer) in outcome.answers { request.answer(answer) }
+        for (request, reply) in outcome.replies { request.complete(with: reply) }
         for process in outcome.processes { batch.loader.remember(process) }
         for alert in outcome.alerts { celery.logger.error("processes: \(alert)") }
         for warning in outcome.warnings { celery.logger.warning("processes: \(warning)") }
         if outcome.affectsQuotas { Task { try? await self.admit() } }
     }
 
+    /// Stores the outcome and its messages in one round trip, and returns both.
     private func commit(
         _ outcome: consuming BatchOutcome,
         _ artifacts: BatchArtifacts,
@@ -78,19 +91,21 @@ extension ProcessEngine {
         return (outcome, messages)
     }
 
-    /// Computes the outcome, and again whenever it turns out to need artifacts that are not in memory.
+    /// Computes the outcome. It does so again whenever it turns out to need artifacts that are not in memory.
     private func outcome(of batch: ProcessBatch, _ connection: PostgresConnection) async throws -> BatchOutcome {
         while true {
             let outcome = BatchOutcome(batch)
             let missing = batch.artifacts.takeMissing()
             if missing.isEmpty { return outcome }
-            batch.artifacts.add(try await artifacts.read(missing) { try await connection.query($0.sql, $0.parameters) })
+            let loaded = try await artifacts.read(missing) { try await connection.query($0.sql, $0.parameters) }
+            batch.artifacts.add(loaded)
         }
     }
 
     /// Logs one line when an outage begins, and one when it ends.
     private func logOutage(_ error: PostgresError?) {
-        guard isInOutage.exchange(error != nil, ordering: .relaxed) != (error != nil) else { return }
+        let isOutage = error != nil
+        guard isInOutage.exchange(isOutage, ordering: .relaxed) != isOutage else { return }
         if let error {
             celery.logger.error("processes: \(error); retrying")
         } else {
@@ -103,10 +118,18 @@ extension PostgresError {
     /// Whether the data can never be stored. Other errors pass, or an operator fixes them.
     var isFinal: Bool {
         if case .invalid = kind { return true }
+        // The classes "data exception" and "program limit exceeded".
         return ["22", "54"].contains(sqlState?.prefix(2))
+    }
+
+    /// Whether a concurrent transaction caused the error, so that the next attempt can succeed.
+    fileprivate var isConflict: Bool {
+        // 23505 means that another worker inserted the same process. Class 40 is "transaction rollback".
+        sqlState == "23505" || sqlState?.hasPrefix("40") == true
     }
 }
 
 extension PostgresError: ErrorWithRemedy {
+    /// The fix for `insufficient_privilege`.
     package var remedy: String? { sqlState == "42501" ? "grant this permission to the user in processes.url" : nil }
 }

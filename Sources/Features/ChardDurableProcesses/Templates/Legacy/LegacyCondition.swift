@@ -1,9 +1,9 @@
 import CeleryProtocol
 import OrderedCollections
 
-/// A condition in language 1. It evaluates as released, so that running processes take the same branches.
+/// A condition in language 1. It is evaluated as it always was, so that running processes take the same branches.
 ///
-/// The only change: values that could not be ordered, such as decimals and dates, no longer fail the step.
+/// The only difference is that values that could not be ordered, such as decimals and dates, no longer fail the step.
 package indirect enum LegacyCondition: Sendable, Hashable {
     case value(Template)
     case not(LegacyCondition)
@@ -24,67 +24,66 @@ package indirect enum LegacyCondition: Sendable, Hashable {
     package var paths: [TemplatePath] {
         switch self {
         case .value(let template): template.paths
-        case .not(let one): one.paths
-        case .both(let one, let other), .either(let one, let other), .compare(let one, _, let other):
-            one.paths + other.paths
+        case .not(let operand): operand.paths
+        case .both(let left, let right), .either(let left, let right), .compare(let left, _, let right):
+            left.paths + right.paths
         }
     }
 
-    package func isTrue(_ find: (TemplatePath) throws(TemplateError) -> CeleryValue) throws(TemplateError) -> Bool {
-        try value(find).wasTrue
+    package func isTrue(_ lookup: Template.Lookup) throws(TemplateError) -> Bool {
+        try value(lookup).isLegacyTrue
     }
 
-    private func value(_ find: (TemplatePath) throws(TemplateError) -> CeleryValue) throws(TemplateError) -> CeleryValue
-    {
+    private func value(_ lookup: Template.Lookup) throws(TemplateError) -> CeleryValue {
         switch self {
-        case .value(let template): try template.value(find)
-        case .not(let one): .bool(try !one.isTrue(find))
-        case .both(let one, let other): .bool(try one.isTrue(find) ? try other.isTrue(find) : false)
-        case .either(let one, let other): .bool(try one.isTrue(find) ? true : try other.isTrue(find))
-        case .compare(let one, let comparison, let other):
-            .bool(try Self.holds(try one.value(find), comparison, try other.value(find)))
+        case .value(let template): try template.value(lookup)
+        case .not(let operand): .bool(try !operand.isTrue(lookup))
+        case .both(let left, let right): .bool(try left.isTrue(lookup) ? try right.isTrue(lookup) : false)
+        case .either(let left, let right): .bool(try left.isTrue(lookup) ? true : try right.isTrue(lookup))
+        case .compare(let left, let comparison, let right):
+            .bool(try Self.holds(try left.value(lookup), comparison, try right.value(lookup)))
         }
     }
 
     private static func holds(
-        _ one: CeleryValue,
+        _ left: CeleryValue,
         _ comparison: Comparison,
-        _ other: CeleryValue
+        _ right: CeleryValue
     ) throws(TemplateError) -> Bool {
         switch comparison {
-        case .equal: one.isSame(as: other)
-        case .unequal: !one.isSame(as: other)
-        case .less: try isLess(one, other)
-        case .more: try isLess(other, one)
-        case .atMost: try !isLess(other, one)
-        case .atLeast: try !isLess(one, other)
-        case .isIn: try contains(other, one)
+        case .equal: left.isSame(as: right)
+        case .unequal: !left.isSame(as: right)
+        case .less: try isLess(left, right)
+        case .more: try isLess(right, left)
+        case .atMost: try !isLess(right, left)
+        case .atLeast: try !isLess(left, right)
+        case .isIn: try contains(right, left)
         }
     }
 
-    private static func isLess(_ one: CeleryValue, _ other: CeleryValue) throws(TemplateError) -> Bool {
-        if case .int(let one) = one, case .int(let other) = other { return one < other }
-        if let one = one.doubleValue, let other = other.doubleValue { return one < other }
-        return try one.order(other) == .ascending
+    private static func isLess(_ left: CeleryValue, _ right: CeleryValue) throws(TemplateError) -> Bool {
+        if case .int(let left) = left, case .int(let right) = right { return left < right }
+        if let left = left.doubleValue, let right = right.doubleValue { return left < right }
+        return try left.order(right) == .ascending
     }
 
-    private static func contains(_ whole: CeleryValue, _ part: CeleryValue) throws(TemplateError) -> Bool {
-        switch (whole, part) {
+    private static func contains(_ container: CeleryValue, _ part: CeleryValue) throws(TemplateError) -> Bool {
+        switch (container, part) {
         case (.array(let items), _): return items.contains { $0.isSame(as: part) }
         case (.map(let map), .string(let key)): return map[key] != nil
         case (.string(let text), .string(let part)): return part.isEmpty || text.contains(part)
         case (.null, _): return false
         default:
             throw TemplateError(
-                "'in' needs a list, a map or a string on its right, not \(whole.pythonTypeName)"
+                "'in' needs a list, a map or a string on its right, not \(container.pythonTypeName)"
             )
         }
     }
 }
 
 extension CeleryValue {
-    /// Null, false, 0 and empty values are false. Every decimal is true.
-    fileprivate var wasTrue: Bool {
+    /// The truth of a value in language 1: null, false, 0 and empty values are false. Every decimal is true.
+    fileprivate var isLegacyTrue: Bool {
         switch self {
         case .null: false
         case .bool(let value): value
@@ -98,14 +97,14 @@ extension CeleryValue {
         }
     }
 
-    /// 1 equals 1.0. Values of other types never equal each other.
+    /// Equality in language 1, where 1 equals 1.0, and values of other different types are never equal.
     fileprivate func isSame(as other: CeleryValue) -> Bool {
         switch (self, other) {
         case (.int, .double), (.double, .int): doubleValue == other.doubleValue
-        case (.array(let one), .array(let other)):
-            one.count == other.count && zip(one, other).allSatisfy { $0.isSame(as: $1) }
-        case (.map(let one), .map(let other)):
-            one.count == other.count && one.allSatisfy { key, value in other[key].map(value.isSame) ?? false }
+        case (.array(let left), .array(let right)):
+            left.count == right.count && zip(left, right).allSatisfy { $0.isSame(as: $1) }
+        case (.map(let left), .map(let right)):
+            left.count == right.count && left.allSatisfy { key, value in right[key].map(value.isSame) ?? false }
         default: self == other
         }
     }

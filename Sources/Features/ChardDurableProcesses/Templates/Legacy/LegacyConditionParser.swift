@@ -1,12 +1,13 @@
 import CeleryProtocol
 
 extension LegacyCondition {
+    /// Parses a condition in language 1.
     init(_ text: String) throws(TemplateError) {
         guard text.utf8.count <= 10_000 else {
             throw TemplateError("a condition of \(text.utf8.count) bytes is too long")
         }
         var parser = LegacyConditionParser(tokens: try LegacyConditionParser.tokens(text), text: text)
-        self = try parser.whole()
+        self = try parser.parse()
     }
 }
 
@@ -14,6 +15,7 @@ extension LegacyCondition {
 struct LegacyConditionParser {
     enum Token: Hashable {
         case value(Template)
+        /// A keyword, an operator or a punctuation mark.
         case word(String)
     }
 
@@ -23,38 +25,20 @@ struct LegacyConditionParser {
 
     var tokens: [Token]
     let text: String
-    private var next = 0
+    private var position = 0
     private var depth = 0
 
-    init(tokens: [Token], text: String) { (self.tokens, self.text) = (tokens, text) }
+    init(tokens: [Token], text: String) {
+        self.tokens = tokens
+        self.text = text
+    }
 
+    /// Splits a condition into tokens.
     static func tokens(_ text: String) throws(TemplateError) -> [Token] {
         var tokens: [Token] = []
         var rest = text[...].trimmed
         while let first = rest.first {
-            if rest.hasPrefix("{{") {
-                guard let end = rest.firstRange(of: "}}") else {
-                    throw TemplateError("\"\(text.prefix(80))\" has {{ without }}")
-                }
-                let path = try TemplatePath(rest[rest.index(rest.startIndex, offsetBy: 2)..<end.lowerBound].trimmed)
-                tokens.append(.value(.path(path)))
-                rest = rest[end.upperBound...]
-            } else if first == "'" || first == "\"" {
-                let content = rest.dropFirst()
-                guard let end = content.firstIndex(of: first) else {
-                    throw TemplateError("a string in \"\(text.prefix(80))\" has no closing quote")
-                }
-                tokens.append(.value(.constant(.string(String(content[..<end])))))
-                rest = content[content.index(after: end)...]
-            } else if let sign = signs.first(where: rest.hasPrefix) {
-                tokens.append(.word(sign))
-                rest = rest.dropFirst(sign.count)
-            } else {
-                let word = rest.prefix { $0.isLetter || $0.isNumber || "_.+-".contains($0) }
-                guard !word.isEmpty else { throw TemplateError("\(first) is not valid in a condition") }
-                tokens.append(try token(String(word)))
-                rest = rest.dropFirst(word.count)
-            }
+            tokens.append(try takeToken(startingWith: first, from: &rest, of: text))
             rest = rest.trimmed
             guard tokens.count <= maxTokens else {
                 throw TemplateError("a condition of more than \(maxTokens) tokens is too long")
@@ -63,6 +47,40 @@ struct LegacyConditionParser {
         return tokens
     }
 
+    /// Removes the first token from `rest`. `text` is the whole condition, for errors.
+    private static func takeToken(
+        startingWith first: Character,
+        from rest: inout Substring,
+        of text: String
+    ) throws(TemplateError) -> Token {
+        if rest.hasPrefix("{{") {
+            guard let end = rest.firstRange(of: "}}") else {
+                throw TemplateError("\"\(text.prefix(80))\" has {{ without }}")
+            }
+            let path = try TemplatePath(rest[..<end.lowerBound].dropFirst(2).trimmed)
+            rest = rest[end.upperBound...]
+            return .value(.path(path))
+        }
+        if first == "'" || first == "\"" {
+            let content = rest.dropFirst()
+            guard let end = content.firstIndex(of: first) else {
+                throw TemplateError("a string in \"\(text.prefix(80))\" has no closing quote")
+            }
+            rest = content[content.index(after: end)...]
+            return .value(.constant(.string(String(content[..<end]))))
+        }
+        if let sign = signs.first(where: rest.hasPrefix) {
+            rest = rest.dropFirst(sign.count)
+            return .word(sign)
+        }
+
+        let word = rest.prefix { $0.isLetter || $0.isNumber || "_.+-".contains($0) }
+        guard !word.isEmpty else { throw TemplateError("\(first) is not valid in a condition") }
+        rest = rest.dropFirst(word.count)
+        return try token(String(word))
+    }
+
+    /// The token for a keyword, a constant or a number.
     private static func token(_ word: String) throws(TemplateError) -> Token {
         switch word {
         case "and", "or", "not", "in": return .word(word)
@@ -71,8 +89,9 @@ struct LegacyConditionParser {
         case "null", "None": return .value(.constant(.null))
         default:
             if let number = Int(word) { return .value(.constant(.int(number))) }
-            if word.first.map({ $0.isNumber || "+-.".contains($0) }) == true, let number = Double(word), number.isFinite
-            {
+            // `Double` would also accept words such as `inf`.
+            let startsLikeNumber = word.first.map { $0.isNumber || "+-.".contains($0) } ?? false
+            if startsLikeNumber, let number = Double(word), number.isFinite {
                 return .value(.constant(.double(number)))
             }
             throw TemplateError(
@@ -81,22 +100,23 @@ struct LegacyConditionParser {
         }
     }
 
-    mutating func whole() throws(TemplateError) -> LegacyCondition {
-        let condition = try either()
-        guard next == tokens.count else { throw surprise() }
+    /// Parses all tokens as one condition.
+    mutating func parse() throws(TemplateError) -> LegacyCondition {
+        let condition = try disjunction()
+        guard position == tokens.count else { throw unexpectedToken() }
         return condition
     }
 
-    private mutating func either() throws(TemplateError) -> LegacyCondition {
+    private mutating func disjunction() throws(TemplateError) -> LegacyCondition {
         depth += 1
         defer { depth -= 1 }
         guard depth <= Self.maxDepth else { throw TemplateError("a condition is nested deeper than \(Self.maxDepth)") }
-        var condition = try both()
-        while take("or") { condition = .either(condition, try both()) }
+        var condition = try conjunction()
+        while take("or") { condition = .either(condition, try conjunction()) }
         return condition
     }
 
-    private mutating func both() throws(TemplateError) -> LegacyCondition {
+    private mutating func conjunction() throws(TemplateError) -> LegacyCondition {
         var condition = try negation()
         while take("and") { condition = .both(condition, try negation()) }
         return condition
@@ -112,12 +132,13 @@ struct LegacyConditionParser {
     private mutating func comparison() throws(TemplateError) -> LegacyCondition {
         let left = try operand()
         if take("not") {
-            guard take("in") else { throw surprise() }
+            guard take("in") else { throw unexpectedToken() }
             return .not(.compare(left, .isIn, try operand()))
         }
-        guard next < tokens.count, case .word(let word) = tokens[next], let comparison = Comparison(rawValue: word)
+        guard position < tokens.count, case .word(let word) = tokens[position],
+            let comparison = Comparison(rawValue: word)
         else { return left }
-        next += 1
+        position += 1
         return .compare(left, comparison, try operand())
     }
 
@@ -125,42 +146,43 @@ struct LegacyConditionParser {
 
     private mutating func operand() throws(TemplateError) -> LegacyCondition {
         if take("(") {
-            let condition = try either()
-            guard take(")") else { throw surprise() }
+            let condition = try disjunction()
+            guard take(")") else { throw unexpectedToken() }
             return condition
         }
         if take("[") { return .value(try list()) }
-        guard next < tokens.count, case .value(let template) = tokens[next] else { throw surprise() }
-        next += 1
+        guard position < tokens.count, case .value(let template) = tokens[position] else { throw unexpectedToken() }
+        position += 1
         return .value(template)
     }
 
     private mutating func list() throws(TemplateError) -> Template {
         var items: [Template] = []
         while !take("]") {
-            if !items.isEmpty, !take(",") { throw surprise() }
-            guard next < tokens.count, case .value(let template) = tokens[next] else { throw surprise() }
+            if !items.isEmpty, !take(",") { throw unexpectedToken() }
+            guard position < tokens.count, case .value(let template) = tokens[position] else { throw unexpectedToken() }
             items.append(template)
-            next += 1
+            position += 1
         }
         return .list(items)
     }
 
+    /// Consumes the word if it is the next token, and returns whether it was.
     private mutating func take(_ word: String) -> Bool {
-        guard next < tokens.count, tokens[next] == .word(word) else { return false }
-        next += 1
+        guard position < tokens.count, tokens[position] == .word(word) else { return false }
+        position += 1
         return true
     }
 
-    private func surprise() -> TemplateError {
-        let what =
-            switch next < tokens.count ? tokens[next] : nil {
+    private func unexpectedToken() -> TemplateError {
+        let problem =
+            switch position < tokens.count ? tokens[position] : nil {
             case nil: "ends too early"
             case .word(let word): "has an unexpected \(word)"
             case .value(.constant(let value)):
                 "has an unexpected \(String(decoding: JSONWriter.bytes(value), as: UTF8.self))"
             case .value: "has an unexpected {{…}}"
             }
-        return TemplateError("the condition \"\(text.prefix(80))\" \(what)")
+        return TemplateError("the condition \"\(text.prefix(80))\" \(problem)")
     }
 }

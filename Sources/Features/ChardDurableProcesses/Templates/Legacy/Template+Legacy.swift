@@ -3,6 +3,7 @@ import OrderedCollections
 
 /// Templates in language 1, where `{{…}}` contains only a path.
 extension Template {
+    /// A part of a string: literal text, or a reference.
     package enum Piece: Sendable, Hashable {
         case text(String)
         case path(TemplatePath)
@@ -21,21 +22,29 @@ extension Template {
             pieces.append(.path(try TemplatePath(rest[start.upperBound..<end.lowerBound].trimmed)))
             rest = rest[end.upperBound...]
         }
+
         if pieces.isEmpty { return .constant(.string(text)) }
         if !rest.isEmpty { pieces.append(.text(String(rest))) }
         if pieces.count == 1, case .path(let path) = pieces[0] { return .path(path) }
         return .text(pieces)
     }
 
-    /// A UUID has no hyphens here: a compensation must build the same string as the step that ran before an upgrade.
-    static func text(_ pieces: [Piece], _ find: Lookup) throws(TemplateError) -> String {
+    /// Joins the pieces of a string.
+    ///
+    /// A UUID has no hyphens here, because a compensation must build the same string as the step that ran before an
+    /// upgrade.
+    static func text(_ pieces: [Piece], _ lookup: Lookup) throws(TemplateError) -> String {
         var text = ""
         for piece in pieces {
             switch piece {
             case .text(let part): text += part
             case .path(let path):
-                let value = try find(path)
-                if case .uuid(let hex) = value { text += hex } else { text += value.interpolated }
+                let value = try lookup(path)
+                if case .uuid(let hex) = value {
+                    text += hex
+                } else {
+                    text += value.interpolated
+                }
             }
         }
         return text
@@ -54,11 +63,10 @@ extension TemplatePath {
 }
 
 extension StringProtocol {
-    /// Without leading and trailing whitespace.
+    /// The text without leading and trailing whitespace.
     var trimmed: SubSequence {
-        let isBlank = { (character: Character) in character.isWhitespace }
-        let start = firstIndex { !isBlank($0) } ?? endIndex
-        let end = lastIndex { !isBlank($0) }.map(index(after:)) ?? endIndex
-        return start < end ? self[start..<end] : self[endIndex...]
+        guard let first = firstIndex(where: { !$0.isWhitespace }), let last = lastIndex(where: { !$0.isWhitespace })
+        else { return self[endIndex...] }
+        return self[first...last]
     }
 }

@@ -10,33 +10,41 @@ package enum Arithmetic: String, Sendable, Hashable {
     case remainder = "%"
 
     func apply(_ left: CeleryValue, _ right: CeleryValue) throws(TemplateError) -> CeleryValue {
-        guard let one = left.approximation, let other = right.approximation else { return try join(left, right) }
+        guard let leftFloat = left.approximation, let rightFloat = right.approximation else {
+            return try join(left, right)
+        }
         if [.divide, .floorDivide, .remainder].contains(self), !right.isTrue {
             throw TemplateError("division by zero")
         }
-        switch (left, right) {
-        case (.decimal, _), (_, .decimal):
-            let first = ExactNumber(left)
-            let second = ExactNumber(right)
-            if let first, let second { return try exact(first, second).decimal }
-            let result = float(one, other)
+
+        if left.isDecimal || right.isDecimal {
+            if let left = ExactNumber(left), let right = ExactNumber(right) { return try exact(left, right).decimal }
+            // An operand is NaN or infinite.
+            let result = float(leftFloat, rightFloat)
             return ExactNumber(.double(result))?.decimal ?? .decimal(CeleryValue.double(result).interpolated)
-        case (.int(let one), .int(let other)): if let result = small(one, other) { return .int(result) }
-        default: break
         }
-        if self != .divide, left.isInteger, right.isInteger, let one = ExactNumber(left), let other = ExactNumber(right)
-        {
-            return try exact(one, other).integer()
-        }
-        let result = float(one, other)
+        if let result = try integer(left, right) { return result }
+
+        let result = float(leftFloat, rightFloat)
         guard result.isFinite || ExactNumber(left) == nil || ExactNumber(right) == nil else {
             throw TemplateError("overflow: the result of '\(rawValue)' is too large for a float")
         }
         return .double(result)
     }
 
-    /// The common cases. nil: the general algorithm is needed.
-    private func small(_ left: Int, _ right: Int) -> Int? {
+    /// The exact result for two integers, or nil if the result is a float.
+    private func integer(_ left: CeleryValue, _ right: CeleryValue) throws(TemplateError) -> CeleryValue? {
+        if case .int(let left) = left, case .int(let right) = right, let result = machineInteger(left, right) {
+            return .int(result)
+        }
+        guard self != .divide, left.isInteger, right.isInteger, let left = ExactNumber(left),
+            let right = ExactNumber(right)
+        else { return .none }
+        return try exact(left, right).integer()
+    }
+
+    /// The result in the common cases that need only `Int`, or nil if the general algorithm is needed.
+    private func machineInteger(_ left: Int, _ right: Int) -> Int? {
         let result: (partialValue: Int, overflow: Bool)
         switch self {
         case .add: result = left.addingReportingOverflow(right)
@@ -50,7 +58,8 @@ package enum Arithmetic: String, Sendable, Hashable {
     }
 
     private func exact(_ left: ExactNumber, _ right: ExactNumber) throws(TemplateError) -> ExactNumber {
-        let (left, right) = (try left.bounded(), try right.bounded())
+        let left = try left.bounded()
+        let right = try right.bounded()
         let result =
             switch self {
             case .add: left.adding(right)
@@ -70,18 +79,22 @@ package enum Arithmetic: String, Sendable, Hashable {
         case .multiply: return left * right
         case .divide: return left / right
         case .floorDivide, .remainder:
-            let rest = left.truncatingRemainder(dividingBy: right)
-            let wraps = rest != 0 && (rest < 0) != (right < 0)
+            // Python rounds the quotient down, so the remainder has the sign of the divisor.
+            let remainder = left.truncatingRemainder(dividingBy: right)
+            let signsDiffer = remainder != 0 && (remainder < 0) != (right < 0)
             // A zero has the sign that Python gives it.
-            if self == .remainder { return wraps ? rest + right : Double(signOf: right, magnitudeOf: rest) }
-            let quotient = ((left - rest) / right).rounded() - (wraps ? 1 : 0)
+            if self == .remainder {
+                return signsDiffer ? remainder + right : Double(signOf: right, magnitudeOf: remainder)
+            }
+            let quotient = ((left - remainder) / right).rounded() - (signsDiffer ? 1 : 0)
             return quotient == 0 ? Double(signOf: left / right, magnitudeOf: 0) : quotient
         }
     }
 
-    /// `+` of two strings or two lists.
+    /// Applies `+` to two strings or two lists. Any other operation on values that are not numbers is an error.
     private func join(_ left: CeleryValue, _ right: CeleryValue) throws(TemplateError) -> CeleryValue {
-        if self == .add, var text = left.text, let more = right.text, left.stringValue ?? right.stringValue != nil {
+        let hasString = left.stringValue != nil || right.stringValue != nil
+        if self == .add, hasString, var text = left.text, let more = right.text {
             try ExpressionLimits.append(more, to: &text)
             return .string(text)
         }
@@ -91,12 +104,15 @@ package enum Arithmetic: String, Sendable, Hashable {
             }
             return .array(items + more)
         }
+
         let hint =
             if left.isNull || right.isNull {
                 "; replace null with '| default(…)'"
-            } else if left.stringValue ?? right.stringValue != nil {
+            } else if hasString {
                 "; convert the string with '| decimal' or '| int', or join strings with '~'"
-            } else { "" }
+            } else {
+                ""
+            }
         throw TemplateError("cannot calculate \(left.pythonTypeName) \(rawValue) \(right.pythonTypeName)\(hint)")
     }
 }

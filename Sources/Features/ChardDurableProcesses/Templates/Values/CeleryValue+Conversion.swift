@@ -1,8 +1,9 @@
 import CeleryProtocol
 import OrderedCollections
 
+/// How expressions convert values to Booleans, strings and floats.
 extension CeleryValue {
-    /// Python's `bool(value)`.
+    /// The truth of the value, as Python's `bool(value)` gives it.
     var isTrue: Bool {
         switch self {
         case .null: false
@@ -18,7 +19,7 @@ extension CeleryValue {
         }
     }
 
-    /// The characters of every value that an input of type `string` accepts.
+    /// The text of any value that an input of type `string` accepts, or nil for other values.
     var text: String? {
         switch self {
         case .string(let text), .datetime(let text), .date(let text), .time(let text): text
@@ -27,7 +28,7 @@ extension CeleryValue {
         }
     }
 
-    /// How it appears inside a longer string: nothing for null, and JSON for numbers, booleans, lists and maps.
+    /// How the value appears inside a longer string: nothing for null, and JSON for numbers, booleans, lists and maps.
     var interpolated: String {
         switch self {
         case .null: ""
@@ -38,7 +39,7 @@ extension CeleryValue {
 
     var isDecimal: Bool { if case .decimal = self { true } else { false } }
 
-    /// The nearest float of any number.
+    /// The nearest float of any number, or nil for other values.
     var approximation: Double? {
         guard case .decimal(let digits) = self else { return doubleValue }
         return Double(digits) ?? .nan

@@ -1,12 +1,13 @@
 import CeleryProtocol
 import OrderedCollections
 
+/// How expressions select keys of maps and items of lists.
 extension CeleryValue {
     /// The value under these keys. Every key of null is null.
     ///
     /// - Parameters:
     ///   - keys: Map keys and list indexes.
-    ///   - path: Named in the error.
+    ///   - path: The reference that an error names.
     func value(at keys: some Sequence<String>, of path: TemplatePath) throws(TemplateError) -> CeleryValue {
         var value = self
         do throws(TemplateError) {
@@ -17,7 +18,7 @@ extension CeleryValue {
         return value
     }
 
-    /// `self[key]`. A negative index counts from the end.
+    /// The value of `self[key]` in an expression. A negative index counts from the end.
     func element(_ key: CeleryValue) throws(TemplateError) -> CeleryValue {
         if case .int(let index) = key {
             if case .array(let items) = self, (-items.count..<0).contains(index) { return items[items.count + index] }
@@ -30,21 +31,29 @@ extension CeleryValue {
         return try member(name)
     }
 
+    /// The value under a map's key or a list's index.
+    ///
+    /// - Throws: An "undefined" error if there is none.
     func member(_ key: String) throws(TemplateError) -> CeleryValue {
         let reason: String
         switch self {
         case .null: return .null
         case .map(let map):
             if let value = map[key] { return value }
-            let known = map.isEmpty ? "the map is empty" : "the keys are \(map.keys.prefix(20).joined(separator: ", "))"
-            let isSubtraction = key.firstIndex(of: "-").map { map[String(key[..<$0])] != nil } ?? false
-            reason =
-                "there is no key '\(key.prefix(100))'; \(isSubtraction ? "to subtract, put spaces around -" : known)"
+            reason = "there is no key '\(key.prefix(100))'; \(Self.hint(forMissing: key, in: map))"
         case .array(let items):
             if let index = Int(key), items.indices.contains(index) { return items[index] }
             reason = "there is no index \(key.prefix(100)) in a list of length \(items.count); indexes start at 0"
         default: reason = "there is no key '\(key.prefix(100))' in a value of type \(pythonTypeName)"
         }
         throw TemplateError(undefined: reason)
+    }
+
+    private static func hint(forMissing key: String, in map: CeleryMap) -> String {
+        // Keys can contain hyphens, so `total-1` is read as one key.
+        if let hyphen = key.firstIndex(of: "-"), map[String(key[..<hyphen])] != nil {
+            return "to subtract, put spaces around -"
+        }
+        return map.isEmpty ? "the map is empty" : "the keys are \(map.keys.prefix(20).joined(separator: ", "))"
     }
 }

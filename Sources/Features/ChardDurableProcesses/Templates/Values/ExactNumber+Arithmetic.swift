@@ -1,6 +1,6 @@
 import CeleryProtocol
 
-/// All operands must be `bounded()`, and divisors must not be zero.
+/// Exact arithmetic. All operands must be `bounded()`, and divisors must not be zero.
 extension ExactNumber {
     /// The methods of the filter `round`.
     enum Rounding: String, CaseIterable {
@@ -40,19 +40,28 @@ extension ExactNumber {
         )
     }
 
+    /// The exact quotient if it terminates within the precision, and otherwise a rounded one.
     func divided(by other: ExactNumber) -> ExactNumber {
         let precision = max(Self.precision, digits.count)
         let shift = precision + other.digits.count - digits.count + 1
         let (quotient, remainder) = digits.shifted(by: shift).divided(by: other.digits)
-        let ideal = exponent - other.exponent
-        var result = ExactNumber(isNegative: isNegative != other.isNegative, digits: quotient, exponent: ideal - shift)
+        let idealExponent = exponent - other.exponent
+        var result = ExactNumber(
+            isNegative: isNegative != other.isNegative,
+            digits: quotient,
+            exponent: idealExponent - shift
+        )
+
         if remainder == .zero {
-            let zeros = isZero ? shift : min(shift, quotient.places.prefix { $0 == 0 }.count)
-            (result.digits, result.exponent) = (quotient.shifted(by: -zeros), result.exponent + zeros)
+            // Like Python, drop the trailing zeros that the shift has added.
+            let zeros = isZero ? shift : min(shift, quotient.values.prefix { $0 == 0 }.count)
+            result.digits = quotient.shifted(by: -zeros)
+            result.exponent += zeros
             return result
         }
         // A final 1 stands for the remainder, so that it cannot look like a tie.
-        (result.digits, result.exponent) = (quotient.shifted(by: 1) + .one, result.exponent - 1)
+        result.digits = quotient.shifted(by: 1) + .one
+        result.exponent -= 1
         return result.rounded(toExponent: result.exponent + result.digits.count - precision, .common)
     }
 
@@ -61,7 +70,8 @@ extension ExactNumber {
         let (left, right, exponent) = aligned(with: other)
         var (quotient, remainder) = left.divided(by: right)
         if isNegative != other.isNegative, remainder != .zero {
-            (quotient, remainder) = (quotient + .one, remainder.distance(to: right))
+            quotient = quotient + .one
+            remainder = remainder.distance(to: right)
         }
         return (
             ExactNumber(isNegative: isNegative != other.isNegative, digits: quotient),
@@ -69,10 +79,11 @@ extension ExactNumber {
         )
     }
 
+    /// The number rounded or padded so that its last digit has the given power of ten.
     func rounded(toExponent target: Int, _ method: Rounding) -> ExactNumber {
         var kept = digits.shifted(by: exponent - target)
         if target > exponent {
-            let dropped = Digits(digits.places.prefix(target - exponent))
+            let dropped = Digits(digits.values.prefix(target - exponent))
             let half = Digits([5]).shifted(by: target - exponent - 1)
             let growsAwayFromZero =
                 switch method {

@@ -20,16 +20,19 @@ struct ExactNumber {
         return self
     }
 
-    /// As a decimal, written without an exponent unless it is too long for that.
+    /// The number as a decimal value, written without an exponent unless it is too long for that.
     var decimal: CeleryValue {
         let sign = isNegative && !isZero ? "-" : ""
         guard abs(exponent) <= ExpressionLimits.digits else { return .decimal("\(sign)\(digits)E\(exponent)") }
         guard exponent < 0 else { return .decimal("\(sign)\(digits.shifted(by: exponent))") }
-        let text = String(repeating: "0", count: max(0, 1 - exponent - max(digits.count, 1))) + digits.description
+
+        // At least one digit must come before the point.
+        let leadingZeros = max(0, 1 - exponent - max(digits.count, 1))
+        let text = String(repeating: "0", count: leadingZeros) + digits.description
         return .decimal("\(sign)\(text.dropLast(-exponent)).\(text.suffix(-exponent))")
     }
 
-    /// As an int, without its fraction.
+    /// The number as an integer value, without its fraction.
     func integer() throws(TemplateError) -> CeleryValue {
         let whole = exponent > 0 ? try bounded().digits.shifted(by: exponent) : digits.shifted(by: exponent)
         let text = "\(isNegative ? "-" : "")\(whole)"
@@ -38,7 +41,8 @@ struct ExactNumber {
 }
 
 extension ExactNumber {
-    /// nil for NaN, infinities and values that are not numbers. A float counts as its shortest digits: 0.19 is 0.19.
+    /// Returns nil for NaN, infinities and values that are not numbers. A float counts as its shortest digits, so 0.19
+    /// is exactly 0.19.
     init?(_ value: CeleryValue) {
         switch value {
         case .int(let number): self.init(parsing: String(number))
@@ -53,7 +57,8 @@ extension ExactNumber {
         var rest = Array(text.utf8)[...]
         isNegative = rest.first == UInt8(ascii: "-")
         if isNegative || rest.first == UInt8(ascii: "+") { rest.removeFirst() }
-        if let mark = rest.firstIndex(where: { $0 | 0x20 == UInt8(ascii: "e") }) {
+
+        if let mark = rest.firstIndex(where: { $0 == UInt8(ascii: "e") || $0 == UInt8(ascii: "E") }) {
             guard let power = Int32(String(decoding: rest[(mark + 1)...], as: UTF8.self)) else { return nil }
             exponent = Int(power)
             rest = rest[..<mark]
@@ -62,8 +67,10 @@ extension ExactNumber {
             exponent -= rest.endIndex - point - 1
             rest.remove(at: point)
         }
-        guard !rest.isEmpty, rest.allSatisfy({ (48...57).contains($0) }) else { return nil }
-        digits = Digits(rest.reversed().map { $0 - 48 })
+
+        let digitBytes = UInt8(ascii: "0")...UInt8(ascii: "9")
+        guard !rest.isEmpty, rest.allSatisfy(digitBytes.contains) else { return nil }
+        digits = Digits(rest.reversed().map { $0 - digitBytes.lowerBound })
     }
 }
 
@@ -72,17 +79,26 @@ extension ExactNumber: Comparable {
 
     static func < (left: ExactNumber, right: ExactNumber) -> Bool {
         guard left.sign == right.sign, left.sign != 0 else { return left.sign < right.sign }
-        let (small, large) = left.isNegative ? (right, left) : (left, right)
-        let sizes = (small.digits.count + small.exponent, large.digits.count + large.exponent)
-        guard sizes.0 == sizes.1 else { return sizes.0 < sizes.1 }
-        let (one, other, _) = small.aligned(with: large)
-        return one < other
+        return left.isNegative ? right.hasSmallerMagnitude(than: left) : left.hasSmallerMagnitude(than: right)
     }
 
-    private var sign: Int { isZero ? 0 : isNegative ? -1 : 1 }
+    private var sign: Int {
+        if isZero { return 0 }
+        return isNegative ? -1 : 1
+    }
 
-    /// The digits of both at the smaller exponent.
-    func aligned(with other: ExactNumber) -> (Digits, Digits, exponent: Int) {
+    private func hasSmallerMagnitude(than other: ExactNumber) -> Bool {
+        // Aligning numbers of very different sizes would take many digits.
+        let size = digits.count + exponent
+        let otherSize = other.digits.count + other.exponent
+        guard size == otherSize else { return size < otherSize }
+
+        let (left, right, _) = aligned(with: other)
+        return left < right
+    }
+
+    /// The digits of both numbers at the smaller of their exponents.
+    func aligned(with other: ExactNumber) -> (left: Digits, right: Digits, exponent: Int) {
         let common = min(exponent, other.exponent)
         return (digits.shifted(by: exponent - common), other.digits.shifted(by: other.exponent - common), common)
     }

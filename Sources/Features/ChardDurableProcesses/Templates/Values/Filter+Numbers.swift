@@ -1,5 +1,6 @@
 import CeleryProtocol
 
+/// The filters for numbers.
 extension Filter {
     func absolute(_ input: CeleryValue) throws(TemplateError) -> CeleryValue {
         guard input.approximation != nil else { throw mismatch(input, expected: "a number") }
@@ -14,6 +15,7 @@ extension Filter {
             throw TemplateError("the precision of 'round' must be an int from \(-limit) to \(limit)")
         }
         let method = try ExactNumber.Rounding(method)
+
         guard let number = ExactNumber(input) else { return input }
         if case .double = input {
             // Every float is small enough to be rounded without the limit on digits.
@@ -23,13 +25,15 @@ extension Filter {
         return input.isDecimal ? rounded.decimal : try rounded.integer()
     }
 
-    /// `int`, `float` and `decimal`. Unlike in Jinja, a value that is not a number is an error without a fallback.
+    /// Applies `int`, `float` or `decimal`. Unlike in Jinja, a value that is not a number is an error without a
+    /// fallback.
     func convert(_ input: CeleryValue, fallback: CeleryValue?) throws(TemplateError) -> CeleryValue {
         var number = input
         if case .bool(let flag) = input { number = flag ? 1 : 0 }
         if case .string(let text) = input, let parsed = ExactNumber(parsing: String(text.trimmed)) {
             number = parsed.decimal
         }
+
         if let exact = ExactNumber(number) {
             if self == .int { return try exact.integer() }
             if self == .decimal { return number.isDecimal ? number : exact.decimal }
@@ -38,9 +42,10 @@ extension Filter {
             }
             return .double(float)
         }
-        if self != .int, let special = number.approximation {
-            return self == .float ? .double(special) : .decimal(number.interpolated)
+        if self != .int, let nonFinite = number.approximation {
+            return self == .float ? .double(nonFinite) : .decimal(number.interpolated)
         }
+
         if let fallback { return fallback }
         // The value is not quoted, because it can be a secret.
         throw TemplateError(

@@ -5,10 +5,10 @@ import OrderedCollections
 package enum Filter: String, Sendable, Hashable, CaseIterable {
     case `default`, length, sum, min, max, abs, round, int, float, decimal, string, lower, upper, trim, join
     case first, last, map, list
-    /// Python's functions. The builder writes them for an f-string.
+    /// Python's functions `str` and `repr`. The Python builder writes them for an f-string.
     case str, repr
 
-    /// Its parameters, with Jinja's names and in Jinja's order.
+    /// The filter's parameters, with Jinja's names and in Jinja's order.
     var parameters: [String] {
         switch self {
         case .default: ["default_value", "boolean"]
@@ -21,9 +21,10 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// Whether its result is undefined for an empty list.
+    /// Whether the filter returns one item, so that its result is undefined for an empty list.
     var selectsAnItem: Bool { [.first, .last, .min, .max].contains(self) }
 
+    /// Applies the filter. `arguments` has one element for each parameter, which is nil if it was not given.
     func apply(to input: CeleryValue, _ arguments: [CeleryValue?]) throws(TemplateError) -> CeleryValue {
         switch self {
         // The evaluator applies `default`, because its input can be undefined.
@@ -43,20 +44,21 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         case .round: try round(input, precision: arguments[0] ?? 0, method: arguments[1] ?? "common")
         case .int, .float, .decimal: try convert(input, fallback: arguments[0])
         case .string: try Self.join([input], separator: "")
-        case .str, .repr:
-            try Self.join([.string(self == .str ? PythonRepr.str(input) : PythonRepr.full(input))], separator: "")
+        case .str: try Self.join([.string(PythonRepr.str(input))], separator: "")
+        case .repr: try Self.join([.string(PythonRepr.full(input))], separator: "")
         case .lower: .string(input.interpolated.lowercased())
         case .upper: .string(input.interpolated.uppercased())
         case .trim: .string(String(input.interpolated.trimmed))
         }
     }
 
+    /// The error for an input of the wrong type.
     func mismatch(_ input: CeleryValue, expected: String) -> TemplateError {
         let hint = input.isNull ? "; replace null with '| default(…)'" : ""
         return TemplateError("the filter '\(rawValue)' needs \(expected), not \(input.pythonTypeName)\(hint)")
     }
 
-    /// The items of a list, the keys of a map, or the characters of a string.
+    /// The items of a list or the keys of a map. Of a string, `first` and `last` get the character that they select.
     private func items(of input: CeleryValue) throws(TemplateError) -> [CeleryValue] {
         switch input {
         case .array(let items): return items
@@ -77,6 +79,7 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         let items = try items(of: input)
         guard let attribute else { return items }
         let keys = attribute.stringValue?.split(separator: ".").map { CeleryValue.string(String($0)) } ?? [attribute]
+
         var values: [CeleryValue] = []
         for var value in items {
             do throws(TemplateError) {
@@ -92,15 +95,17 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         return values
     }
 
+    /// Applies `first`, `last`, `min` or `max`.
     private func select(from items: [CeleryValue]) throws(TemplateError) -> CeleryValue {
         guard var best = self == .last ? items.last : items.first else {
             throw TemplateError(undefined: "the filter '\(rawValue)' got an empty value; add '| default(…)' after it")
         }
         guard self == .min || self == .max else { return best }
+
         // Jinja ignores case here.
         func key(_ value: CeleryValue) -> CeleryValue { value.stringValue.map { .string($0.lowercased()) } ?? value }
-        for item in items.dropFirst() where try key(item).order(key(best)) == (self == .min ? .ascending : .descending)
-        {
+        let preferredOrder: ValueOrder = self == .min ? .ascending : .descending
+        for item in items.dropFirst() where try key(item).order(key(best)) == preferredOrder {
             best = item
         }
         return best
@@ -116,6 +121,7 @@ package enum Filter: String, Sendable, Hashable, CaseIterable {
         return total
     }
 
+    /// Joins values as text, within the size limit for strings.
     private static func join(_ items: [CeleryValue], separator: CeleryValue) throws(TemplateError) -> CeleryValue {
         let separator = separator.interpolated
         var text = ""
