@@ -4,13 +4,16 @@ import Foundation
 
 /// The pause of a periodic task. Runs that fall due during it are skipped.
 public struct BeatPause: Sendable, Hashable {
-    /// Nil lasts until it is resumed.
+    /// When the pause ends. Without a time, it lasts until it is resumed.
     public var until: Timestamp?
+    /// Why the task is paused, for operators.
     public var reason: String
 
+    /// Creates a pause.
+    ///
     /// - Parameters:
-    ///   - until: When it resumes automatically.
-    ///   - reason: Shown to operators.
+    ///   - until: When the task resumes automatically.
+    ///   - reason: The reason, which is shown to operators.
     public init(until: Timestamp? = nil, reason: String = "") {
         self.until = until
         self.reason = reason
@@ -19,7 +22,10 @@ public struct BeatPause: Sendable, Hashable {
     func isOver(at now: Timestamp) -> Bool { until.map { $0 <= now } ?? false }
 
     /// The stored form: microseconds since 1970, or `-`, and the reason.
-    var text: String { "\(until.map { "\($0.microsecondsSince1970)" } ?? "-") \(reason)" }
+    var text: String {
+        let end = until.map { "\($0.microsecondsSince1970)" } ?? "-"
+        return "\(end) \(reason)"
+    }
 
     init?(text: String) {
         let parts = text.split(separator: " ", maxSplits: 1, omittingEmptySubsequences: false)
@@ -36,6 +42,8 @@ public struct BeatControl: Sendable {
     let sender: BeatSender
     var settings: BeatSettings { celery.configuration.beat }
 
+    /// Creates a control for the periodic tasks of a client.
+    ///
     /// - Parameter celery: The client whose settings define the entries.
     /// - Throws: `BeatError.noRedis`.
     public init(_ celery: Celery) throws {
@@ -49,7 +57,7 @@ public struct BeatControl: Sendable {
     ///
     /// - Parameters:
     ///   - name: The entry's name.
-    ///   - pause: Until when, and why.
+    ///   - pause: When the pause ends, and its reason.
     /// - Throws: `CeleryError` for an unknown entry, and errors of Redis.
     public func pause(_ name: String, _ pause: BeatPause = BeatPause()) async throws {
         _ = try await entry(name)
@@ -60,7 +68,7 @@ public struct BeatControl: Sendable {
     ///
     /// - Parameter name: The entry's name.
     /// - Returns: Whether it was paused.
-    /// - Throws: As `pause`.
+    /// - Throws: `CeleryError` for an unknown entry, and errors of Redis.
     @discardableResult
     public func resume(_ name: String) async throws -> Bool {
         _ = try await entry(name)
@@ -73,21 +81,25 @@ public struct BeatControl: Sendable {
         try await store.pauses()[name]?.isOver(at: sender.now) == false
     }
 
-    /// Stores a pause that ends now. It tells a scheduler that was down not to catch up on the time before.
+    /// Stores a pause that ends now, so that a scheduler that was down does not catch up on the time before.
     func skipMissedRuns(of name: String) async throws { try await store.set(BeatPause(until: sender.now), of: name) }
 
     /// All entries: those of queues.yaml, and those set at run time.
     ///
-    /// - Returns: Those of the file in its order, then the others by name.
+    /// - Returns: The entries of the file in its order, then the others by name.
     /// - Throws: Errors of Redis.
     public func entries() async throws -> [BeatEntry] { settings.entries(with: try await store.liveEntries()) }
 
-    /// Parses no other definition, because an import calls it for each of its entries.
+    /// The entry with this name, if there is one. No other definition is parsed, because an import calls this for each
+    /// of its entries.
     func find(_ name: String) async throws -> BeatEntry? {
         let live = try await store.liveEntry(name).map { [name: $0] } ?? [:]
         return settings.entries(with: live).first { $0.name == name }
     }
 
+    /// The entry with this name.
+    ///
+    /// - Throws: `CeleryError`, which suggests similar names, if there is none.
     func entry(_ name: String) async throws -> BeatEntry {
         let entries = try await entries()
         guard let entry = entries.first(where: { $0.name == name }) else {

@@ -3,48 +3,74 @@ import Logging
 import OrderedCollections
 import Synchronization
 
-/// Notices a beat that takes no part in Chard's election, such as Celery's: periodic tasks then run twice as often as
-/// this beat sends them. It compares the workers' counters, which need no events. Pure.
+/// Notices a beat that takes no part in Chard's election, such as Celery's. Periodic tasks then run twice as often as
+/// this beat sends them.
+///
+/// It compares the workers' counters, which need no events, and does no I/O itself.
 struct OtherBeatDetector: Sendable {
+    /// The number of runs since each worker started, by worker and task name.
+    typealias Counters = [String: [String: Int]]
+
     /// The app may send the same task itself, but hardly as often as the beat in this many samples in a row.
     private static let samplesNeeded = 3
 
-    private var counters: [String: [String: Int]]?
-    private var matches: [String: Int] = [:]
+    private var previousCounters: Counters?
+    /// For each task, the number of samples in a row in which it ran twice as often as it was sent.
+    private var streaks: [String: Int] = [:]
 
-    /// - Parameters:
-    ///   - sent: By task name, the runs that this beat has sent since the last sample.
-    ///   - counters: By worker and task name, the runs since the worker started.
+    /// Adds a sample.
+    ///
+    /// - Parameter sent: The runs that this beat has sent since the last sample, by task name.
     /// - Returns: The tasks that have just been found to be sent twice.
-    mutating func update(sent: [String: Int], counters: [String: [String: Int]]) -> [String] {
-        defer { self.counters = counters }
-        guard let before = self.counters else { return [] }
-        return sent.filter { name, count in
-            let runs = counters.reduce(0) { sum, worker in
-                sum + (before[worker.key].map { max(0, worker.value[name, default: 0] - $0[name, default: 0]) } ?? 0)
-            }
-            // A run may fall on the other side of a sample.
-            let isDouble = runs > count && abs(runs - 2 * count) <= (count > 1 ? max(1, count / 4) : 0)
-            matches[name] = isDouble ? matches[name, default: 0] + 1 : nil
-            return matches[name] == Self.samplesNeeded
-        }.keys.sorted()
+    mutating func update(sent: [String: Int], counters: Counters) -> [String] {
+        defer { previousCounters = counters }
+        guard let previousCounters else { return [] }
+
+        var detected: [String] = []
+        for (task, sentCount) in sent {
+            let runs = Self.runs(of: task, from: previousCounters, to: counters)
+            streaks[task] = Self.isDouble(runs, of: sentCount) ? streaks[task, default: 0] + 1 : nil
+            if streaks[task] == Self.samplesNeeded { detected.append(task) }
+        }
+        return detected.sorted()
+    }
+
+    /// The runs of a task between two samples, on the workers that are in both.
+    private static func runs(of task: String, from before: Counters, to after: Counters) -> Int {
+        var runs = 0
+        for (worker, counts) in after {
+            guard let earlierCounts = before[worker] else { continue }
+            runs += max(0, counts[task, default: 0] - earlierCounts[task, default: 0])
+        }
+        return runs
+    }
+
+    private static func isDouble(_ runs: Int, of sent: Int) -> Bool {
+        // A run may fall on the other side of a sample.
+        let tolerance = sent > 1 ? max(1, sent / 4) : 0
+        return runs > sent && abs(runs - 2 * sent) <= tolerance
     }
 }
 
 extension Beat {
-    /// Warns of another beat, until it is cancelled. It asks the workers only after this beat has sent something.
+    /// Warns of another beat, until the task is cancelled. It asks the workers only after this beat has sent something.
     package func watchForOtherBeats() async {
         var detector = OtherBeatDetector()
         var samples = 0
-        var fence = Int?.none
+        var fence: Int?
+        // The first samples come quickly, so that a warning appears soon after the start.
         while (try? await clock.sleep(for: .seconds(samples < 6 ? 5 : 60))) != nil {
             guard condition.withLock({ !$0.sent.isEmpty }) else { continue }
-            let (sent, current) = condition.withLock { condition in
+            let (sent, currentFence) = condition.withLock { condition in
                 defer { condition.sent = [:] }
                 return (condition.sent, condition.fence)
             }
             // Another of Chard's beats may have sent in between.
-            if current != fence { (detector, fence) = (OtherBeatDetector(), current) }
+            if currentFence != fence {
+                detector = OtherBeatDetector()
+                fence = currentFence
+            }
+
             let replies: CeleryMap
             do {
                 replies = try await sender.celery.inspect().stats()
@@ -53,13 +79,9 @@ extension Beat {
                 if (error as? BrokerError)?.kind == .denied { return }
                 replies = [:]
             }
-            let counters = replies.reduce(into: [String: [String: Int]]()) { counters, reply in
-                counters[reply.key] = reply.value["total"]?.mapValue?.reduce(into: [:]) { counts, entry in
-                    counts[entry.key] = entry.value.intValue.map { min(max($0, 0), 1 << 40) }
-                }
-            }
+
             samples += 1
-            for task in detector.update(sent: sent, counters: counters) {
+            for task in detector.update(sent: sent, counters: Self.taskCounters(in: replies)) {
                 logger.warning(
                     """
                     beat: \(task) runs twice as often as this beat sends it. Another beat, such as celery beat, \
@@ -68,5 +90,21 @@ extension Beat {
                 )
             }
         }
+    }
+
+    /// The task counters in the workers' replies to `stats`. They are clamped, so that their sums cannot overflow.
+    private static func taskCounters(in replies: CeleryMap) -> OtherBeatDetector.Counters {
+        let maxCount = 1 << 40
+        var counters: OtherBeatDetector.Counters = [:]
+        for (worker, stats) in replies {
+            guard let totals = stats["total"]?.mapValue else { continue }
+            var counts: [String: Int] = [:]
+            for (task, total) in totals {
+                guard let count = total.intValue else { continue }
+                counts[task] = min(max(count, 0), maxCount)
+            }
+            counters[worker] = counts
+        }
+        return counters
     }
 }

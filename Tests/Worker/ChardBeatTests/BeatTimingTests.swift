@@ -131,7 +131,10 @@ private final class ExpiringLock: LeaderLock {
     private let key: Key
     private let clock: VirtualClock
 
-    init(_ key: Key, _ clock: VirtualClock) { (self.key, self.clock) = (key, clock) }
+    init(_ key: Key, _ clock: VirtualClock) {
+        self.key = key
+        self.clock = clock
+    }
 
     var now: ContinuousClock.Instant { key.origin + .microseconds(clock.wallTime - VirtualClock.start) }
 

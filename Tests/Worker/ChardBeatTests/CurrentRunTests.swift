@@ -21,12 +21,12 @@ struct CurrentRunTests {
         #expect(run((1, RunEvidence(hasEnded: true))).state == .ended)
         #expect(run((1, nowhere)).state == .missing)
         #expect(run((1, nowhere), (2, nowhere)).state == .ended)
-        #expect(run((1, nowhere), (2, RunEvidence(place: .running, worker: "w")), (3, nowhere)).state == .missing)
+        #expect(run((1, nowhere), (2, RunEvidence(location: .running, worker: "w")), (3, nowhere)).state == .missing)
     }
 
     @Test(arguments: [CurrentRun.State.running, .reserved, .delayed, .parked, .process])
-    func aRunThatIsFoundBlocksHoweverOldItIs(place: CurrentRun.State) {
-        #expect(run((1e7, RunEvidence(place: place)), (2e7, RunEvidence(place: place))).state == place)
+    func aRunThatIsFoundBlocksHoweverOldItIs(location: CurrentRun.State) {
+        #expect(run((1e7, RunEvidence(location: location)), (2e7, RunEvidence(location: location))).state == location)
     }
 
     @Test func aBacklogHidesARunUnlessItCannotStart() {
@@ -52,7 +52,7 @@ struct CurrentRunTests {
     }
 
     @Test func aWorkerThatFallsSilentGetsTimeToFinish() {
-        let running = run((1, RunEvidence(place: .running, worker: "w")))
+        let running = run((1, RunEvidence(location: .running, worker: "w")))
         let silence = RunEvidence()
         #expect(run(from: running, (2, silence), (59, silence)).state == .unconfirmed)
         #expect(run(from: running, (60.999, silence)).state == .unconfirmed)
@@ -73,11 +73,11 @@ struct CurrentRunTests {
     }
 
     @Test func aLongRunIsSearchedForEveryTenSeconds() {
-        #expect(run((3600, RunEvidence(place: .running, worker: "w"))).nextCheck == 3610)
+        #expect(run((3600, RunEvidence(location: .running, worker: "w"))).nextCheck == 3610)
     }
 
     @Test func itIsStoredAsItIs() {
-        let run = self.run((1, RunEvidence(place: .running, worker: "w")))
+        let run = self.run((1, RunEvidence(location: .running, worker: "w")))
         #expect(CurrentRun(text: run.text) == run && CurrentRun(text: "junk") == nil)
     }
 }

@@ -1,23 +1,36 @@
 import CeleryProtocol
 
+/// Reads the periodic tasks of django-celery-beat.
 extension ForeignSchedule {
     /// The rows' fields, by model and primary key.
     private typealias Tables = [String: [String: CeleryValue]]
 
-    private static let units = [
-        "days": 86_400, "hours": 3600, "minutes": 60, "seconds": 1, "microseconds": 0.000_001,
+    /// The fields of a task that refer to its schedule. Each has a table with its name followed by `schedule`.
+    private enum ScheduleKind: String, CaseIterable {
+        case interval, crontab, solar
+    }
+
+    private static let modelPrefix = "django_celery_beat."
+    private static let secondsPerPeriod = [
+        "days": 86_400,
+        "hours": 3600,
+        "minutes": 60,
+        "seconds": 1,
+        "microseconds": 0.000_001,
     ]
     private static let advice = "create the file with `manage.py dumpdata django_celery_beat -o beat.json`"
 
+    /// All periodic tasks of a dump, by name.
+    ///
     /// - Parameter bytes: The output of `manage.py dumpdata django_celery_beat`, as JSON or JSON Lines.
     package static func all(django bytes: [UInt8]) throws(Problem) -> [ForeignSchedule] {
         var tables = Tables()
         var tasks = [CeleryValue]()
         for row in try rows(bytes) {
-            guard let model = row["model"]?.stringValue?.lowercased(), model.hasPrefix("django_celery_beat."),
+            guard let model = row["model"]?.stringValue?.lowercased(), model.hasPrefix(modelPrefix),
                 let fields = row["fields"]
             else { continue }
-            let table = String(model.dropFirst("django_celery_beat.".count))
+            let table = String(model.dropFirst(modelPrefix.count))
             if table == "periodictask" {
                 tasks.append(fields)
             } else if let key = row["pk"] {
@@ -25,7 +38,8 @@ extension ForeignSchedule {
             }
         }
         guard !tasks.isEmpty else { throw Problem(description: "the file has no periodic tasks; \(advice)") }
-        return tasks.map { task in
+
+        let schedules = tasks.map { task in
             var schedule = ForeignSchedule(name: task["name"]?.stringValue ?? "")
             do throws(Problem) {
                 schedule.definition = .success(try schedule.read(task, tables))
@@ -33,9 +47,11 @@ extension ForeignSchedule {
                 schedule.definition = .failure(error)
             }
             return schedule
-        }.sorted { $0.name < $1.name }
+        }
+        return schedules.sorted { $0.name < $1.name }
     }
 
+    /// The objects of a dump, which is one JSON list or has one object per line.
     private static func rows(_ bytes: [UInt8]) throws(Problem) -> [CeleryValue] {
         let text: [UInt8]
         do {
@@ -43,6 +59,7 @@ extension ForeignSchedule {
         } catch {
             throw Problem(description: "cannot read the file: \(error)")
         }
+
         do {
             let value = try JSONParser.parse(text)
             return value.arrayValue ?? [value]
@@ -56,62 +73,75 @@ extension ForeignSchedule {
         }
     }
 
-    /// Follows `ModelEntry` in `django_celery_beat/schedulers.py`.
+    /// Translates a task as `ModelEntry` in `django_celery_beat/schedulers.py` reads it.
     private mutating func read(_ task: CeleryValue, _ tables: Tables) throws(Problem) -> CeleryMap {
         guard task["one_off"] != true, task["clocked"] ?? .null == .null else {
             throw Problem(description: "it is a one-off task; send it with an eta")
         }
+
         var map: CeleryMap = ["task": task["task"] ?? .null]
         for key in ["args", "kwargs", "headers"] { map[key] = try Self.json(task, key) }
         // django-celery-results stores this header with each result.
         let headers = map["headers"] == .null ? [:] : map["headers"]?.mapValue
-        if let headers { map["headers"] = .map(headers.merging(["periodic_task_name": .string(name)]) { $1 }) }
+        if var headers {
+            headers["periodic_task_name"] = .string(name)
+            map["headers"] = .map(headers)
+        }
         for key in ["queue", "priority"] { map[key] = task[key] }
         if task["expire_seconds"] != 0 { map["expires"] = task["expire_seconds"] }
         try readSchedule(task, tables, into: &map)
         if task["enabled"] == false { map["enabled"] = false }
         for key in ["exchange", "routing_key"] where ![nil, .null, ""].contains(task[key]) { noteRouting(key) }
 
+        try readTimes(task, into: &map)
+        return Self.removingEmptyValues(map)
+    }
+
+    /// Reads when the task starts and ends, and the time from which its schedule counts.
+    private mutating func readTimes(_ task: CeleryValue, into map: inout CeleryMap) throws(Problem) {
         let start = try time(task, "start_time")
         let end = try time(task, "expires")
         map["end_time"] = end.map { .string($0.iso) }
         if let end, end <= BeatControl.now { notes.append("it expired at \(end) and will not run") }
+
         lastRun = try time(task, "last_run_at")
         hasRun = lastRun != nil
-        if let start, start > lastRun ?? start.advanced(by: .seconds(-1)) {
+        // A start time matters only until the task has run at or after it.
+        if let start, lastRun.map({ $0 < start }) ?? true {
             map["start_time"] = .string(start.iso)
             lastRun = lastRun ?? start.advanced(by: .microseconds(-1))
         }
         if lastRun == nil { lastRun = try time(task, "date_changed") }
-        return Self.filled(map)
     }
 
     private mutating func readSchedule(_ task: CeleryValue, _ tables: Tables, into map: inout CeleryMap) throws(Problem)
     {
-        guard let kind = ["interval", "crontab", "solar"].first(where: { task[$0] ?? .null != .null }) else {
+        guard let kind = ScheduleKind.allCases.first(where: { task[$0.rawValue]?.unlessNull != nil }) else {
             throw Problem(description: "it has no schedule")
         }
-        guard let fields = task[kind].flatMap({ tables["\(kind)schedule"]?[PythonRepr.str($0)] }) else {
-            throw Problem(description: "its \(kind) schedule is not in the file; \(Self.advice)")
+        guard let key = task[kind.rawValue], let fields = tables["\(kind.rawValue)schedule"]?[PythonRepr.str(key)]
+        else {
+            throw Problem(description: "its \(kind.rawValue) schedule is not in the file; \(Self.advice)")
         }
+
         switch kind {
-        case "interval":
-            let unit = fields["period"]?.stringValue.flatMap { Self.units[$0] } ?? 0
+        case .interval:
+            let unit = fields["period"]?.stringValue.flatMap { Self.secondsPerPeriod[$0] } ?? 0
             let every = fields["every"].flatMap { Double(PythonRepr.str($0)) }
             map["schedule"] = try interval(seconds: every.map { $0 * unit })
-        case "crontab":
+        case .crontab:
             map["schedule"] = Self.crontab(fields)
             map["timezone"] = fields["timezone"]
             if [nil, .null, ""].contains(fields["timezone"]) {
                 notes.append("its crontab has no time zone in the file, so it uses beat.timezone")
             }
-        default:
-            let place = (fields.mapValue ?? [:]).filter { ["event", "latitude", "longitude"].contains($0.key) }
-            map["schedule"] = ["solar": .map(place)]
+        case .solar:
+            let location = (fields.mapValue ?? [:]).filter { ["event", "latitude", "longitude"].contains($0.key) }
+            map["schedule"] = ["solar": .map(location)]
         }
     }
 
-    /// A field that holds JSON in a string.
+    /// Parses a field that holds JSON in a string.
     private static func json(_ task: CeleryValue, _ key: String) throws(Problem) -> CeleryValue {
         guard let text = task[key]?.stringValue else { return task[key] ?? .null }
         guard !text.allSatisfy(\.isWhitespace) else { return .null }
@@ -121,6 +151,7 @@ extension ForeignSchedule {
         return value
     }
 
+    /// Parses a field that holds a time, and notes if it has no time zone.
     private mutating func time(_ task: CeleryValue, _ key: String) throws(Problem) -> Timestamp? {
         guard let value = task[key], value != .null, value != "" else { return nil }
         guard let text = value.stringValue, let time = Timestamp(iso: text) else {

@@ -14,26 +14,26 @@ package struct RedBeatEntry: Sendable {
     }
 }
 
+/// Reads the periodic tasks of RedBeat.
 extension ForeignSchedule {
-    private static let options: Set = [
+    /// The options of `apply_async` that an entry of Chard has under the same names.
+    private static let supportedOptions: Set = [
         "queue", "countdown", "expires", "priority", "soft_time_limit", "time_limit", "ignore_result", "headers",
         "serializer", "shadow",
     ]
 
+    /// Translates RedBeat's entries.
+    ///
     /// RedBeat reads crontabs in the app's time zone, which it stores only as part of the last runs.
     ///
     /// - Parameters:
     ///   - zone: The app's time zone, if the user has named it.
     ///   - fallback: The name of `beat.timezone`.
     package static func all(redBeat entries: [RedBeatEntry], zone: String?, fallback: String) -> [ForeignSchedule] {
-        let runs = entries.compactMap { entry in
-            entry.lastRun.flatMap(redBeatTime).flatMap { run in
-                entry.lastRun?["timezone"]?.stringValue.map { (time: run.time, zone: $0) }
-            }
-        }
-        let guess = runs.max { $0.time < $1.time }?.zone
+        let guess = zoneOfLatestRun(in: entries)
         let source = guess == nil ? "beat.timezone, because RedBeat has not recorded one" : "that of RedBeat's last run"
         let note = "its time zone is \(guess ?? fallback) (\(source)); use --timezone if the app has another"
+
         return entries.map { entry in
             var schedule = ForeignSchedule(name: entry.name)
             do throws(Problem) {
@@ -50,10 +50,22 @@ extension ForeignSchedule {
         }
     }
 
+    /// The time zone of the latest run that has a named one.
+    private static func zoneOfLatestRun(in entries: [RedBeatEntry]) -> String? {
+        let runs = entries.compactMap { entry -> (time: Timestamp, zone: String)? in
+            guard let lastRun = entry.lastRun, let time = redBeatTime(lastRun)?.time,
+                let zone = lastRun["timezone"]?.stringValue
+            else { return nil }
+            return (time, zone)
+        }
+        return runs.max { $0.time < $1.time }?.zone
+    }
+
     private mutating func read(_ source: RedBeatEntry) throws(Problem) -> CeleryMap {
         guard let entry = source.definition, let task = entry["task"], let schedule = entry["schedule"] else {
             throw Problem(description: "its definition cannot be parsed")
         }
+
         var map: CeleryMap = ["task": task]
         for key in ["args", "kwargs"] { map[key] = try Self.argument(entry[key] ?? .null) }
         switch schedule["__type__"]?.stringValue {
@@ -64,11 +76,22 @@ extension ForeignSchedule {
         case let type: throw Problem(description: "schedules of type \(type ?? "unknown") are not supported")
         }
         if entry["enabled"] == false { map["enabled"] = false }
-        for (key, value) in entry["options"]?.mapValue ?? [:] where !value.isNull {
+        try readOptions(entry["options"]?.mapValue ?? [:], into: &map)
+
+        lastRun = source.lastRun.flatMap(Self.redBeatTime)?.time
+        hasRun = lastRun != nil
+        if lastRun == nil, map["enabled"] == nil {
+            notes.append("it has no last run; RedBeat would send it at once, but Chard waits until it is next due")
+        }
+        return Self.removingEmptyValues(map)
+    }
+
+    private mutating func readOptions(_ options: CeleryMap, into map: inout CeleryMap) throws(Problem) {
+        for (key, value) in options where !value.isNull {
             if key == "expires", let end = Self.redBeatTime(value)?.time {
                 map["end_time"] = .string(end.iso)
                 notes.append("its runs expire at \(end), so that is its end_time")
-            } else if Self.options.contains(key), value["__type__"] == nil {
+            } else if Self.supportedOptions.contains(key), value["__type__"] == nil {
                 map[key] = try Self.argument(value)
             } else if ["exchange", "routing_key"].contains(key) {
                 noteRouting(key)
@@ -76,15 +99,9 @@ extension ForeignSchedule {
                 notes.append("\(key) is not supported and was skipped")
             }
         }
-        lastRun = source.lastRun.flatMap(Self.redBeatTime)?.time
-        hasRun = lastRun != nil
-        if lastRun == nil, map["enabled"] == nil {
-            notes.append("it has no last run; RedBeat would send it at once, but Chard waits until it is next due")
-        }
-        return Self.filled(map)
     }
 
-    /// RedBeat stores Python objects in its own notation (`redbeat/decoder.py`).
+    /// Converts an argument from RedBeat's own notation for Python objects (`redbeat/decoder.py`).
     private static func argument(_ value: CeleryValue) throws(Problem) -> CeleryValue {
         switch value {
         case .array(let items): return .array(try items.map(argument))
@@ -101,17 +118,23 @@ extension ForeignSchedule {
         }
     }
 
-    /// A `datetime`, and its ISO 8601 text with its own UTC offset.
+    /// Reads a `datetime`, and returns it together with its ISO 8601 text in its own UTC offset.
     private static func redBeatTime(_ value: CeleryValue) -> (time: Timestamp, text: String)? {
         guard value["__type__"] == "datetime" else { return nil }
         let parts = ["year", "month", "day", "hour", "minute", "second", "microsecond"].map { value[$0]?.intValue ?? 0 }
         let local = String(format: "%04ld-%02ld-%02ldT%02ld:%02ld:%02ld.%06ld", arguments: parts)
+        // The time zone is an offset in seconds, or a name.
         let offset = value["timezone"]?.doubleValue.flatMap { Int(exactly: $0) }
         let name = value["timezone"]?.stringValue ?? "UTC"
         guard let clock = Timestamp(iso: local),
             let zone = offset.flatMap({ TimeZone(secondsFromGMT: $0) }) ?? TimeZone(identifier: name)
         else { return nil }
-        let time = LocalTime(clock, in: .gmt).moment(in: zone).advanced(by: .microseconds(parts[6]))
-        return (time, (parts[6] == 0 ? String(local.dropLast(7)) : local) + BeatListing.text(time, in: zone).suffix(6))
+
+        let microseconds = value["microsecond"]?.intValue ?? 0
+        let time = LocalTime(clock, in: .gmt).moment(in: zone).advanced(by: .microseconds(microseconds))
+        // Like Python's `isoformat`, the text has no fraction if that is zero.
+        let localText = microseconds == 0 ? String(local.dropLast(".000000".count)) : local
+        let offsetText = BeatListing.text(time, in: zone).suffix("+00:00".count)
+        return (time, localText + offsetText)
     }
 }

@@ -2,6 +2,8 @@ import ChardHTTP
 import ChardKubernetes
 
 extension KubernetesSettings {
+    /// A client for the API server that these settings name.
+    ///
     /// - Throws: `ServiceError` if a setting is missing or a certificate cannot be read.
     package func client() throws(ServiceError) -> KubernetesClient {
         guard let url, let namespace else {

@@ -4,8 +4,9 @@ import ChardStores
 
 /// What a backfill does with one scheduled time.
 public enum BackfillProgress: Sendable, Hashable {
+    /// The run for that time was sent.
     case sent(Timestamp, id: String)
-    /// Not sent, because a run for that time has succeeded or may be in progress.
+    /// Nothing was sent, because a run for that time has succeeded or may be in progress.
     case skipped(Timestamp, id: String)
     /// A run for that time was sent before, but has no result and no longer exists. It is sent again.
     case lost(Timestamp, id: String)
@@ -13,7 +14,7 @@ public enum BackfillProgress: Sendable, Hashable {
     case waiting(BeatBlocker)
 }
 
-/// Runs for a period in the past.
+/// Backfills, which send the runs of a period in the past.
 extension BeatControl {
     /// The default limit for the runs of one backfill.
     public static let mostRuns = 1000
@@ -23,9 +24,9 @@ extension BeatControl {
     /// - Parameters:
     ///   - name: The entry's name.
     ///   - from: The start of the period.
-    ///   - to: Its end, exclusive. Times in the future are left out.
-    ///   - limit: The most times to accept.
-    /// - Returns: The oldest first.
+    ///   - to: The end of the period, which is exclusive. Times in the future are left out.
+    ///   - limit: The maximum number of times.
+    /// - Returns: The times, the oldest first.
     /// - Throws: `CeleryError` for an unknown entry, a start in the future or too many times, and errors of Redis.
     public func times(
         of name: String,
@@ -35,9 +36,11 @@ extension BeatControl {
     ) async throws -> [Timestamp] {
         let entry = try await entry(name)
         try Self.checkPast(from)
+
         var times = [Timestamp]()
         var last = from.advanced(by: .microseconds(-1))
-        let (grids, end) = (try await grids(of: entry, start: from), min(to, sender.now))
+        let grids = try await grids(of: entry, start: from)
+        let end = min(to, sender.now)
         while let next = entry.pastTime(after: last, on: grids), next < end {
             guard times.count < limit else {
                 throw CeleryError.notRunning(
@@ -50,7 +53,8 @@ extension BeatControl {
         return times
     }
 
-    /// Without stored grids, an interval follows its last run, or else starts with the period.
+    /// The grids of an interval entry. Without stored ones, the interval follows its last run, or else starts with the
+    /// period.
     private func grids(of entry: BeatEntry, start: Timestamp) async throws -> [IntervalGrid] {
         let grids = try await store.grids(of: entry)
         guard grids.isEmpty else { return grids }
@@ -65,11 +69,11 @@ extension BeatControl {
     ///
     /// - Parameters:
     ///   - name: The entry's name.
-    ///   - times: From `times(of:from:to:limit:)`.
-    ///   - dryRun: Reports the same progress, but sends nothing and does not wait.
+    ///   - times: The times that `times(of:from:to:limit:)` has returned.
+    ///   - dryRun: Whether to report the same progress without sending or waiting.
     ///   - progress: Called for each time, and before each wait.
     /// - Returns: The task IDs, in the order of the times.
-    /// - Throws: As `trigger`. A second call sends the remaining runs.
+    /// - Throws: The errors of `trigger`. A second call sends the remaining runs.
     public func backfill(
         _ name: String,
         at times: [Timestamp],
@@ -83,18 +87,21 @@ extension BeatControl {
         if !dryRun, let first = times.min(), try await store.grids(of: entry).isEmpty {
             try await store.noteGrid(of: entry, last: first, now: first)
         }
-        // Before anything is sent, because a queue with messages hides whether a run is still in it.
-        var known: [Attempt] = []
-        for time in times { known.append(try await attempt(of: entry, at: time, lost: [])) }
-        let unconfirmed = known.filter { $0.state == .unconfirmed }.map(\.id)
+
+        // Lost runs are found before anything is sent, because a queue with messages hides whether a run is still in
+        // it.
+        var initialAttempts: [Attempt] = []
+        for time in times { initialAttempts.append(try await attempt(of: entry, at: time, lost: [])) }
+        let unconfirmed = initialAttempts.filter { $0.state == .unconfirmed }.map(\.id)
         let lost = try await overlaps.finder.lost(among: unconfirmed, of: entry, in: sender.run("", of: entry).queue)
 
         var ids: [String] = []
-        for (time, first) in zip(times, known) {
-            var attempt = first.state == .present ? first : try await attempt(of: entry, at: time, lost: lost)
+        for (time, initial) in zip(times, initialAttempts) {
+            var attempt = initial.state == .present ? initial : try await attempt(of: entry, at: time, lost: lost)
             if attempt.state.isNeeded, entry.overlap != .allow, !dryRun {
                 attempt = try await takeTurn(of: entry, at: time, lost: lost) { progress(.waiting($0)) }
             }
+
             ids.append(attempt.id)
             if attempt.state == .lost { progress(.lost(time, id: attempt.id)) }
             var isSent = attempt.state.isNeeded
@@ -104,6 +111,8 @@ extension BeatControl {
         return ids
     }
 
+    /// Sends the run for one time.
+    ///
     /// - Returns: false if a concurrent backfill has sent the run.
     private func send(_ attempt: Attempt, of entry: BeatEntry, at time: Timestamp) async throws -> Bool {
         guard try await store.claimBackfill(attempt.id) || attempt.state == .lost else { return false }
@@ -117,13 +126,18 @@ extension BeatControl {
         return true
     }
 
+    /// What is known about one attempt to run an entry for a scheduled time.
     private enum AttemptState {
+        /// The attempt was never sent.
         case new
-        /// It has succeeded or is in progress.
+        /// The attempt has succeeded or is in progress.
         case present
-        /// It was sent and has no result. It is `lost` if a search has shown that it no longer exists.
-        case unconfirmed, lost
+        /// The attempt was sent, and has no result.
+        case unconfirmed
+        /// The attempt was sent, and a search has shown that it no longer exists.
+        case lost
 
+        /// Whether the backfill must send the attempt.
         var isNeeded: Bool { self == .new || self == .lost }
     }
 
@@ -134,28 +148,55 @@ extension BeatControl {
         var number = 0
         while true {
             let id = sender.id(of: entry.name, at: time, attempt: number)
+            let status = try await celery.results?.meta(of: id)?.status ?? .pending
+            let state =
+                if status == .pending {
+                    try await stateOfPending(id, isFirst: number == 0, of: entry, at: time, lost: lost)
+                } else {
+                    try await stateOfStarted(id, status: status, of: entry)
+                }
+            if let state { return (id, state) }
             number += 1
-            guard let status = try await celery.results?.meta(of: id)?.status, status != .pending else {
-                if try await celery.isRevoked(id) == true { continue }
-                let place = try await celery.waitLocation(of: id)
-                if place == .delayQueue || place == .process { return (id, .present) }
-                let isScheduled = try await store.runs(of: entry.name).contains { $0.time == time && $0.id == nil }
-                let isBackfilled = try await store.isBackfilled(id)
-                let wasSent = isBackfilled || isScheduled && number == 1
-                return (id, !wasSent ? .new : lost.contains(id) ? .lost : .unconfirmed)
-            }
-            if status == .success { return (id, .present) }
-            if status.isReady { continue }
-            // A run whose worker died stays STARTED.
-            var run = sender.run(id, of: entry)
-            run.eta = nil
-            repeat { run = try await overlaps.finder.check(run, of: entry) } while run.state == .missing
-            if run.state != .ended { return (id, .present) }
-            if try await celery.results?.meta(of: id)?.status == .success { return (id, .present) }
         }
     }
 
-    /// Waits until no other run is unfinished. The run that it waits for may be the one for this very time.
+    /// The state of an attempt that has no stored status, or nil if it was revoked.
+    ///
+    /// - Parameter isFirst: Whether it is the first attempt, whose ID the scheduler also uses.
+    private func stateOfPending(
+        _ id: String,
+        isFirst: Bool,
+        of entry: BeatEntry,
+        at time: Timestamp,
+        lost: Set<String>
+    ) async throws -> AttemptState? {
+        if try await celery.isRevoked(id) == true { return nil }
+        let location = try await celery.waitLocation(of: id)
+        if location == .delayQueue || location == .process { return .present }
+
+        let isScheduled = try await store.runs(of: entry.name).contains { $0.time == time && $0.id == nil }
+        let isBackfilled = try await store.isBackfilled(id)
+        guard isBackfilled || (isScheduled && isFirst) else { return .new }
+        return lost.contains(id) ? .lost : .unconfirmed
+    }
+
+    /// The state of an attempt that has a stored status, or nil if it has ended without success.
+    private func stateOfStarted(_ id: String, status: TaskState, of entry: BeatEntry) async throws -> AttemptState? {
+        if status == .success { return .present }
+        if status.isReady { return nil }
+
+        // A run whose worker died stays STARTED, so only a search shows whether it still exists.
+        var run = sender.run(id, of: entry)
+        run.eta = nil
+        repeat {
+            run = try await overlaps.finder.check(run, of: entry)
+        } while run.state == .missing
+        guard run.state == .ended else { return .present }
+        return try await celery.results?.meta(of: id)?.status == .success ? .present : nil
+    }
+
+    /// Waits until no other run is unfinished, and makes the attempt the current run if it is still needed. The run
+    /// that it waits for may be the one for this very time.
     private func takeTurn(
         of entry: BeatEntry,
         at time: Timestamp,
@@ -180,9 +221,11 @@ extension BeatControl {
         }
     }
 
+    /// Whether the scheduler has a run of the entry to send.
     private func isDue(_ entry: BeatEntry) async throws -> Bool {
         guard let last = try await store.memory().last[entry.name]?.time else { return false }
-        return entry.next(after: last, anchor: last).map { $0 <= sender.now } == true
+        guard let next = entry.next(after: last, anchor: last) else { return false }
+        return next <= sender.now
     }
 
     private static func checkPast(_ time: Timestamp) throws {

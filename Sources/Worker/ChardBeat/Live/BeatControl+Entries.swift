@@ -4,11 +4,11 @@ import Yams
 
 /// Creates, changes and deletes periodic tasks at run time.
 extension BeatControl {
-    /// In bytes.
-    private static let longestName = 255
+    /// The maximum length of an entry's name.
+    private static let maxNameBytes = 255
 
-    /// Creates or replaces a periodic task. An entry of queues.yaml is overridden until this one is deleted. Beats apply the change
-    /// within `beat.max_interval`.
+    /// Creates or replaces a periodic task. An entry of queues.yaml is overridden until this one is deleted. Beats
+    /// apply the change within `beat.max_interval`.
     ///
     /// - Parameter entry: The complete entry.
     /// - Throws: `CeleryError` for an invalid name, and errors of Redis.
@@ -33,9 +33,10 @@ extension BeatControl {
                 "the definition of \(name) must be a map of settings, e.g. {task: reports.daily, schedule: 1h}"
             )
         }
+
         let given = try CeleryValue(yaml: node) { UnquotedArgument($0)?.value }.mapValue ?? [:]
-        let known = try await find(name)
-        let map = (known?.definition(in: settings.zone) ?? [:]).merging(given) { $1 }
+        let current = try await find(name)?.definition(in: settings.zone) ?? [:]
+        let map = current.merging(given) { _, new in new }
         return try await store(map.filter { !$0.value.isNull }, name)
     }
 
@@ -43,8 +44,12 @@ extension BeatControl {
     package func text(of entry: BeatEntry) -> String {
         let keys = ConfigKeys.BeatEntry.self
         let hidden = [keys.args.name, keys.kwargs.name, ConfigKeys.BeatOptions.headers.name]
-        return entry.definition(in: settings.zone).filter { !hidden.contains($0.key) }
-            .map { "\($0.key): \(String(decoding: YAMLEncoder.encode($0.value), as: UTF8.self))" }.joined()
+        let visible = entry.definition(in: settings.zone).filter { !hidden.contains($0.key) }
+        let lines = visible.map { key, value in
+            let yaml = String(decoding: YAMLEncoder.encode(value), as: UTF8.self)
+            return "\(key): \(yaml)"
+        }
+        return lines.joined()
     }
 
     /// Deletes a periodic task that was set at run time.
@@ -60,8 +65,9 @@ extension BeatControl {
                 "\(name) is defined in queues.yaml and can't be deleted here; pause it, or set {enabled: false}"
             )
         }
+
         try await skipRunsIfDisabled(name)
-        try await store.live.set(nil, of: name, change: Self.change())
+        try await store.live.set(nil, of: name, change: Self.newChangeID())
         if !isInFile { try await store.forgetRuns(of: name) }
         return isInFile
     }
@@ -69,37 +75,43 @@ extension BeatControl {
     /// The last twenty runs that were sent, the newest first.
     ///
     /// - Parameter name: The entry's name.
-    /// - Returns: Each with its outcome, as far as a result is stored.
+    /// - Returns: The runs, each with its outcome if a result is stored.
     /// - Throws: `CeleryError` for an unknown entry, and errors of Redis.
     public func runs(of name: String) async throws -> [BeatRun] {
         let entry = try await entry(name)
         var runs: [BeatRun] = []
-        for (time, own) in try await store.runs(of: name) {
-            let id = own ?? sender.id(of: entry.name, at: time)
+        for (time, storedID) in try await store.runs(of: name) {
+            let id = storedID ?? sender.id(of: entry.name, at: time)
             let meta = try await celery.results?.meta(of: id)
             runs.append(BeatRun(time: time, id: id, state: meta?.status, dateDone: meta?.dateDone))
         }
         return runs
     }
 
-    /// - Parameter map: The complete definition, as under `beat.entries`.
+    /// Validates and stores an entry.
+    ///
+    /// - Parameters:
+    ///   - map: The complete definition, as under `beat.entries`.
+    ///   - lastRun: The time from which an imported entry counts.
     /// - Throws: `ConfigurationError` with everything that is wrong, and then nothing has changed.
     @discardableResult
     func store(_ map: CeleryMap, _ name: String, lastRun: Timestamp? = nil) async throws -> BeatEntry {
         let (entry, live, isNew) = try await prepare(map, name)
-        // They belong to an earlier entry with this name.
+        // Any recorded runs belong to an earlier entry with this name.
         if isNew { try await store.forgetRuns(of: name) }
         try await skipRunsIfDisabled(name)
-        // First, or a running beat would count the entry from now.
+        // The last run is stored first, or a running beat would count the entry from now.
         if let lastRun { try await store.importLastRun(lastRun, of: entry) }
+
         let text = celery.configuration.encryption.keys?.encrypt(live.text) ?? live.text
-        try await store.live.set(text, of: name, change: Self.change())
+        try await store.live.set(text, of: name, change: Self.newChangeID())
         // Meanwhile, a beat may have reset the entry to the schedule that this one replaces.
         if let lastRun { try await store.importLastRun(lastRun, of: entry) }
         return entry
     }
 
-    /// Precedes every change that may enable an entry, since no scheduler may have seen that it was disabled.
+    /// Skips the runs that a disabled entry has missed. It precedes every change that may enable an entry, since no
+    /// scheduler may have seen that the entry was disabled.
     private func skipRunsIfDisabled(_ name: String) async throws {
         guard try await find(name)?.isEnabled == false, try await !isPaused(name) else { return }
         try await skipMissedRuns(of: name)
@@ -107,12 +119,14 @@ extension BeatControl {
 
     /// Validates a definition, without storing it.
     func prepare(_ map: CeleryMap, _ name: String) async throws -> (entry: BeatEntry, live: LiveEntry, isNew: Bool) {
-        guard (1...Self.longestName).contains(name.utf8.count), !name.unicodeScalars.contains(where: { $0.value < 32 })
-        else {
+        let hasControlCharacter = name.unicodeScalars.contains { $0 < " " }
+        guard (1...Self.maxNameBytes).contains(name.utf8.count), !hasControlCharacter else {
             throw CeleryError.notRunning(
-                "a periodic task's name must have 1 to \(Self.longestName) bytes and no control characters"
+                "a periodic task's name must have 1 to \(Self.maxNameBytes) bytes and no control characters"
             )
         }
+
+        // An entry that exists only in Redis keeps the time of its creation.
         let isInFile = settings.entries.contains { $0.name == name }
         var since = isInFile ? nil : try await store.liveEntry(name).flatMap { LiveEntry(text: $0)?.since }
         let isNew = !isInFile && since == nil
@@ -124,5 +138,6 @@ extension BeatControl {
         return (entry, live, isNew)
     }
 
-    private static func change() -> String { "\(now.microsecondsSince1970)-\(UInt32.random(in: 0 ... .max))" }
+    /// A unique value that marks a change, so that beats notice it and read the entries again.
+    private static func newChangeID() -> String { "\(now.microsecondsSince1970)-\(UInt32.random(in: 0 ... .max))" }
 }

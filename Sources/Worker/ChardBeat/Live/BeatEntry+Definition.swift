@@ -3,6 +3,8 @@ import Foundation
 import Yams
 
 extension BeatEntry {
+    private static let defaultCatchUpLimit = 100
+
     /// Parses an entry in the format of `beat.entries`.
     ///
     /// - Parameter zone: The default time zone.
@@ -17,7 +19,7 @@ extension BeatEntry {
         self = entry
     }
 
-    /// In the format of `beat.entries`.
+    /// The entry in the format of `beat.entries`, without the settings that have their defaults.
     ///
     /// - Parameter zone: The default time zone, which is left out.
     func definition(in zone: TimeZone) -> CeleryMap {
@@ -29,11 +31,11 @@ extension BeatEntry {
         if !kwargs.isEmpty { map[keys.kwargs.name] = .map(kwargs) }
         if !isEnabled { map[keys.enabled.name] = false }
         if catchUp != .once { map[keys.catchUp.name] = .string(catchUp.rawValue) }
-        if catchUpLimit != 100 { map[keys.catchUpLimit.name] = .int(catchUpLimit) }
+        if catchUpLimit != Self.defaultCatchUpLimit { map[keys.catchUpLimit.name] = .int(catchUpLimit) }
         if overlap != .allow { map[keys.overlap.name] = .string(overlap.rawValue) }
         map[keys.startTime.name] = startTime.map { .string($0.iso) }
         map[keys.endTime.name] = endTime.map { .string($0.iso) }
-        return map.merging(options.definition) { $1 }
+        return map.merging(options.definition) { _, option in option }
     }
 }
 
@@ -44,11 +46,12 @@ extension BeatSchedule {
         case .crontab(let crontab): return [ConfigKeys.BeatSchedule.crontab.name: .string("\(crontab)")]
         case .solar(let solar):
             let keys = ConfigKeys.Solar.self
-            let place: CeleryMap = [
-                keys.event.name: .string(solar.event.rawValue), keys.latitude.name: .double(solar.latitude),
+            let location: CeleryMap = [
+                keys.event.name: .string(solar.event.rawValue),
+                keys.latitude.name: .double(solar.latitude),
                 keys.longitude.name: .double(solar.longitude),
             ]
-            return [ConfigKeys.BeatSchedule.solar.name: .map(place)]
+            return [ConfigKeys.BeatSchedule.solar.name: .map(location)]
         }
     }
 }
@@ -64,13 +67,23 @@ extension SendOptions {
             case .yaml: "yaml"
             default: nil
             }
+
         let values: [(ConfigKey, CeleryValue?)] = [
-            (keys.queue, queue.map { .string($0) }), (keys.expires, text(expires)), (keys.countdown, text(countdown)),
+            (keys.queue, queue.map { .string($0) }),
+            (keys.expires, text(expires)),
+            (keys.countdown, text(countdown)),
             (keys.priority, priority == 0 ? nil : .int(Int(priority))),
-            (ConfigKeys.Queue.softTimeLimit, text(softTimeLimit)), (ConfigKeys.Queue.timeLimit, text(hardTimeLimit)),
-            (keys.ignoreResult, ignoreResult.map { .bool($0) }), (keys.headers, headers.isEmpty ? nil : .map(headers)),
-            (keys.serializer, serializer.map { .string($0) }), (keys.shadow, shadow.map { .string($0) }),
+            (ConfigKeys.Queue.softTimeLimit, text(softTimeLimit)),
+            (ConfigKeys.Queue.timeLimit, text(hardTimeLimit)),
+            (keys.ignoreResult, ignoreResult.map { .bool($0) }),
+            (keys.headers, headers.isEmpty ? nil : .map(headers)),
+            (keys.serializer, serializer.map { .string($0) }),
+            (keys.shadow, shadow.map { .string($0) }),
         ]
-        return CeleryMap(uniqueKeysWithValues: values.compactMap { key, value in value.map { (key.name, $0) } })
+        var definition = CeleryMap()
+        for case (let key, let value?) in values {
+            definition[key.name] = value
+        }
+        return definition
     }
 }

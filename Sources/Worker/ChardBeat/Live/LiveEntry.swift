@@ -1,21 +1,25 @@
 import CeleryProtocol
 import Foundation
 
-/// A periodic task that was set at run time. Redis stores its creation time, or `-` if it overrides an entry of queues.yaml, and
-/// its definition in YAML.
+/// A periodic task that was set at run time, as Redis stores it.
 struct LiveEntry: Sendable, Hashable {
-    /// Nil if it overrides an entry of queues.yaml.
+    /// When the entry was created, or nil if it overrides an entry of queues.yaml.
     var since: Timestamp?
+    /// The definition in YAML.
     var definition: String
 
-    var text: String { "\(since.map { "\($0.microsecondsSince1970)" } ?? "-") \(definition)" }
+    /// The stored form: microseconds since 1970, or `-`, and the definition.
+    var text: String {
+        let created = since.map { "\($0.microsecondsSince1970)" } ?? "-"
+        return "\(created) \(definition)"
+    }
 
     init(since: Timestamp?, definition: String) {
         self.since = since
         self.definition = definition
     }
 
-    /// - Parameter map: As below `beat.entries`.
+    /// Creates an entry from a definition as it appears under `beat.entries`.
     init(since: Timestamp?, _ map: CeleryMap) {
         let text = String(decoding: YAMLEncoder.encode(.map(map)), as: UTF8.self)
         self.init(since: since, definition: String(text.dropLast()))
@@ -32,22 +36,26 @@ struct LiveEntry: Sendable, Hashable {
 extension BeatSettings {
     /// The file's entries with their runtime overrides, then the other runtime entries by name.
     ///
-    /// - Parameter warn: Called for an invalid entry. The file's entry then applies.
+    /// - Parameters:
+    ///   - live: The stored text of each runtime entry, by name.
+    ///   - warn: Called for an invalid entry. The file's entry then applies.
     func entries(with live: [String: String], _ warn: (String) -> Void = { _ in }) -> [BeatEntry] {
-        var read: [String: BeatEntry] = [:]
+        var liveEntries: [String: BeatEntry] = [:]
         for (name, text) in live {
             do throws(ConfigurationError) {
                 guard let stored = LiveEntry(text: text) else { throw ConfigurationError(problems: []) }
                 var entry = try BeatEntry(name, definition: stored.definition, in: zone)
                 entry.isLive = true
                 entry.since = stored.since
-                read[name] = entry
+                liveEntries[name] = entry
             } catch {
                 warn("skipping the periodic task \(name) because its stored definition is invalid: \(error)")
             }
         }
-        let known = Set(entries.map(\.name))
-        return entries.map { read[$0.name] ?? $0 }
-            + read.values.filter { !known.contains($0.name) }.sorted { $0.name < $1.name }
+
+        let namesInFile = Set(entries.map(\.name))
+        let fileEntries = entries.map { liveEntries[$0.name] ?? $0 }
+        let otherEntries = liveEntries.values.filter { !namesInFile.contains($0.name) }
+        return fileEntries + otherEntries.sorted { $0.name < $1.name }
     }
 }

@@ -4,8 +4,10 @@ public import CeleryProtocol
 public struct BeatBlocker: Sendable, Hashable, CustomStringConvertible {
     /// The run's task ID.
     public var id: String
+    /// When the run was sent.
     public var sent: Timestamp
-    /// `sent`, `queued`, `delayed`, `parked`, `reserved`, `running`, `process`, `unconfirmed` or `missing`.
+    /// The run's state: `sent`, `queued`, `delayed`, `parked`, `reserved`, `running`, `process`, `unconfirmed` or
+    /// `missing`.
     public var state: String
     /// The state as a phrase, such as "is running on celery@host".
     public var whereabouts: String

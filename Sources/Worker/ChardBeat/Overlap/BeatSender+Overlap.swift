@@ -3,7 +3,8 @@ import CeleryProtocol
 extension BeatSender {
     /// The record of a run that is about to be sent.
     func run(_ id: String, of entry: BeatEntry, sent: Timestamp? = nil) -> CurrentRun {
-        let (options, sent) = (entry.options, sent ?? now)
+        let options = entry.options
+        let sent = sent ?? now
         let queue = try? celery.configuration.catalogue.destination(
             ofTask: entry.task,
             queue: options.queue,
@@ -33,5 +34,6 @@ extension BeatSender {
 }
 
 extension BeatEntry {
+    /// Whether the entry's task starts a durable process.
     var startsProcess: Bool { ["chard.process.start", "chard.process.run"].contains(task) }
 }

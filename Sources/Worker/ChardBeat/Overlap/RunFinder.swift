@@ -3,17 +3,22 @@ import ChardStores
 
 /// Looks for a run in the result backend, in the broker and on the workers, whether they are Chard's or Celery's.
 struct RunFinder: Sendable {
+    /// The lowest priority on a Redis broker, where 0 is the highest.
+    private static let lowestRedisPriority: UInt8 = 9
+
     let celery: Celery
 
     private var now: Double { celery.clock.seconds }
+    /// Whether the broker's count of consumers includes Celery's workers.
     private var countsAllConsumers: Bool { celery.broker.capabilities.contains(.celeryConsumers) }
 
+    /// Whether the task has a final state in the result backend.
     func hasResult(_ id: String) async throws -> Bool { try await celery.results?.meta(of: id)?.status.isReady == true }
 
     /// Searches once, and returns the run with what was learned.
     func check(_ run: CurrentRun, of entry: BeatEntry) async throws -> CurrentRun {
         var run = run
-        let evidence = try await evidence(of: run, entry)
+        let evidence = try await search(for: run, entry)
         if run.update(with: evidence, timeLimit: entry.options.hardTimeLimit?.secondsValue, now: now) {
             run.marker = try await sendMarker(behind: run, entry)
         }
@@ -21,88 +26,115 @@ struct RunFinder: Sendable {
         return run
     }
 
-    private func evidence(of run: CurrentRun, _ entry: BeatEntry) async throws -> RunEvidence {
-        var found = RunEvidence()
+    /// Searches in the order in which a message moves: its queue, a worker, and the queues where workers put it.
+    private func search(for run: CurrentRun, _ entry: BeatEntry) async throws -> RunEvidence {
         let status = try await celery.results?.meta(of: run.id)?.status
         if status?.isReady == true { return RunEvidence(hasEnded: true) }
-        let hidden = try await celery.waitLocation(of: run.id)
-        // A process that started before its entry was watched has no record.
-        let isYoung = now - run.sent < CurrentRun.longestDoubt
-        if hidden == .process || run.state == .process && isYoung {
-            return RunEvidence(hasEnded: mayHaveMissedResult(of: run), place: .process)
+        if try await isProcess(run) {
+            return RunEvidence(hasEnded: mayHaveMissedResult(of: run), location: .process)
         }
-        let isRevoked = try await celery.isRevoked(run.id) == true
-        found.cannotStart = isRevoked || run.expires.map { $0 < now } == true
 
-        // In the order in which a message passes them: the queue, a worker, and the places where workers put it.
+        var evidence = RunEvidence()
+        let isRevoked = try await celery.isRevoked(run.id) == true
+        let hasExpired = run.expires.map { $0 < now } ?? false
+        evidence.cannotStart = isRevoked || hasExpired
+
         let queue = try await celery.occupancy(of: run.queue) ?? QueueStatus(messages: 0, consumers: 0)
-        found.hasConsumers = queue.consumers > 0
-        found.mayBeQueued = queue.messages > 0
-        if found.mayBeQueued, let marker = run.marker { found.mayBeQueued = try await !hasResult(marker) }
+        evidence.hasConsumers = queue.consumers > 0
+        evidence.mayBeQueued = queue.messages > 0
+        if evidence.mayBeQueued, let marker = run.marker { evidence.mayBeQueued = try await !hasResult(marker) }
+
         let replies = await ask("query_task", ["ids": [.string(run.id)]])
-        found.repliers = Set(replies.keys)
-        for (worker, reply) in replies {
-            guard let state = reply[run.id]?.arrayValue?.first?.stringValue else { continue }
-            if state == "active" { return RunEvidence(place: .running, worker: worker) }
-            if found.cannotStart { continue }
-            return state == "scheduled" ? RunEvidence(place: .delayed) : RunEvidence(place: .reserved, worker: worker)
-        }
-        if !found.cannotStart {
-            let place = try await celery.waitLocation(of: run.id)
-            if place == .delayQueue { return RunEvidence(place: .delayed) }
-            if place == .process { return RunEvidence(place: .process) }
-            if place == .holdingQueue, try await celery.mayHaveParked(entry.task, of: run.queue) {
-                return RunEvidence(place: .parked)
-            }
-            if found.mayBeQueued {
-                if !countsAllConsumers, !found.hasConsumers, !replies.isEmpty {
-                    found.hasConsumers = await consumers(of: run.queue, among: found.repliers) > 0
+        evidence.repliers = Set(replies.keys)
+        if let onWorker = Self.locate(run, in: replies, cannotStart: evidence.cannotStart) { return onWorker }
+
+        if !evidence.cannotStart {
+            if let location = try await waitingState(of: run, entry) { return RunEvidence(location: location) }
+            if evidence.mayBeQueued {
+                if !countsAllConsumers, !evidence.hasConsumers, !replies.isEmpty {
+                    evidence.hasConsumers = await consumers(of: run.queue, among: evidence.repliers) > 0
                 }
-                return found
+                return evidence
             }
             // Celery's reply to query_task may leave out tasks with an ETA.
-            if !replies.isEmpty, await isScheduled(run) { return RunEvidence(place: .delayed) }
-            if status == .retry { found.isIncomplete = try await celery.hasCeleryDelays() }
+            if !replies.isEmpty, await isScheduled(run) { return RunEvidence(location: .delayed) }
+            if status == .retry { evidence.isIncomplete = try await celery.hasCeleryDelays() }
         }
-        if found.hasConsumers, !found.isIncomplete {
-            found.isIncomplete = await consumers(of: run.queue, among: found.repliers) < queue.consumers
+
+        if evidence.hasConsumers, !evidence.isIncomplete {
+            evidence.isIncomplete = await consumers(of: run.queue, among: evidence.repliers) < queue.consumers
         }
-        if !found.isIncomplete {
-            found.isIncomplete = await celery.mayHaveSilentHolder(of: run.queue, besides: found.repliers)
+        if !evidence.isIncomplete {
+            evidence.isIncomplete = await celery.mayHaveSilentHolder(of: run.queue, besides: evidence.repliers)
         }
-        found.hasEnded = try await hasResult(run.id)
-        return found
+        evidence.hasEnded = try await hasResult(run.id)
+        return evidence
     }
 
-    /// Those of an entry's sent runs that certainly no longer exist. It searches for all at once, and sends no markers.
+    /// Whether the run has become a durable process.
+    private func isProcess(_ run: CurrentRun) async throws -> Bool {
+        if try await celery.waitLocation(of: run.id) == .process { return true }
+        // A process that started before its entry was watched has no wait location.
+        return run.state == .process && now - run.sent < CurrentRun.unconfirmedTimeout
+    }
+
+    /// The evidence of a worker that has the run, from the replies to `query_task`.
+    ///
+    /// - Parameter cannotStart: Whether the run counts only if it is already running.
+    private static func locate(_ run: CurrentRun, in replies: CeleryMap, cannotStart: Bool) -> RunEvidence? {
+        for (worker, reply) in replies {
+            guard let state = reply[run.id]?.arrayValue?.first?.stringValue else { continue }
+            if state == "active" { return RunEvidence(location: .running, worker: worker) }
+            if cannotStart { continue }
+            return state == "scheduled"
+                ? RunEvidence(location: .delayed) : RunEvidence(location: .reserved, worker: worker)
+        }
+        return nil
+    }
+
+    /// The state of a run that a worker has delayed, parked or turned into a process.
+    private func waitingState(of run: CurrentRun, _ entry: BeatEntry) async throws -> CurrentRun.State? {
+        switch try await celery.waitLocation(of: run.id) {
+        case .delayQueue: .delayed
+        case .process: .process
+        case .holdingQueue: try await celery.mayHaveParked(entry.task, of: run.queue) ? .parked : nil
+        default: nil
+        }
+    }
+
+    /// The runs among `ids` that certainly no longer exist. It searches for all at once, and sends no markers.
     func lost(among ids: [String], of entry: BeatEntry, in queue: String) async throws -> Set<String> {
         var lost = Set(ids)
-        // One search can miss a message that is on its way from one place to the next.
-        for _ in 0..<2 where !lost.isEmpty {
+        for _ in 0..<CurrentRun.missesUntilEnded where !lost.isEmpty {
             let occupancy = try await celery.occupancy(of: queue) ?? QueueStatus(messages: 0, consumers: 0)
             if occupancy.messages > 0 { return [] }
+
             let replies = await ask("query_task", ["ids": .array(lost.map { .string($0) })])
             lost = lost.filter { id in !replies.values.contains { $0[id] != nil } }
             guard !lost.isEmpty, occupancy.consumers > 0 || !countsAllConsumers else { continue }
+
+            // A run may be on a consumer that did not reply.
             if await celery.mayHaveSilentHolder(of: queue, besides: Set(replies.keys)) { return [] }
             if await consumers(of: queue, among: Set(replies.keys)) < occupancy.consumers { return [] }
             for reply in await ask("scheduled").values {
                 lost.subtract(reply.arrayValue?.compactMap { $0["request"]?["id"]?.stringValue } ?? [])
             }
         }
+
         for id in lost where try await celery.waitLocation(of: id) == .holdingQueue {
             if try await celery.mayHaveParked(entry.task, of: queue) { lost.remove(id) }
         }
         return lost
     }
 
-    /// Only its result shows the end of a process, and that may have expired while no beat was running.
+    /// Whether a process may have ended unnoticed. Only its result shows its end, and that may have expired while no
+    /// beat was running.
     private func mayHaveMissedResult(of run: CurrentRun) -> Bool {
         guard let lifetime = celery.configuration.resultBackend.expires?.secondsValue else { return false }
         return now - (run.checked ?? run.sent) > max(lifetime, 60)
     }
 
-    /// Without permission for remote control, all workers count as silent.
+    /// Sends a command to all workers. Without permission for remote control, all workers count as silent.
     private func ask(_ command: String, _ arguments: CeleryMap = [:]) async -> CeleryMap {
         do {
             return try await celery.inspect()(command, arguments: arguments)
@@ -112,18 +144,23 @@ struct RunFinder: Sendable {
         }
     }
 
+    /// Whether a worker holds the run until its ETA.
     private func isScheduled(_ run: CurrentRun) async -> Bool {
         await ask("scheduled").values.contains { reply in
             reply.arrayValue?.contains { $0["request"]?["id"]?.stringValue == run.id } == true
         }
     }
 
+    /// How many of these workers consume the queue.
     private func consumers(of queue: String, among workers: Set<String>) async -> Int {
         await ask("active_queues").count { worker, reply in
-            workers.contains(worker) && reply.arrayValue?.contains { $0["name"]?.stringValue == queue } == true
+            guard workers.contains(worker), let queues = reply.arrayValue else { return false }
+            return queues.contains { $0["name"]?.stringValue == queue }
         }
     }
 
+    /// Sends a marker, and returns its task ID.
+    ///
     /// A queue that is never empty does not show whether the run is still in it. A task that every worker has, sent
     /// with the same priority, does: once it has a result, the run has left the queue.
     private func sendMarker(behind run: CurrentRun, _ entry: BeatEntry) async throws -> String? {
@@ -136,7 +173,7 @@ struct RunFinder: Sendable {
         if !entry.options.hasPriority, celery.configuration.broker.isRedis,
             celery.appSender?.builds(entry.task, as: BeatSender.appRole(for: entry, celery, isWatched: true)) == true
         {
-            options.priority = 9
+            options.priority = Self.lowestRedisPriority
         }
         options.serializer = entry.options.serializer
         options.ignoreResult = false

@@ -5,7 +5,8 @@ import OrderedCollections
 
 /// Reads and stores the facts from which `ScheduleOwnership` decides.
 extension Celery {
-    /// A lock that cannot be read is no error, because changes are stored in Redis even if the lock is elsewhere.
+    /// Gathers the facts about who sends the periodic tasks. A lock that cannot be read is not an error, because
+    /// changes are stored in Redis even if the lock is elsewhere.
     package func scheduleOwnership() async throws -> ScheduleOwnership {
         let names = configuration.beat.entries.map(\.name)
         guard let beatStore else { return try await scheduleOwnership(of: names, isLeading: false) }
@@ -14,9 +15,10 @@ extension Celery {
         return try await scheduleOwnership(of: names + live, isLeading: isLeading)
     }
 
+    /// The ownership of the entries with these names. `isLeading` is nil if the lock cannot be read.
     func scheduleOwnership(of names: [String], isLeading: Bool?) async throws -> ScheduleOwnership {
         let app = configuration.python?.manifest
-        let appEntries = app.map { Set($0.settings["beat"]?["entries"]?.mapValue?.keys ?? []) }
+        let appEntries = app.map { manifest in Set(manifest.settings["beat"]?["entries"]?.mapValue?.keys ?? []) }
         let history = try await beatStore?.leadership()
         return ScheduleOwnership(
             appEntries: appEntries,

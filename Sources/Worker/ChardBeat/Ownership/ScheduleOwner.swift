@@ -1,4 +1,4 @@
-/// Which beat sends a periodic task, and what operators are told about it.
+/// Which beat sends a periodic task, and the messages that explain this to operators.
 package enum ScheduleOwner: Sendable, Hashable {
     /// Chard's beat leads. If the lock cannot be read, it is enough that it has led.
     case chard
@@ -8,7 +8,7 @@ package enum ScheduleOwner: Sendable, Hashable {
     case notStarted
     /// Chard's beat has never led. The app may run `celery beat`, with any scheduler on its command line.
     case unknown
-    /// Celery's beat, with its own scheduler or another.
+    /// Celery's beat sends the task, with its own scheduler or another.
     case celery(reason: String)
 
     /// Whether Chard's record of the runs can show that a task is overdue.
@@ -17,7 +17,7 @@ package enum ScheduleOwner: Sendable, Hashable {
     /// Whether Chard's pauses and run-time entries apply, at least once its beat starts.
     package var takesChanges: Bool { isRecorded || self == .notStarted }
 
-    /// Who sends the tasks. Nil if they are Chard's.
+    /// A sentence about who sends the tasks, or nil if Chard does.
     package var explanation: String? {
         switch self {
         case .chard, .stopped, .notStarted: nil
@@ -26,7 +26,7 @@ package enum ScheduleOwner: Sendable, Hashable {
         }
     }
 
-    /// What a list of the tasks cannot show.
+    /// A warning about what a list of the tasks cannot show, or nil if Chard sends them.
     package var blindSpot: String? {
         explanation.map {
             """
@@ -36,21 +36,21 @@ package enum ScheduleOwner: Sendable, Hashable {
         }
     }
 
-    /// What to do instead of a change.
+    /// What an operator can do instead of a change, or nil if Chard sends the tasks.
     package var alternative: String? {
-        let elsewhere =
-            "Celery's beat ignores Chard's pauses, edits and queues.yaml. Change its tasks in the app's "
-            + "beat_schedule, or with the scheduler's own tools, such as Django's admin."
         switch self {
         case .chard, .stopped, .notStarted: return nil
-        case .unknown, .celery: return elsewhere
+        case .unknown, .celery:
+            return "Celery's beat ignores Chard's pauses, edits and queues.yaml. Change its tasks in the app's "
+                + "beat_schedule, or with the scheduler's own tools, such as Django's admin."
         }
     }
 
-    /// For a change that was stored, but that no beat applies yet.
+    /// A warning for a change that was stored, but that no beat applies yet. It is nil while Chard's beat runs.
     package var caveat: String? {
         guard self != .chard else { return nil }
-        return ["Only Chard's beat applies this change, and it is not running.", alternative].compactMap(\.self)
-            .joined(separator: " ")
+        let warning = "Only Chard's beat applies this change, and it is not running."
+        guard let alternative else { return warning }
+        return warning + " " + alternative
     }
 }

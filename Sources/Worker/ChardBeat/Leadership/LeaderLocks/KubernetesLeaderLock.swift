@@ -11,13 +11,19 @@ import Synchronization
 /// growing if the Lease is deleted.
 package final class KubernetesLeaderLock: LeaderLock {
     private static let fenceAnnotation = "chard/fencing-token"
+    /// How long to wait before trying again to take a Lease that another process holds.
+    private static let retryDelay = Duration.seconds(1)
+    private static let renewalAttempts = 3
+    /// The seconds by which the clocks of two nodes may differ when `holder()` judges a Lease.
+    private static let clockTolerance = 2.0
 
     private let client: KubernetesClient
     private let name: String
     private let ttl: Duration
+    /// The holder's name in the Lease: the host name, and a part that is unique to this lock.
     private let identity = "\(Hostname.full)_\(TaskID.make())"
     /// The last version of another holder's Lease, and when it was first seen.
-    private let seen = Mutex<(version: String?, since: ContinuousClock.Instant)?>(nil)
+    private let observed = Mutex<(version: String?, since: ContinuousClock.Instant)?>(nil)
 
     package init(client: KubernetesClient, name: String, ttl: Duration) {
         var client = client
@@ -37,14 +43,25 @@ package final class KubernetesLeaderLock: LeaderLock {
 
     package func acquire() async throws -> LeaderLockAttempt {
         var lease = try await client.lease(named: name) ?? KubernetesLease(name: name)
-        if let holder = lease.holder, holder != identity, !hasExpired(lease) { return .taken(retryAfter: .seconds(1)) }
-        let start = self.now
+        if let holder = lease.holder, holder != identity, !hasExpired(lease) {
+            return .taken(retryAfter: Self.retryDelay)
+        }
+
+        let start = now
+        let fence = claim(&lease)
+        guard try await client.save(lease) else { return .taken(retryAfter: Self.retryDelay) }
+        return .held(LeaderLease(token: identity, fence: fence, validUntil: start + ttl))
+    }
+
+    /// Makes this lock the holder of a Lease that is yet to be saved, and returns the new fencing token.
+    private func claim(_ lease: inout KubernetesLease) -> Int {
         let now = WallClock.microseconds
         var annotations = lease.metadata.annotations ?? [:]
         let last = annotations[Self.fenceAnnotation].flatMap { Int($0) } ?? 0
         let fence = max(last &+ 1, Int(now / 1000))
         annotations[Self.fenceAnnotation] = "\(fence)"
         lease.metadata.annotations = annotations
+
         var spec = KubernetesLease.Spec()
         spec.holderIdentity = identity
         spec.leaseDurationSeconds = Int(ttl.secondsValue.rounded(.up))
@@ -52,25 +69,25 @@ package final class KubernetesLeaderLock: LeaderLock {
         spec.renewTime = spec.acquireTime
         spec.leaseTransitions = lease.spec?.leaseTransitions.map { $0 + 1 } ?? 0
         lease.spec = spec
-        guard try await client.save(lease) else { return .taken(retryAfter: .seconds(1)) }
-        return .held(LeaderLease(token: identity, fence: fence, validUntil: start + ttl))
+        return fence
     }
 
+    /// Whether another holder's Lease has been seen unchanged for its whole duration.
     private func hasExpired(_ lease: KubernetesLease) -> Bool {
         let version = lease.metadata.resourceVersion
         let now = self.now
         let duration = lease.spec?.leaseDurationSeconds.map { Duration.seconds($0) } ?? ttl
-        return seen.withLock { seen in
-            if let seen, seen.version == version { return now - seen.since >= duration }
-            seen = (version, now)
+        return observed.withLock { observed in
+            if let observed, observed.version == version { return now - observed.since >= duration }
+            observed = (version, now)
             return false
         }
     }
 
     package func renew(_ held: LeaderLease) async throws -> LeaderLease? {
         let start = now
-        // A conflict may only be a changed label, so read it again.
-        for _ in 0..<3 {
+        // A conflict may only be a changed label, so the Lease is read again.
+        for _ in 0..<Self.renewalAttempts {
             guard var lease = try await client.lease(named: name), lease.holder == identity else { return nil }
             lease.spec?.renewTime = KubernetesLease.time(microseconds: WallClock.microseconds)
             guard try await client.save(lease) else { continue }
@@ -87,12 +104,14 @@ package final class KubernetesLeaderLock: LeaderLock {
         _ = try? await client.save(lease)
     }
 
-    /// This answer is only displayed, so it can rely on the clocks.
+    /// The host of the current holder. It is only displayed, so this check can rely on the clocks.
     package func holder() async throws -> String? {
         guard let lease = try await client.lease(named: name), let holder = lease.holder,
-            let renewed = lease.spec?.renewTime.flatMap({ Timestamp(iso: $0) }),
-            WallClock.seconds - renewed.secondsSince1970 < Double(lease.spec?.leaseDurationSeconds ?? 0) + 2
+            let renewed = lease.spec?.renewTime.flatMap({ Timestamp(iso: $0) })
         else { return nil }
+
+        let duration = Double(lease.spec?.leaseDurationSeconds ?? 0)
+        guard WallClock.seconds - renewed.secondsSince1970 < duration + Self.clockTolerance else { return nil }
         return String(holder.prefix { $0 != "_" })
     }
 }
