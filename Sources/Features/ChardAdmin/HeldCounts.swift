@@ -1,11 +1,12 @@
 /// Tasks that a pause or a limit holds back. Most of them are in holding queues, so the depth of their own
 /// queue does not include them.
 package struct HeldCounts: Sendable {
+    /// A pause, and the tasks that it holds.
     package struct Paused: Sendable {
         package var pause: Pause
-        /// The tasks that it holds, by their queue.
+        /// The number of tasks that the pause holds, by their queue.
         package var queues: [String: Int]
-        /// Since when it has been seen to hold tasks, in seconds since 1970.
+        /// Since when the pause has been seen to hold tasks, in seconds since 1970.
         package var holdingSince: Double?
 
         package var count: Int { queues.values.reduce(0, &+) }
@@ -13,7 +14,7 @@ package struct HeldCounts: Sendable {
 
     /// Tasks of one key that wait for a limit, or for their turn.
     package struct Line: Sendable {
-        /// Empty for tasks of any name.
+        /// The task's name, which is empty for tasks of any name.
         package var task: String
         package var key: String
         package var queue: String
@@ -23,21 +24,24 @@ package struct HeldCounts: Sendable {
         package var reasonText = ""
     }
 
+    /// The held tasks of one queue, by what they wait for.
     package struct Counts: Sendable, Hashable {
-        /// Includes the ready messages of a queue that is paused as a whole.
+        /// Paused tasks, including the ready messages of a queue that is paused as a whole.
         package var paused = 0
+        /// Tasks that wait for a concurrency limit.
         package var waitingForSlot = 0
-        /// For a rate limit or a throttle.
+        /// Tasks that wait for a rate limit or a throttle.
         package var waitingForRate = 0
-        /// Parked for fairness, or for a throttle that has room. The monitor counts them as ready messages of their queue.
+        /// Tasks that are parked for fairness, or for a throttle that has room. The monitor counts them as ready
+        /// messages of their queue.
         package var waitingForWorker = 0
-        /// The holding queues of those.
+        /// The holding queues of the tasks in `waitingForWorker`.
         package var backlogs: Set<String> = []
-        /// They have a slot, or their pause has ended, and they only need a worker.
+        /// Tasks that have a slot, or whose pause has ended, and that only need a worker.
         package var released = 0
 
         package var waitingForLimit: Int { waitingForSlot &+ waitingForRate }
-        /// All that the monitor does not count as ready messages.
+        /// All held tasks that the monitor does not count as ready messages.
         package var total: Int { paused &+ waitingForLimit &+ released }
 
         fileprivate mutating func add(_ count: Int, in queue: String, waitingFor reason: FlowControl.Line.Reason) {
@@ -51,76 +55,115 @@ package struct HeldCounts: Sendable {
         }
     }
 
-    /// Lines that are read for each queue. Each costs a request to Redis.
+    /// The maximum number of lines that are read for each queue. Each costs a request to Redis.
     package static let mostLines = 500
 
     package var pauses: [Paused] = []
-    /// The longest first.
+    /// The lines, the longest first.
     package var lines: [Line] = []
     package private(set) var queues: [String: Counts] = [:]
     /// The holding queues and turn queues that these counts include.
     package private(set) var counted: Set<String> = []
-    /// When they were counted, in seconds since 1970; 0: never.
+    /// When the tasks were counted, in seconds since 1970, or 0 if they never were.
     package var time = 0.0
-    /// Why they could not be counted again.
+    /// Why the tasks could not be counted again.
     package var problem: String?
 
     package init() {}
 
-    /// - Parameter depth: The ready messages of a queue in the broker.
+    /// Counts the tasks that the pauses and the lines hold.
+    ///
+    /// - Parameter depth: Returns the number of ready messages of a queue in the broker.
     package init(
         pauses: [Pause],
         lines: [FlowControl.Line],
         depth: (String) async throws -> Int
     ) async rethrows {
-        var held = Dictionary(pauses.map { ($0.id, [String: Int]()) }) { first, _ in first }
+        var pausedTasks = Dictionary(pauses.map { ($0.id, [String: Int]()) }) { first, _ in first }
         for pause in pauses where pause.isOfWholeQueue {
             guard let queue = pause.queue, queues[queue] == nil else { continue }
             let count = try await depth(queue)
-            held[pause.id] = [queue: count]
+            pausedTasks[pause.id] = [queue: count]
             queues[queue] = Counts(paused: count)
         }
         for (queue, lines) in Dictionary(grouping: lines, by: \.queue) {
-            var counts = queues[queue] ?? Counts()
-            var depths: [String: Int] = [:]
-            // Lines can share a holding queue, which counts once, and for a pause first.
-            for line in lines.filter({ $0.task == nil }) + lines.filter({ $0.task != nil }) {
-                let isNew = depths[line.holdingQueue] == nil
-                if isNew { depths[line.holdingQueue] = try await depth(line.holdingQueue) }
-                let count = depths[line.holdingQueue] ?? 0
-                if let task = line.task {
-                    var own = Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
-                    own.reason = line.reason
-                    own.reasonText = line.reasonText
-                    // Such a line stays open for a while, or for good without Redis.
-                    if count > 0 || own.reason == .slot { self.lines.append(own) }
-                    if isNew { counts.add(count, in: line.holdingQueue, waitingFor: own.reason) }
-                } else if isNew, held[line.key] != nil {
-                    held[line.key]?[queue] = count
-                    counts.paused &+= count
-                } else if isNew {
-                    counts.released &+= count
-                }
+            try await count(lines, of: queue, pausedTasks: &pausedTasks, depth: depth)
+        }
+
+        self.pauses = pauses.map { Paused(pause: $0, queues: pausedTasks[$0.id] ?? [:]) }
+        self.lines = Self.merged(self.lines)
+    }
+
+    /// Counts the tasks in the holding queues and in the turn queue of one queue.
+    ///
+    /// - Parameter pausedTasks: The number of tasks that each pause holds, by its ID and their queue.
+    private mutating func count(
+        _ lines: [FlowControl.Line],
+        of queue: String,
+        pausedTasks: inout [String: [String: Int]],
+        depth: (String) async throws -> Int
+    ) async rethrows {
+        var counts = queues[queue] ?? Counts()
+        var depths: [String: Int] = [:]
+
+        // Lines can share a holding queue, which counts only once. The lines of pauses, which name no task, come first.
+        for line in lines.filter({ $0.task == nil }) + lines.filter({ $0.task != nil }) {
+            let isNew = depths[line.holdingQueue] == nil
+            if isNew { depths[line.holdingQueue] = try await depth(line.holdingQueue) }
+            let count = depths[line.holdingQueue] ?? 0
+            if let task = line.task {
+                var held = Line(task: task, key: line.key, queue: queue, running: line.running, count: count)
+                held.reason = line.reason
+                held.reasonText = line.reasonText
+                // An empty line that waits for anything but a slot is left out. It stays open for a while, or for good
+                // without Redis.
+                if count > 0 || line.reason == .slot { self.lines.append(held) }
+                if isNew { counts.add(count, in: line.holdingQueue, waitingFor: line.reason) }
+            } else if isNew, pausedTasks[line.key] != nil {
+                pausedTasks[line.key]?[queue] = count
+                counts.paused &+= count
+            } else if isNew {
+                counts.released &+= count
             }
+        }
+        counted.formUnion(depths.keys)
+
+        if lines.count >= Self.mostLines {
             // The lines that were not read are counted like most of those that were.
-            let usual = Dictionary(grouping: lines, by: \.reason).max { $0.value.count < $1.value.count }?.key ?? .slot
-            for number in 0..<(lines.count < Self.mostLines ? 0 : HoldLimits.holdingQueues) {
+            let usualReason = Self.mostCommonReason(of: lines)
+            for number in 0..<HoldLimits.holdingQueues {
                 let holdingQueue = ParkedMessage.holdingQueue(number, of: queue)
                 if depths[holdingQueue] == nil {
-                    counts.add(try await depth(holdingQueue), in: holdingQueue, waitingFor: usual)
+                    counts.add(try await depth(holdingQueue), in: holdingQueue, waitingFor: usualReason)
                 }
                 counted.insert(holdingQueue)
             }
-            counts.released &+= try await depth(ParkedMessage.turns(of: queue))
-            counted.formUnion(depths.keys)
-            counted.insert(ParkedMessage.turns(of: queue))
-            queues[queue] = counts
         }
-        self.pauses = pauses.map { Paused(pause: $0, queues: held[$0.id] ?? [:]) }
-        // A key has a line for each priority, and for its due tasks.
-        let rows = Dictionary(grouping: self.lines) { [$0.queue, $0.task, $0.key, $0.reason.rawValue] }
-        self.lines = rows.values.map { row in row.dropFirst().reduce(into: row[0]) { $0.count &+= $1.count } }
-        self.lines.sort { ($1.count, $0.task, $0.key, $0.queue) < ($0.count, $1.task, $1.key, $1.queue) }
+
+        let turnQueue = ParkedMessage.turns(of: queue)
+        counts.released &+= try await depth(turnQueue)
+        counted.insert(turnQueue)
+        queues[queue] = counts
+    }
+
+    private static func mostCommonReason(of lines: [FlowControl.Line]) -> FlowControl.Line.Reason {
+        let linesByReason = Dictionary(grouping: lines, by: \.reason)
+        return linesByReason.max { $0.value.count < $1.value.count }?.key ?? .slot
+    }
+
+    /// Merges the lines of each key, which has one for each priority and one for its due tasks, and puts the longest
+    /// first.
+    private static func merged(_ lines: [Line]) -> [Line] {
+        let groups = Dictionary(grouping: lines) { [$0.queue, $0.task, $0.key, $0.reason.rawValue] }
+        let merged = groups.values.map { group in
+            var line = group[0]
+            line.count = group.reduce(0) { $0 &+ $1.count }
+            return line
+        }
+        return merged.sorted { left, right in
+            guard left.count == right.count else { return left.count > right.count }
+            return (left.task, left.key, left.queue) < (right.task, right.key, right.queue)
+        }
     }
 
     package subscript(queue: String) -> Counts { queues[queue] ?? Counts() }

@@ -2,19 +2,19 @@ import ChardClient
 import ChardRabbitMQManagement
 
 extension SettingsCheck {
-    /// The queues whose parked or due tasks would get less time than the others.
+    /// Notes about the queues whose holding queues have a shorter consumer timeout, so that parked or due tasks would
+    /// get less time than the others.
     ///
     /// A queue keeps the arguments of its first declaration, which may be older than the timeout.
     package static func holdingQueueTimeouts(_ queues: [RabbitMQManagement.Queue]) -> [Finding] {
-        let usual = Int(TopologyPlan.defaultConsumerTimeout / .milliseconds(1))
+        let defaultTimeout = Int(TopologyPlan.defaultConsumerTimeout / .milliseconds(1))
         return queues.compactMap { queue in
             guard let timeout = queue.consumerTimeout, !queue.name.hasPrefix("chard.") else { return nil }
-            let prefix = "\(ParkedMessage.holdingQueuePrefix)\(queue.name)."
-            let turns = ParkedMessage.turns(of: queue.name)
-            let own = queues.filter {
-                $0.name == turns || $0.name.hasPrefix(prefix) && Int($0.name.dropFirst(prefix.count)) != nil
+            let related = queues.filter { isHoldingOrTurnQueue($0.name, of: queue.name) }
+            guard let short = related.first(where: { ($0.consumerTimeout ?? defaultTimeout) < timeout }) else {
+                return nil
             }
-            guard let short = own.first(where: { $0.consumerTimeout ?? usual < timeout }) else { return nil }
+
             let pattern = TopologyPlan.holdingPattern(of: queue.name)
             let fix =
                 short.arguments["x-consumer-timeout"] == nil
@@ -27,5 +27,11 @@ extension SettingsCheck {
                 """
             return Finding(.note, "queue \(queue.name)", text)
         }
+    }
+
+    private static func isHoldingOrTurnQueue(_ name: String, of queue: String) -> Bool {
+        if name == ParkedMessage.turns(of: queue) { return true }
+        let prefix = "\(ParkedMessage.holdingQueuePrefix)\(queue)."
+        return name.hasPrefix(prefix) && Int(name.dropFirst(prefix.count)) != nil
     }
 }

@@ -2,34 +2,36 @@ import ChardKubernetes
 
 /// An orchestrator whose services the autoscaler scales.
 protocol ScalingPlatform: Sendable {
-    /// `Docker` or `Kubernetes`.
+    /// The platform's name in messages: `Docker` or `Kubernetes`.
     var title: String { get }
+    /// The address of the platform's API.
     var address: String { get }
     /// The problem to report for a service that does not exist.
     var missingService: String { get }
 
-    /// Leaves out services that do not exist.
+    /// Reads the services with these names, and leaves out those that do not exist.
     func workloads(named names: [String]) async throws -> [Workload]
 }
 
 /// A Swarm service or a Kubernetes Deployment, as it was read.
 struct Workload: Sendable {
     var name: String
+    /// The number of replicas that the platform is asked to run, and the number that run.
     var replicas: Int
     var running: Int
     /// The state of a rollout, while there is one.
     var update: String?
     /// Why a replica has no node.
     var placeProblem: String?
-    /// Seconds that a replica has to stop.
+    /// The seconds that a replica has to stop.
     var gracePeriod: Double
-    /// Cores per replica.
+    /// The cores that each replica may use.
     var cpuLimit: Double?
-    /// RFC 3339.
+    /// When the workload last changed, in RFC 3339.
     var updatedAt: String?
-    /// Nil on a platform that does not let the autoscaler choose which replica is removed.
+    /// The pods, or nil on a platform that does not let the autoscaler choose which replica is removed.
     var pods: PodSet?
-    /// Sets the number of replicas within a time limit. False if the service has changed since it was read.
+    /// Sets the number of replicas within a timeout. It returns false if the service has changed since it was read.
     var scale: @Sendable (Int, Duration) async throws -> Bool
 }
 

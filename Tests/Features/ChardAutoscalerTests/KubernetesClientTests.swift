@@ -36,7 +36,10 @@ struct KubernetesClientTests {
     }
 
     @Test func aDeploymentCountsOnlyItsOwnPodsAndIsScaledOnce() async throws {
-        api.state.withLock { ($0.replicas, $0.pods) = (1, [KubernetesPod(name: "a")]) }
+        api.state.withLock { state in
+            state.replicas = 1
+            state.pods = [KubernetesPod(name: "a")]
+        }
         let workloads = try await KubernetesPlatform(client: api.client()).workloads(named: ["worker", "absent"])
         let workload = try #require(workloads.first)
         #expect(workloads.count == 1 && workload.pods?.all == [KubernetesPod(name: "a")])

@@ -17,7 +17,10 @@ struct PodDrainerTests {
 
         init(_ tasks: [String: Double]) {
             self.tasks = Mutex(tasks)
-            api.state.withLock { ($0.replicas, $0.pods) = (tasks.count, tasks.keys.sorted().map(KubernetesPod.init)) }
+            api.state.withLock { state in
+                state.replicas = tasks.count
+                state.pods = tasks.keys.sorted().map(KubernetesPod.init)
+            }
         }
 
         var drainer: PodDrainer {
@@ -106,7 +109,10 @@ struct PodDrainerTests {
         pending.isPending = true
         pending.isRunning = false
         pending.isReady = false
-        fleet.api.state.withLock { ($0.replicas, $0.pods) = (2, $0.pods + [pending]) }
+        fleet.api.state.withLock { state in
+            state.replicas = 2
+            state.pods.append(pending)
+        }
         var drainer = fleet.drainer
         _ = try await fleet.look(&drainer, wanted: 1)
         #expect(try await fleet.look(&drainer, wanted: 1) == 1)

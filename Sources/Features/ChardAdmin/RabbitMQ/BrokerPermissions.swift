@@ -6,6 +6,7 @@ import ChardRabbitMQ
 ///
 /// RabbitMQ checks permissions first. So each probe is a call that has an invalid argument, or no effect.
 struct BrokerPermissions {
+    /// An operation that a worker needs, and whose permissions are tested.
     enum Probe: Sendable, Hashable {
         case configureQueue(String)
         case configureExchange(String)
@@ -16,10 +17,14 @@ struct BrokerPermissions {
         case publish(exchange: String)
     }
 
-    /// Permissions are patterns, so a sample of the queues is enough.
-    private static let most = 50
-    private static let impossible = QueueArgument.string("chard check")
+    /// How many queues are probed. Permissions are patterns, so a sample of the queues is enough.
+    private static let maxProbedQueues = 50
+    /// A value that the broker rejects for a numeric argument, after it has checked the permission.
+    private static let invalidArgument = QueueArgument.string("chard check")
+    /// AMQP's reply code `ACCESS_REFUSED`.
+    private static let accessRefused = 403
 
+    /// The probes for a worker of these queues, without duplicates.
     static func probes(
         _ queues: [QueueSettings],
         _ exchanges: ControlExchanges,
@@ -27,32 +32,42 @@ struct BrokerPermissions {
         hasControl: Bool
     ) -> [Probe] {
         var probes: [Probe] = [.publish(exchange: "")]
-        for queue in queues.prefix(most) {
+        for queue in queues.prefix(maxProbedQueues) {
             probes += [
-                .configureExchange(queue.exchange), .configureQueue(queue.name),
-                .bind(queue.name, exchange: queue.exchange), .consume(queue.name),
+                .configureExchange(queue.exchange),
+                .configureQueue(queue.name),
+                .bind(queue.name, exchange: queue.exchange),
+                .consume(queue.name),
                 .configureQueue(DelayGate(target: queue.name).name),
             ]
             if queue.deadLetter { probes.append(.configureQueue(queue.deadLetterQueue)) }
         }
+
         let delay = DelayQueue(level: 0).name
         probes += [
-            .configureExchange(delay), .configureQueue(delay), .bind(delay, exchange: delay), .publish(exchange: delay),
-            .configureExchange(exchanges.events), .publish(exchange: exchanges.events),
+            .configureExchange(delay),
+            .configureQueue(delay),
+            .bind(delay, exchange: delay),
+            .publish(exchange: delay),
+            .configureExchange(exchanges.events),
+            .publish(exchange: exchanges.events),
         ]
         if hasControl {
             let mailbox = exchanges.mailbox(of: nodename)
             probes += [
-                .configureExchange(exchanges.requests), .configureQueue(mailbox),
-                .bind(mailbox, exchange: exchanges.requests), .consume(mailbox),
+                .configureExchange(exchanges.requests),
+                .configureQueue(mailbox),
+                .bind(mailbox, exchange: exchanges.requests),
+                .consume(mailbox),
                 .publish(exchange: exchanges.replies),
             ]
         }
+
         var seen: Set<Probe> = []
         return probes.filter { seen.insert($0).inserted }
     }
 
-    /// The missing permission, such as `configure queue mail`; nil if the broker allows it.
+    /// The missing permission, such as `configure queue mail`, or nil if the broker allows the probe.
     static func missing(
         for probe: Probe,
         on connection: AMQPConnection,
@@ -64,7 +79,7 @@ struct BrokerPermissions {
         } catch  where !error.endsConnection {
             if case .channelClosed(let code) = error.code {
                 try connection.openChannel(channel)
-                if code == 403 { return refused(probe, error.reason) }
+                if code == accessRefused { return permissionName(probe, error.reason) }
             }
             return nil
         }
@@ -77,13 +92,18 @@ struct BrokerPermissions {
     ) throws(AMQPError) {
         switch probe {
         case .configureQueue(let name):
-            _ = try connection.declareQueue(name, arguments: ["x-message-ttl": impossible], channel: channel)
+            _ = try connection.declareQueue(name, arguments: ["x-message-ttl": invalidArgument], channel: channel)
         case .configureExchange(let name):
             try connection.declareExchange(name, arguments: ["alternate-exchange": .bool(true)], channel: channel)
         case .bind(let queue, let exchange):
             try connection.unbindQueue(queue, exchange: exchange, routingKey: "chard check", channel: channel)
         case .consume(let queue):
-            try connection.consume(queue, consumerTag: "check", arguments: ["x-priority": impossible], channel: channel)
+            try connection.consume(
+                queue,
+                consumerTag: "check",
+                arguments: ["x-priority": invalidArgument],
+                channel: channel
+            )
         case .publish(let exchange):
             // The broker rejects the expiration before it routes the message. A delay queue would keep it forever.
             var properties = BasicProperties()
@@ -99,7 +119,8 @@ struct BrokerPermissions {
         }
     }
 
-    private static func refused(_ probe: Probe, _ reason: String) -> String {
+    /// The permission that a denied probe needs. For a binding, the broker's reason shows which of the two it is.
+    private static func permissionName(_ probe: Probe, _ reason: String) -> String {
         switch probe {
         case .configureQueue(let name): "configure queue \(name)"
         case .configureExchange(let name): "configure exchange \(name)"
@@ -135,8 +156,9 @@ extension SettingsCheck {
     /// Reports missing broker permissions.
     package static func brokerPermissions(_ missing: [String], url: BrokerURL) -> [Finding] {
         guard !missing.isEmpty else { return [] }
-        let rest = missing.count > 6 ? ", and \(missing.count - 6) more" : ""
-        let shown = missing.prefix(6).joined(separator: ", ") + rest
+        let maxShown = 6
+        var shown = missing.prefix(maxShown).joined(separator: ", ")
+        if missing.count > maxShown { shown += ", and \(missing.count - maxShown) more" }
         let text =
             """
             user \(url.user) lacks permissions: \(shown); grant them with `rabbitmqctl set_permissions -p \

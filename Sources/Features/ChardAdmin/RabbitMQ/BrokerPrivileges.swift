@@ -6,7 +6,8 @@ extension AMQPBrokerAdmin {
     package func permissionsOnAnyQueue() async throws -> [String] {
         let name = "queue-of-another-application-\(UUID().uuidString)"
         let probes: [(permission: String, probe: BrokerPermissions.Probe)] = [
-            ("configure", .configureQueue(name)), ("write", .bind(name, exchange: "\(name).x")),
+            ("configure", .configureQueue(name)),
+            ("write", .bind(name, exchange: "\(name).x")),
             ("read", .consume(name)),
         ]
         var granted: [String] = []
@@ -21,6 +22,8 @@ extension AMQPBrokerAdmin {
 }
 
 extension SecurityFinding {
+    /// The finding about how far the broker user's permissions reach.
+    ///
     /// - Parameter broad: The user's permissions on queues that it does not need.
     package static func brokerUser(_ user: String, virtualHost: String, broad: [String]) -> Self {
         guard !broad.isEmpty else { return .ok("broker", "\(user) cannot use arbitrary queues") }
@@ -33,7 +36,7 @@ extension SecurityFinding {
         )
     }
 
-    /// Empty unless it is RabbitMQ's default account or a password that is as easy to guess.
+    /// A finding if the login is RabbitMQ's default account, or has a password that is as easy to guess.
     package static func rabbitMQLogin(_ setting: String, user: String, password: String) -> [Self] {
         guard password == "guest" || password == user else { return [] }
         return [
@@ -46,6 +49,7 @@ extension SecurityFinding {
         ]
     }
 
+    /// The finding about whether the management API's user is an administrator.
     package static func managementUser(_ user: String, tags: [String]) -> Self {
         guard tags.contains("administrator") else { return .ok("management", "user \(user) is not an administrator") }
         return Self(

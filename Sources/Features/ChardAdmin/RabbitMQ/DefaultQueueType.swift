@@ -1,33 +1,37 @@
 import ChardHTTP
 import ChardRabbitMQManagement
 
-/// The type that RabbitMQ gives to queues that are declared without one. With `quorum`, what plain clients declare is
-/// replicated, and none of them has to change.
+/// A virtual host's default queue type applies to queues that are declared without one. With `quorum`, the queues of
+/// plain clients are replicated, and none of those clients has to change.
 extension TopologyState {
-    /// Queues of another type that plain clients declare. RabbitMQ would refuse them once the default was `type`, since a queue
-    /// keeps the type that it has.
+    /// The queues of another type that plain clients declare. RabbitMQ would reject their declarations once the default
+    /// was `type`, since a queue keeps the type that it has.
     package func queuesRefused(withDefault type: QueueSettings.Kind) -> [String] {
-        queues.filter {
-            $0.durable && !$0.autoDelete && $0.exclusive != true && ($0.type ?? "classic") != type.rawValue
-                && $0.declaredArguments(defaultType: defaultQueueType).isEmpty
-        }.map(\.name).sorted()
+        let conflicting = queues.filter { queue in
+            let isPermanent = queue.durable && !queue.autoDelete && queue.exclusive != true
+            let hasOtherType = (queue.type ?? "classic") != type.rawValue
+            return isPermanent && hasOtherType && queue.declaredArguments(defaultType: defaultQueueType).isEmpty
+        }
+        return conflicting.map(\.name).sorted()
     }
 }
 
 extension TopologyPlan {
-    /// Sets the default, unless it would make a client's declaration fail.
+    /// Sets the default queue type of a virtual host, unless that would make a client's declaration fail.
     package static func setDefaultQueueType(
         _ type: QueueSettings.Kind,
         through management: RabbitMQManagement,
         virtualHost: String
     ) async throws(ManagementError) -> Step {
         let subject = "default type of queues"
-        func failed(_ why: String) -> Step { Step(subject: subject, outcome: .failed, detail: why) }
-        var found = TopologyState()
-        found.defaultQueueType = try await management.defaultQueueType(virtualHost: virtualHost)
-        if found.defaultQueueType ?? "classic" == type.rawValue { return Step(subject: subject, outcome: .unchanged) }
-        found.queues = try await management.queues(virtualHost: virtualHost)
-        let refused = found.queuesRefused(withDefault: type)
+        func failed(_ reason: String) -> Step { Step(subject: subject, outcome: .failed, detail: reason) }
+
+        var state = TopologyState()
+        state.defaultQueueType = try await management.defaultQueueType(virtualHost: virtualHost)
+        if (state.defaultQueueType ?? "classic") == type.rawValue { return Step(subject: subject, outcome: .unchanged) }
+
+        state.queues = try await management.queues(virtualHost: virtualHost)
+        let refused = state.queuesRefused(withDefault: type)
         guard refused.isEmpty else {
             let names = refused.prefix(5).joined(separator: ", ") + (refused.count > 5 ? ", …" : "")
             return failed(
@@ -37,6 +41,7 @@ extension TopologyPlan {
                 """
             )
         }
+
         do {
             try await management.setDefaultQueueType(type.rawValue, virtualHost: virtualHost)
         } catch {

@@ -3,6 +3,7 @@ import ChardRedisBroker
 
 /// What a Redis broker reports about itself and its user. Reading it changes nothing.
 package struct RedisBrokerFacts: Sendable {
+    /// A key that the broker needs, but that holds another type of value.
     package struct WrongKey: Sendable {
         let key: RedisBrokerUsage.Key
         let type: String
@@ -10,15 +11,15 @@ package struct RedisBrokerFacts: Sendable {
 
     /// The reply to `INFO`, or nil if the user may not ask for it.
     var info: String?
-    /// The setting `save`. Nil if it is unknown, because managed servers often disable `CONFIG`.
+    /// The setting `save`. It is nil if it is unknown, because managed servers often disable `CONFIG`.
     var snapshots: String?
     /// Why a script cannot run.
     var scriptError: String?
-    /// Whether Redis can tell idle workers about new messages.
+    /// Whether Redis can notify idle workers of new messages.
     var canWake = true
-    /// Such as `command LPUSH` or `key unacked`.
+    /// The permissions that the user lacks, such as `command LPUSH` or `keys unacked*`.
     var missing: [String] = []
-    /// Those of `ROLE` and `WAIT` that are missing.
+    /// Which of `ROLE` and `WAIT` the user may not run.
     var missingForReplicas: [String] = []
     var wrongKeys: [WrongKey] = []
     /// The messages in holding queues and turn queues.
@@ -28,14 +29,17 @@ package struct RedisBrokerFacts: Sendable {
 
     init(info: String?) { self.info = info }
 
+    /// Connects to the broker and reads the facts.
     package init(_ url: RedisURL, _ configuration: WorkerConfiguration) async throws(RedisError) {
         let client = RedisClient(url: url)
         let usage = RedisBrokerUsage(configuration)
         defer { client.close() }
-        let first = [RedisCommand("INFO"), RedisCommand("EVAL", "return 1", 0), RedisCommand("CLIENT", "ID")]
-        let replies = try await client.pipeline(first, timeout: Self.timeout)
+
+        let commands = [RedisCommand("INFO"), RedisCommand("EVAL", "return 1", 0), RedisCommand("CLIENT", "ID")]
+        let replies = try await client.pipeline(commands, timeout: Self.timeout)
         self.init(info: replies[0].text)
         scriptError = replies[1].firstError?.description
+
         if info?.contains("aof_enabled:0") == true {
             let reply = try await client.pipeline([RedisCommand("CONFIG", "GET", "save")], timeout: Self.timeout)
             snapshots = reply.first?.array?.last?.text
@@ -48,40 +52,53 @@ package struct RedisBrokerFacts: Sendable {
     /// Whether a key of the queue has the wrong type, so that the queue cannot be read.
     package func isUnusable(_ queue: String) -> Bool { wrongKeys.contains { $0.key.queue == queue } }
 
+    /// Whether client tracking can be switched on for the connection with this ID.
     private static func isTracking(_ client: RedisClient, id: Int?) async throws(RedisError) -> Bool {
         guard let id else { return false }
         let commands = [
-            RedisCommand("CLIENT", "TRACKING", "ON", "REDIRECT", id, "OPTIN"), RedisCommand("CLIENT", "CACHING", "YES"),
+            RedisCommand("CLIENT", "TRACKING", "ON", "REDIRECT", id, "OPTIN"),
+            RedisCommand("CLIENT", "CACHING", "YES"),
             RedisCommand("CLIENT", "TRACKING", "OFF"),
         ]
         return try await client.pipeline(commands, timeout: timeout).allSatisfy { $0.text == "OK" }
     }
 
-    private mutating func readPermissions(_ client: RedisClient, _ usage: RedisBrokerUsage) async throws(RedisError) {
-        /// A command that is renamed or disabled is an error, and counts as denied.
-        func denied(_ calls: [[String]]) async throws(RedisError) -> [[String]] {
-            let script = "return (not redis.acl_check_cmd or redis.acl_check_cmd(unpack(ARGV))) and 1 or 0"
-            let commands = calls.map { RedisCommand("EVAL", arguments: [script, "0"] + $0) }
-            let replies = try await client.pipeline(commands, timeout: Self.timeout)
-            return zip(calls, replies).filter { $1.integer != 1 }.map(\.0)
-        }
-        // Redis does not say whether it denies the command or the key. If it denies all commands, it is the key.
-        let keyed = usage.commands.filter { $0.contains(usage.sampleKey) }
-        var commands = try await denied(usage.commands)
-        if keyed.allSatisfy(commands.contains) { commands.removeAll(where: keyed.contains) }
-        missing = commands.map { "command \($0[0])" }
-        if !commands.contains(where: { $0[0] == "SMOVE" }) {
-            let keys = try await denied(usage.keys.map { ["SMOVE", $0.name, $0.name, ""] }).map { $0[1] }
-            // A rule for the shortest name, with a star, covers the others.
-            missing += keys.filter { key in !keys.contains { $0 != key && key.utf8.starts(with: $0.utf8) } }
-                .map { "keys \(Self.readable($0))*" }
-        }
-        missing += try await denied(usage.broadcasts).map { "\($0[0]) on channel \($0[1])" }
-        missingForReplicas = try await denied([["ROLE"], ["WAIT", "0", "0"]]).map { $0[0] }
-        let waking = [["SUBSCRIBE", "__redis__:invalidate", usage.wakeChannel], ["PUBLISH", usage.wakeChannel, ""]]
-        if try await !denied(waking).isEmpty { canWake = false }
+    /// The calls that the user may not make. A command that is renamed or disabled is an error, and counts as denied.
+    private static func denied(_ calls: [[String]], on client: RedisClient) async throws(RedisError) -> [[String]] {
+        let script = "return (not redis.acl_check_cmd or redis.acl_check_cmd(unpack(ARGV))) and 1 or 0"
+        let commands = calls.map { RedisCommand("EVAL", arguments: [script, "0"] + $0) }
+        let replies = try await client.pipeline(commands, timeout: timeout)
+        return zip(calls, replies).filter { _, reply in reply.integer != 1 }.map { call, _ in call }
     }
 
+    private mutating func readPermissions(_ client: RedisClient, _ usage: RedisBrokerUsage) async throws(RedisError) {
+        // Redis does not say whether it denies the command or the key. If it denies all commands, it is the key.
+        let keyed = usage.commands.filter { $0.contains(usage.sampleKey) }
+        var commands = try await Self.denied(usage.commands, on: client)
+        if keyed.allSatisfy(commands.contains) { commands.removeAll(where: keyed.contains) }
+        missing = commands.map { "command \($0[0])" }
+
+        // SMOVE needs to read and write its keys, so it tests both permissions.
+        if !commands.contains(where: { $0[0] == "SMOVE" }) {
+            let calls = usage.keys.map { ["SMOVE", $0.name, $0.name, ""] }
+            let keys = try await Self.denied(calls, on: client).map { $0[1] }
+            missing += Self.shortestPrefixes(of: keys).map { "keys \(Self.readable($0))*" }
+        }
+
+        missing += try await Self.denied(usage.broadcasts, on: client).map { "\($0[0]) on channel \($0[1])" }
+        missingForReplicas = try await Self.denied([["ROLE"], ["WAIT", "0", "0"]], on: client).map { $0[0] }
+        let waking = [["SUBSCRIBE", "__redis__:invalidate", usage.wakeChannel], ["PUBLISH", usage.wakeChannel, ""]]
+        if try await !Self.denied(waking, on: client).isEmpty { canWake = false }
+    }
+
+    /// The keys that do not start with another one. A rule for such a key, with a star, covers the longer ones.
+    private static func shortestPrefixes(of keys: [String]) -> [String] {
+        keys.filter { key in
+            !keys.contains { other in other != key && key.utf8.starts(with: other.utf8) }
+        }
+    }
+
+    /// Finds the keys of the wrong type, and counts the parked messages.
     private mutating func readKeys(_ client: RedisClient, _ usage: RedisBrokerUsage) async throws(RedisError) {
         let keys = usage.keys
         let commands = keys.map { RedisCommand("TYPE", $0.name) } + [RedisCommand("HKEYS", usage.queuesKey)]
@@ -90,17 +107,22 @@ package struct RedisBrokerFacts: Sendable {
             guard let type = reply.text, type != "none", type != key.type else { continue }
             wrongKeys.append(WrongKey(key: key, type: type))
         }
+
         let prefixes = [ParkedMessage.holdingQueuePrefix, ParkedMessage.turns(of: "")]
-        let holding = (replies.last?.array ?? []).compactMap(\.text).filter { prefixes.contains(where: $0.hasPrefix) }
+        let queues = (replies.last?.array ?? []).compactMap(\.text)
+        let holding = queues.filter { queue in prefixes.contains(where: queue.hasPrefix) }
         let lengths = holding.flatMap(usage.lists).map { RedisCommand("LLEN", $0) }
         parked = try await client.pipeline(lengths, timeout: Self.timeout).reduce(0) { $0 + ($1.integer ?? 0) }
     }
 
-    /// With control characters as `redis-cli` writes them. kombu's separator consists of two.
+    /// A key with its control characters escaped as `redis-cli` writes them. kombu's separator consists of two of them.
     static func readable(_ key: String) -> String {
-        key.unicodeScalars.map { scalar in
-            scalar.value < 32 ? "\\x\(scalar.value < 16 ? "0" : "")\(String(scalar.value, radix: 16))" : String(scalar)
-        }.joined()
+        let characters = key.unicodeScalars.map { scalar -> String in
+            guard scalar < " " else { return String(scalar) }
+            let padding = scalar.value < 16 ? "0" : ""
+            return "\\x\(padding)\(String(scalar.value, radix: 16))"
+        }
+        return characters.joined()
     }
 }
 

@@ -2,7 +2,8 @@ import ChardRedis
 
 /// What a Redis user may do beyond Chard's needs, found without running any of those commands.
 package enum RedisPrivileges {
-    /// A command that is renamed or disabled makes `acl_check_cmd` fail.
+    /// Lists the dangerous commands that the user may run. It uses `pcall`, because a command that is renamed or
+    /// disabled makes `acl_check_cmd` fail.
     private static let script = """
         if not redis.acl_check_cmd then return false end
         local allowed = {}
@@ -17,12 +18,12 @@ package enum RedisPrivileges {
         return allowed
         """
 
-    /// The commands that any primary allows. Nil before Redis 7, which cannot report them.
+    /// The dangerous commands that any primary allows, or nil before Redis 7, which cannot report them.
     package static func excess(_ client: RedisClient, timeout: Duration) async throws(RedisError) -> [String]? {
         let command = RedisCommand("EVAL", script, "0", "key-of-another-application")
         var excess: [String] = []
-        for (_, answer) in try await client.askAll(command, timeout: timeout) {
-            guard let names = answer.array else { return nil }
+        for (_, reply) in try await client.askAll(command, timeout: timeout) {
+            guard let names = reply.array else { return nil }
             excess += names.compactMap(\.text).filter { !excess.contains($0) }
         }
         return excess
@@ -40,6 +41,7 @@ package enum RedisPrivileges {
 }
 
 extension SecurityFinding {
+    /// The finding about a Redis user. `excess` is the result of `RedisPrivileges.excess`.
     package static func redisUser(_ setting: String, user: String?, excess: [String]?) -> Self {
         let user = user ?? "default"
         let fix = "create a user with the ACL SETUSER rules in docs/security/permissions.md, and put it in the URL"
@@ -50,6 +52,8 @@ extension SecurityFinding {
         return Self(.problem, setting, "user \(user) can run \(excess.joined(separator: ", "))", fix: fix)
     }
 
+    /// The finding about a server that accepts clients without a password.
+    ///
     /// - Parameter hasOtherGuard: Whether a Unix socket's mode or a client certificate may restrict access instead.
     package static func anonymousRedis(_ setting: String, hasOtherGuard: Bool) -> Self {
         Self(

@@ -1,11 +1,12 @@
 import ChardIO
 
+/// Findings about connections, listeners and files with secrets.
 extension SecurityFinding {
-    /// An outgoing connection.
+    /// The finding about an outgoing connection.
     ///
     /// - Parameters:
-    ///   - tls: Nil if it may be in clear text.
-    ///   - isLocal: Whether it uses only loopback or a Unix socket.
+    ///   - tls: The connection's TLS settings, or nil if it may be in clear text.
+    ///   - isLocal: Whether the connection uses only loopback or a Unix socket.
     ///   - isTested: Whether the audit has connected to its servers.
     ///   - isRedisBroker: Whether the broker is Redis, which needs other advice than RabbitMQ.
     package static func connection(
@@ -19,12 +20,13 @@ extension SecurityFinding {
         guard let tls else {
             // libpq's default mode uses TLS if the server offers it.
             let isPostgres = ["processes", "relay", "shards"].contains(setting.prefix { $0 != "." })
+            let advice = tlsAdvice(for: setting, isRedisBroker: isRedisBroker)
+            let problem = isPostgres ? "the connection does not require encryption" : "the connection is not encrypted"
             return Self(
                 level,
                 setting,
-                (isPostgres ? "the connection does not require encryption" : "the connection is not encrypted")
-                    + (isLocal ? ", but it stays on this machine" : ""),
-                fix: "enable TLS on the server, and \(tlsAdvice(setting, isRedisBroker)); see docs/security/tls.md"
+                isLocal ? problem + ", but it stays on this machine" : problem,
+                fix: "enable TLS on the server, and \(advice); see docs/security/tls.md"
             )
         }
         guard tls.verifiesPeer else {
@@ -36,22 +38,24 @@ extension SecurityFinding {
             )
         }
         guard tls.verifiesHostname else {
+            let isRabbitMQ = setting == "broker" && !isRedisBroker
+            let appAdvice = isRabbitMQ ? ", or with -A set server_hostname in broker_use_ssl" : ""
             return Self(
                 level,
                 setting,
                 "the server's name is not verified, so any certificate from the same CA is accepted",
-                fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca"
-                    + (setting == "broker" && !isRedisBroker
-                        ? ", or with -A set server_hostname in broker_use_ssl" : "")
+                fix: "remove verify_hostname: false, ssl_check_hostname or sslmode=verify-ca" + appAdvice
                     + "; see docs/security/tls.md"
             )
         }
+
         let suffix = tls.certificatePath == nil ? "" : " with a client certificate"
         guard !isTested else { return .ok(setting, "verified TLS\(suffix)") }
         return .ok(setting, "the settings require TLS\(suffix), but no connection was made to test it")
     }
 
-    private static func tlsAdvice(_ setting: String, _ isRedisBroker: Bool) -> String {
+    /// How to make the connection of a setting use TLS.
+    private static func tlsAdvice(for setting: String, isRedisBroker: Bool) -> String {
         let parts = setting.split(separator: ".")
         return switch parts.first {
         case "monitor" where parts.last == "email": "use smtps:// or STARTTLS"
@@ -63,9 +67,9 @@ extension SecurityFinding {
         }
     }
 
-    /// One of Chard's own HTTP servers.
+    /// The finding about one of Chard's own HTTP servers.
     ///
-    /// - Parameter exposed: What clear text reveals. Nil if that is nothing secret.
+    /// - Parameter exposed: What clear text reveals, or nil if that is nothing secret.
     package static func listener(_ setting: String, hasTLS: Bool, isLocal: Bool, exposed: String?) -> Self {
         if hasTLS { return .ok(setting, "serves HTTPS") }
         if isLocal { return .ok(setting, "listens only on this machine") }
@@ -77,12 +81,16 @@ extension SecurityFinding {
         )
     }
 
-    /// Who can read and write a file that holds a secret. Empty if only its owner and group can.
+    /// The finding about who can read and write a file that holds a secret. There is none if only its owner and group
+    /// can.
     package static func secretFile(_ path: String, holding secret: String, mode: Int) -> [Self] {
-        if mode & 0o002 != 0 {
+        let isWritableByOthers = mode & 0o002 != 0
+        let isReadableByOthers = mode & 0o004 != 0
+        if isWritableByOthers {
             return [Self(.problem, path, "every user of this machine can replace \(secret)", fix: "chmod o-rw \(path)")]
         }
-        guard mode & 0o004 != 0 else { return [] }
+        guard isReadableByOthers else { return [] }
+
         // Docker mounts secrets like this, in a container that normally has one user.
         if path.hasPrefix("/run/secrets/") {
             return [

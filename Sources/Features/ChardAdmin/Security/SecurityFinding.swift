@@ -1,13 +1,14 @@
 /// One result of `chard check --security`. The functions that make findings are pure; the command gathers their facts.
 package struct SecurityFinding: Sendable, Hashable {
-    /// A note is an optional protection that is off, or a weakness that only this machine can reach.
+    /// How serious the finding is. A note is an optional protection that is off, or a weakness that only this machine
+    /// can reach.
     package var level: SettingsCheck.Level
-    /// The setting or file that it is about.
+    /// The setting or file that the finding is about.
     package var subject: String
     package var text: String
-    /// Empty if the level is `ok`.
+    /// What to do about it. It is empty if the level is `ok`.
     package var fix: String
-    /// Whether it reports that a server could not be inspected.
+    /// Whether the finding reports that a server could not be inspected.
     package private(set) var isUnchecked = false
 
     package init(_ level: SettingsCheck.Level, _ subject: String, _ text: String, fix: String) {
@@ -19,7 +20,7 @@ package struct SecurityFinding: Sendable, Hashable {
 
     package static func ok(_ subject: String, _ text: String) -> Self { Self(.ok, subject, text, fix: "") }
 
-    /// A server that cannot be inspected must not pass the audit.
+    /// A problem for a server that cannot be inspected, because such a server must not pass the audit.
     package static func unchecked(_ subject: String, _ error: any Error) -> Self {
         let text = "cannot check its permissions: \(error)"
         var finding = Self(.problem, subject, text, fix: "run chard check and fix the connection")

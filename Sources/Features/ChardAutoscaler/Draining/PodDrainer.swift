@@ -12,29 +12,38 @@ struct PodDrainer: Sendable {
     /// Sends a control command to the named workers, and returns their replies.
     typealias Control = @Sendable (_ command: String, _ nodes: [String]) async throws -> [String: CeleryValue]
 
+    /// The result of one round.
     struct Progress: Sendable, Hashable {
         /// The lowest replica count that is safe now.
         var replicas: Int
-        /// Pods that are still being prepared.
+        /// The number of pods that are still being prepared.
         var draining = 0
     }
 
+    private enum DrainState: Sendable {
+        case busy
+        /// The pod can be removed, and has been in that state since this time.
+        case idle(since: Double)
+    }
+
     /// Seconds to wait for an idle pod to become unready. It never does without a readiness probe on `/ready`.
-    static let readinessTime = 45.0
+    static let readinessTimeout = 45.0
 
     private let control: Control
-    /// The pods that this drainer has drained, and since when each has been idle.
-    private var drained: [String: Double?] = [:]
+    /// The pods that this drainer has drained, by name.
+    private var drained: [String: DrainState] = [:]
 
     init(control: @escaping Control) { self.control = control }
 
-    /// - Parameter interval: Seconds between rounds.
+    /// Creates a drainer that uses remote control. Each drain lasts for several rounds, and then ends by itself.
+    ///
+    /// - Parameter interval: The seconds between two rounds.
     init(_ celery: Celery, interval: Double) {
         let seconds = max(60, 4 * interval)
         control = { command, nodes in
             let options = ControlClient.Options(to: nodes, timeout: WorkerGauge.patience)
             let replies = try await celery.control.broadcast(command, arguments: ["seconds": .double(seconds)], options)
-            return Dictionary(replies.map { ($0.node, $0.value) }, uniquingKeysWith: { $1 })
+            return Dictionary(replies.map { ($0.node, $0.value) }) { _, last in last }
         }
     }
 
@@ -49,7 +58,8 @@ struct PodDrainer: Sendable {
             _ = try await drain(pods.all.filter { drained[$0.name] != nil }, pods)
             return Progress(replicas: replicas)
         }
-        let tasks = pods.workers.mapValues { $0.reduce(0) { $0 + ($1.running ?? 0) } }
+
+        let tasks = pods.workers.mapValues { workers in workers.compactMap(\.running).reduce(0, +) }
         let chosen = RemovalOrder.choose(
             pods.all.count - wanted,
             of: pods.all,
@@ -60,29 +70,51 @@ struct PodDrainer: Sendable {
         guard !chosen.isEmpty else { return Progress(replicas: wanted) }
 
         let idle = try await drain(chosen.filter(\.isRunning), pods)
-        var marked: Set<String> = []
-        for pod in chosen {
-            let isIdle = !pod.isRunning || interrupts || idle.contains(pod.name)
-            drained.updateValue(isIdle ? (drained[pod.name] ?? nil) ?? now : nil, forKey: pod.name)
-            if isIdle != (pod.deletionCost == RemovalOrder.cost) {
-                try await pods.client.setDeletionCost(isIdle ? RemovalOrder.cost : nil, ofPod: pod.name)
-            } else if isIdle {
-                // The cost was set before this round, so the ReplicaSet controller has seen it too.
-                marked.insert(pod.name)
-            }
+        let marked = try await updateDeletionCosts(of: chosen, pods, now: now) { pod in
+            !pod.isRunning || interrupts || idle.contains(pod.name)
         }
+
         let current = try await pods.client.pods(of: pods.deployment)
         let safe = current.filter { pod in
             guard marked.contains(pod.name) else { return false }
             if interrupts || !pod.isRunning { return true }
-            let since = (drained[pod.name] ?? nil) ?? now
-            return idle.contains(pod.name) && (!pod.isReady || now - since >= Self.readinessTime)
+            let hasWaitedLongEnough = now - (idleTime(of: pod) ?? now) >= Self.readinessTimeout
+            return idle.contains(pod.name) && (!pod.isReady || hasWaitedLongEnough)
         }
         let count = RemovalOrder.removable(current, safe: Set(safe.map(\.name)))
         return Progress(replicas: min(replicas, max(wanted, current.count - count)), draining: chosen.count - count)
     }
 
-    /// Returns the pods whose workers are all idle.
+    /// Records which of the chosen pods are idle, and gives exactly those the lowest deletion cost.
+    ///
+    /// - Returns: The idle pods whose cost was set before this round, so that the ReplicaSet controller has seen it
+    ///   too.
+    private mutating func updateDeletionCosts(
+        of chosen: [KubernetesPod],
+        _ pods: PodSet,
+        now: Double,
+        canRemove: (KubernetesPod) -> Bool
+    ) async throws -> Set<String> {
+        var marked: Set<String> = []
+        for pod in chosen {
+            let isIdle = canRemove(pod)
+            drained[pod.name] = isIdle ? .idle(since: idleTime(of: pod) ?? now) : .busy
+            if isIdle != (pod.deletionCost == RemovalOrder.cost) {
+                try await pods.client.setDeletionCost(isIdle ? RemovalOrder.cost : nil, ofPod: pod.name)
+            } else if isIdle {
+                marked.insert(pod.name)
+            }
+        }
+        return marked
+    }
+
+    /// When a drained pod became idle, or nil if it is not.
+    private func idleTime(of pod: KubernetesPod) -> Double? {
+        guard case .idle(let since) = drained[pod.name] else { return nil }
+        return since
+    }
+
+    /// Drains the workers of these pods, and returns the names of the pods whose workers are all idle.
     private func drain(_ chosen: [KubernetesPod], _ pods: PodSet) async throws -> Set<String> {
         let nodes = Self.nodes(chosen, pods)
         guard !nodes.isEmpty else { return [] }
@@ -92,13 +124,15 @@ struct PodDrainer: Sendable {
                 throw AutoscalerError.drainRejected(node: node, reason: error)
             }
         }
+
         let idle = chosen.filter { pod in
             pods.workers[pod.name]?.allSatisfy { replies[$0.node]?["idle"] == .bool(true) } ?? false
         }
         return Set(idle.map(\.name))
     }
 
-    /// A drain by another autoscaler ends by itself, and an operator's is left alone.
+    /// Resumes the pods that this drainer has drained but still needs. A drain by another autoscaler ends by itself,
+    /// and an operator's is left alone.
     private mutating func resume(_ kept: [KubernetesPod], _ pods: PodSet) async throws {
         for pod in kept where pod.deletionCost == RemovalOrder.cost {
             try await pods.client.setDeletionCost(nil, ofPod: pod.name)
@@ -108,6 +142,7 @@ struct PodDrainer: Sendable {
         for pod in kept { drained.removeValue(forKey: pod.name) }
     }
 
+    /// The node names of the workers in these pods.
     private static func nodes(_ chosen: [KubernetesPod], _ pods: PodSet) -> [String] {
         chosen.flatMap { pods.workers[$0.name] ?? [] }.map(\.node)
     }

@@ -1,5 +1,6 @@
 import ChardKubernetes
 
+/// Scales the Deployments of one Kubernetes namespace.
 struct KubernetesPlatform: ScalingPlatform {
     let client: KubernetesClient
     let title = "Kubernetes"
@@ -20,12 +21,12 @@ struct KubernetesPlatform: ScalingPlatform {
                     placeProblem: pods.lazy.compactMap(\.schedulingProblem).first,
                     gracePeriod: deployment.gracePeriod,
                     cpuLimit: deployment.cpuLimit,
-                    // A Deployment does not record when it was scaled.
+                    // A Deployment does not record when it was scaled, so its newest pod stands in for that.
                     updatedAt: pods.compactMap(\.createdAt).max(),
                     pods: PodSet(client: client, deployment: deployment, all: pods),
-                    scale: { replicas, limit in
+                    scale: { replicas, timeout in
                         var client = client
-                        client.timeout = min(client.timeout, limit)
+                        client.timeout = min(client.timeout, timeout)
                         return try await client.scale(deployment, to: replicas)
                     }
                 )

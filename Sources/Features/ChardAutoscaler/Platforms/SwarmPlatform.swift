@@ -1,5 +1,6 @@
 import ChardDocker
 
+/// Scales the replicated services of a Docker swarm.
 struct SwarmPlatform: ScalingPlatform {
     let docker: DockerClient
     let title = "Docker"
@@ -9,10 +10,10 @@ struct SwarmPlatform: ScalingPlatform {
     func workloads(named names: [String]) async throws -> [Workload] {
         let services = try await docker.services(named: names)
         guard !services.isEmpty else { return [] }
-        let all = try await docker.tasks(ofServices: services.map(\.id))
+        let allTasks = try await docker.tasks(ofServices: services.map(\.id))
         return services.compactMap { service in
             guard let replicas = service.replicas else { return nil }
-            let tasks = all.filter { $0.serviceID == service.id }
+            let tasks = allTasks.filter { $0.serviceID == service.id }
             return Workload(
                 name: service.name,
                 replicas: replicas,
@@ -22,7 +23,7 @@ struct SwarmPlatform: ScalingPlatform {
                 gracePeriod: service.stopGracePeriod,
                 cpuLimit: service.cpuLimit,
                 updatedAt: service.updatedAt,
-                scale: { try await docker.scale(service, to: $0, within: $1) }
+                scale: { replicas, timeout in try await docker.scale(service, to: replicas, within: timeout) }
             )
         }
     }
