@@ -128,7 +128,7 @@ struct MemoryLeases: LeaseLedger {
         case .redelivered:
             if let receiptTime = record.receipts[digest], now - receiptTime < Receipt.lifetime * 1000 {
                 // A live worker may be about to remove a recent receipt, so it does not prove a duplicate yet.
-                guard .durationMilliseconds(now - receiptTime) >= Receipt.confirmationTime else {
+                guard .milliseconds(now - receiptTime) >= Receipt.confirmationTime else {
                     return .denied(.isBusy)
                 }
                 stored?.receipts[digest] = now

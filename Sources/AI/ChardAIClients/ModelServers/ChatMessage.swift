@@ -39,13 +39,13 @@ package struct ChatMessage: Sendable, Hashable {
         ]
         return .compacting(members, others: others)
     }
-}
 
-/// Whether this tool message can hold the result of a call. Without an ID or a name, it matches every call.
-private func canBeResult(of call: ToolCall) -> Bool {
-    if let toolCallID { return call.id == toolCallID }
-    if let toolName { return call.name == toolName }
-    return true
+    /// Whether this tool message can hold the result of a call. Without an ID or a name, it matches every call.
+    fileprivate func canBeResult(of call: ToolCall) -> Bool {
+        if let toolCallID { return call.id == toolCallID }
+        if let toolName { return call.name == toolName }
+        return true
+    }
 }
 
 extension [ChatMessage] {

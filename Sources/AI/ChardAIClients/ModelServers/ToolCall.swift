@@ -27,7 +27,7 @@ package struct ToolCall: Sendable, Hashable {
 
     /// Parses arguments that arrived as JSON text. An empty text means no arguments.
     private static func parseArguments(_ text: String) -> CeleryValue? {
-        guard !text.isEmpty else { return .map([:]) }
+        guard !text.isEmpty else { return [:] as CeleryValue }
         return try? CeleryValue(plainJSON: Array(text.utf8))
     }
 

@@ -33,7 +33,7 @@ struct SettingsSchema {
         for text in [SettingsOverview.example] + variants { SettingsOverview.read(text, context: context) }
 
         var sections: [String: [ConfigKey]] = [:]
-        for section in context.sections ?? [] { sections[section.path] = section.keys }
+        for section in context.sections ?? [] { sections[section.path] = section.known }
         sections[""] = ConfigKeys.Root.all + SettingsSections.all.map { $0.key }
 
         var root = CeleryMap()

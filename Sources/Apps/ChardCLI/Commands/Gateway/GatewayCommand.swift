@@ -61,11 +61,11 @@ struct GatewayCommand: AsyncParsableCommand {
                 await companion?.withdraw()
             }
         } catch {
-            await companion?.continuation()
+            await companion?.end()
             throw error
         }
 
-        await companion?.continuation()
+        await companion?.end()
         if needsRestart { await celery.restartProgram() }
     }
 
