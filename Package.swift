@@ -335,7 +335,49 @@ let tests: Layers = [
 let withFixtures = "CeleryProtocolTests ChardBeatTests ChardClientTests ChardDurableProcessesTests ChardEngineTests"
 
 /// For each module, the files in its folder `Lua`, which are compiled into it. See `LuaLibrary`.
-let luaFiles: [String: String] = [:]
+let luaFiles: [String: String] = [
+    "ChardAdmin": "excess_privileges missing_permissions",
+    "ChardBeat": """
+    entry_claim_run entry_confirm_run entry_forget entry_import_run entry_reset entry_swap_current_run entry_write
+    leader_lock_acquire leader_lock_renew leadership_begin
+    """,
+    "ChardCLI": "reencrypt_value",
+    "ChardClient": """
+    burst_join burst_leave checkpoint_fence checkpoint_read checkpoint_write chord_count_part chord_extend_claim
+    chord_finish claim claim_end claim_list claim_read claim_start claim_swap claim_swapping end_mark_set
+    expiring_set_add expiry follower_add follower_remove full_server holding_queue_assign holding_queue_close_line
+    holding_queue_keys holding_queue_list_free holding_queue_record_message lease_claim lease_confirm lease_end
+    lease_list_due lease_mark_queued lease_renew lease_restore lease_store_result lease_take lock_take original_keys
+    original_take_due original_unwatch original_watch receipt_take result_echo result_replace result_states result_store
+    run_list_expired run_watch slot_renew slot_take start_count start_uncount step step_begin step_creation step_doubt
+    step_finish step_leave step_list_unfinished step_renew step_resolve step_track throttle_charge throttle_list_pauses
+    throttle_pause throttle_record_pause throttle_resume throttle_state
+    """,
+    "ChardEngine": "nonce_claim rate_ledger rate_refund rate_take",
+    "ChardInference": "breaker_read breaker_write",
+    "ChardRedis": "clock is_own lock_release permits",
+    "ChardRedisBroker": """
+    acknowledging broker counts deadlines delayed_add delayed_claim_listing delayed_list delayed_purge delayed_restore
+    delays dropping exchange_declare existence fetching full_server index_score lease_acquire lease_begin lease_drop
+    lease_hold lease_release lease_renew leasing lists ordering properties push queue_declare queue_declare_expiring
+    queue_delete queue_exists queue_purge queue_restore_from queue_status queue_take records redelivery releasing
+    requeuing screening server_time settings settle taking taking_due unacked_has_abandoned unacked_list_overdue
+    unacked_restore waking
+    """,
+    "ChardState": """
+    document_create document_delete document_expire document_find_writes document_header document_load document_put
+    document_retire_writes document_update document_writing metric_delete metric_merge metric_retire state_announcement
+    state_commit state_commit_delete state_commit_expire state_commit_write state_log state_replies state_versions
+    weights_publish
+    """,
+    "ChardStores": """
+    attempt_claim attempt_withdraw partition_assign partition_heartbeat partition_keys partition_leave partition_read
+    partition_view revocation_mark token_check token_claim token_forget_name token_rule token_take_name
+    """,
+    "ChardTenantStore": """
+    collection_begin_move collection_begin_write layout_announce layout_finish layout_state rebalance_hold
+    """,
+]
 
 let systemLibraries = [
     system("Brokers/CChardRabbitMQ", pkgConfig: "librabbitmq", apt: "librabbitmq-dev"),
@@ -403,9 +445,7 @@ let package = Package(
             let path = "\(root)/\(layer)/\(name)"
             if name == "ChardCLI" { return program(name, in: path, uses: uses) }
             guard name.hasSuffix("Tests") else {
-                var resources = words(luaFiles[name] ?? "").map { Resource.embedInCode("Lua/\($0).lua") }
-                if name == "ChardRedis" { resources.append(.embedInCode("redis_scripts.lua")) }
-                return .target(name: name, dependencies: imports(uses), path: path, resources: resources)
+                return .target(name: name, dependencies: imports(uses), path: path, resources: luaResources(name))
             }
             let resources: [Resource] = words(withFixtures).contains(name) ? [.copy("Fixtures")] : []
             return .testTarget(name: name, dependencies: imports(uses), path: path, resources: resources)
@@ -414,7 +454,11 @@ let package = Package(
 }
 
 @MainActor func program(_ name: String, in path: String, uses: String) -> Target {
-    .executableTarget(name: name, dependencies: imports(uses), path: path)
+    .executableTarget(name: name, dependencies: imports(uses), path: path, resources: luaResources(name))
+}
+
+@MainActor func luaResources(_ module: String) -> [Resource] {
+    words(luaFiles[module] ?? "").map { .embedInCode("Lua/\($0).lua") }
 }
 
 @MainActor func imports(_ modules: String) -> [Target.Dependency] {

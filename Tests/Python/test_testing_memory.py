@@ -1,17 +1,13 @@
-"""Python's scripts are the worker's, and `chard_worker.testing` answers them as Redis does."""
+"""`chard_worker.testing` replies to the Lua scripts as Redis does."""
 
 import random
 import time
 
 import pytest
 from chard_worker._common import redis_scripts as scripts
-from chard_worker._common.redis_scripts import COMMIT
 from chard_worker.testing.memory import Memory
-from support import ROOT
 
-
-def test_the_worker_compiles_in_the_file_that_python_reads():
-    assert (ROOT / "Sources/IO/ChardRedis/redis_scripts.lua").samefile(scripts.__file__.removesuffix("py") + "lua")
+COMMITS = {"write": scripts.COMMIT_WRITE, "delete": scripts.COMMIT_DELETE, "expire": scripts.COMMIT_EXPIRE}
 
 
 def step_call(pick):
@@ -47,7 +43,8 @@ def commit_call(pick):
     expected = "any" if action == "expire" or (action, expected) == ("delete", "none") else expected
     writer = [pick("abcdefgh"), delivery, 0, pick(["", "", *"abc"])] if "log" in keys else ["", "first", 0, ""]
     writer.append('"db": 0')
-    return COMMIT, len(keys), *keys, action, b" plain 0\n%d" % pick(range(9)), pick([0, 20_000]), expected, *writer
+    tail = [b" plain 0\n%d" % pick(range(9))] if action == "write" else []
+    return COMMITS[action], len(keys), *keys, pick([0, 20_000]), expected, *writer, *tail
 
 
 @pytest.mark.parametrize("make_call", [step_call, checkpoint_call, commit_call])
@@ -56,7 +53,7 @@ def test_memory_answers_random_calls_as_redis_does(redis, monkeypatch, make_call
         """With versions as differences, because a document's first one is the time."""
         before = int((server.get("document") or b"0").split()[0])
         reply = server.eval(*(before or 1 if one == "current" else one for one in call))
-        if call[0] is not COMMIT:
+        if call[0] not in COMMITS.values():
             return reply
         stored = (server.get("document") or b"").partition(b" ")[2]
         return reply[0], reply[1] - before if before and reply[1] else bool(reply[1]), stored

@@ -39,7 +39,7 @@ struct RedisConnector {
     }
 
     mutating func abandon(_ lease: RedisLease) {
-        abandoned.append(ScriptCall(broker.scripts.lease, "release", lease.id))
+        abandoned.append(ScriptCall(broker.scripts.releaseLease, lease.id))
     }
 
     mutating func succeeded() {

@@ -4,7 +4,7 @@ import ChardRedis
 
 /// The identity under which a connection holds messages. Others return its messages when it is no longer renewed.
 struct RedisLease {
-    /// What a lease can own besides messages. The lease script knows how to release each.
+    /// What a lease can own besides messages. `dropping.lua` knows how to release each.
     enum Property: Hashable {
         case consumer(queue: String)
         /// A queue that is deleted with the lease.

@@ -11,22 +11,6 @@ package protocol RedisPresence {
 }
 
 extension RedisQueues: RedisPresence {
-    /// Arguments: the start of the keys `held`, `unacked`, and the queue's lists.
-    /// After a rollback, Celery's workers restore messages and leave `held` as it is.
-    private static let abandonedScript = RedisScript(
-        """
-        local lists = {}
-        for i = 3, #ARGV do lists[ARGV[i]] = true end
-        for _, id in ipairs(redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', (redis.call('TIME')[1] + 1) .. '000')) do
-          local held = redis.call('HGETALL', ARGV[1] .. id)
-          for i = 1, #held, 2 do
-            if lists[held[i + 1]] and redis.call('HEXISTS', ARGV[2], held[i]) == 1 then return 1 end
-          end
-        end
-        return 0
-        """
-    )
-
     func countReceivers(of message: BrokerMessage) throws(BrokerError) -> Int {
         let link = try publisher().link
         let route = DeliveryInfo(exchange: message.exchange, routingKey: message.routingKey)
@@ -39,7 +23,7 @@ extension RedisQueues: RedisPresence {
     func hasAbandonedMessages(in queue: String) throws(BrokerError) -> Bool {
         let link = try publisher().link
         let keys = link.broker.keys
-        var call = ScriptCall(Self.abandonedScript, keys.own + "held:", keys.unacked)
+        var call = ScriptCall(link.broker.scripts.hasAbandonedMessages, keys.own + "held:", keys.unacked)
         for list in keys.lists(of: queue) { call.add(list) }
         return try link.call(call, "looking for abandoned messages of queue \(queue)").integer == 1
     }

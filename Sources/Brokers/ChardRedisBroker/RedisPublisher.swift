@@ -20,7 +20,7 @@ final class RedisPublisher {
 
         mutating func markAsRepeat() { token?.isRepeat = true }
 
-        /// What keeps a script from adding it to the queue twice. See `RedisScripts.screening`.
+        /// What keeps a script from adding it to the queue twice. See `screening.lua`.
         fileprivate func condition(for queue: String) -> String {
             if case .move(let receipt) = message.cause {
                 return "m\(String(receipt.lease, radix: 36)):\(receipt.serial)"
@@ -162,7 +162,7 @@ final class RedisPublisher {
         let (seconds, attoseconds) = item.delay.components
         let milliseconds = Int(min(seconds, 1 << 38)) * 1000 + Int(attoseconds / 1_000_000_000_000_000) + 1
         let receipt = "chard:delayed:\(makeTag())\(link.broker.keys.store):\(step)"
-        var call = ScriptCall(link.broker.scripts.queue, "delay", queue, list, receipt)
+        var call = ScriptCall(link.broker.scripts.addDelayed, queue, list, receipt)
         call.add(item.condition(for: queue))
         call.add(encode(item.message))
         call.add(RedisLease.recordEnd(for: queue))

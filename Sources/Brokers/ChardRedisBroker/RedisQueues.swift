@@ -48,7 +48,7 @@ final class RedisQueues: QueueAccess {
             default: break
             }
         }
-        var call = ScriptCall(broker.scripts.queue, "declare", queue.name, limit)
+        var call = ScriptCall(broker.scripts.declareQueue, queue.name, limit)
         for binding in queue.redisBindings {
             try declare(Exchange(binding.exchange, type: binding.type, isDurable: true))
             guard binding.type != "fanout" else { continue }
@@ -63,11 +63,11 @@ final class RedisQueues: QueueAccess {
     }
 
     func declare(_ name: String, like queue: QueueSettings?) throws(BrokerError) {
-        try write(ScriptCall(broker.scripts.queue, "declare", name, "same"), "declaring queue \(name)")
+        try write(ScriptCall(broker.scripts.declareQueue, name, "same"), "declaring queue \(name)")
     }
 
     func declare(_ name: String, expiringAfter expiry: Duration) throws(BrokerError) -> QueueStatus {
-        QueueStatus(try call("expiring", name, "declaring", Int(expiry / .milliseconds(1))))
+        QueueStatus(try call(broker.scripts.declareExpiringQueue, name, "declaring", Int(expiry / .milliseconds(1))))
     }
 
     func declare(_ exchange: Exchange) throws(BrokerError) {
@@ -78,7 +78,7 @@ final class RedisQueues: QueueAccess {
         }
         let type = exchange.isForSubscriptions ? "fanout" : exchange.type
         do throws(BrokerError) {
-            try write(ScriptCall(broker.scripts.queue, "exchange", exchange.name, type), attempt)
+            try write(ScriptCall(broker.scripts.declareExchange, exchange.name, type), attempt)
         } catch  where error.kind == .denied && exchange.acceptsExisting {
             // A user who may only listen needs no declaration.
         }
@@ -87,7 +87,7 @@ final class RedisQueues: QueueAccess {
     // MARK: Queues
 
     func status(of queue: String) throws(BrokerError) -> QueueStatus {
-        QueueStatus(try call("status", queue, "looking at"))
+        QueueStatus(try call(broker.scripts.queueStatus, queue, "looking at"))
     }
 
     func purge(_ queue: String) throws(BrokerError) -> Int {
@@ -95,7 +95,7 @@ final class RedisQueues: QueueAccess {
         while true {
             let reply: [RedisValue]?
             do throws(BrokerError) {
-                reply = try call("purge", queue, "purging").array
+                reply = try call(broker.scripts.purgeQueue, queue, "purging").array
             } catch  where error.kind == .notFound && count > 0 {
                 return count
             }
@@ -105,7 +105,9 @@ final class RedisQueues: QueueAccess {
     }
 
     func purgeDelayed(of queue: QueueSettings) throws(BrokerError) -> Int {
-        func purgeSome() throws(BrokerError) -> RedisValue { try call("purgeDelayed", queue.name, "purging") }
+        func purgeSome() throws(BrokerError) -> RedisValue {
+            try call(broker.scripts.purgeDelayed, queue.name, "purging")
+        }
         var count = 0
         while case let some = try step(purgeSome), some > 0 { count += some }
         return count
@@ -120,7 +122,7 @@ final class RedisQueues: QueueAccess {
         }
     }
 
-    func delete(_ queue: String) throws(BrokerError) { _ = try call("delete", queue, "deleting") }
+    func delete(_ queue: String) throws(BrokerError) { _ = try call(broker.scripts.deleteQueue, queue, "deleting") }
 
     func delayedCount() throws(BrokerError) -> Int {
         let link = try publisher().link
@@ -143,7 +145,14 @@ final class RedisQueues: QueueAccess {
         var lease = self.lease ?? RedisLease()
         let serial = lease.reserve(1)
         self.lease = lease
-        let reply = try call("take", queue, "reading", lease.id, serial, RedisLease.recordEnd(for: queue))
+        let reply = try call(
+            broker.scripts.takeMessage,
+            queue,
+            "reading",
+            lease.id,
+            serial,
+            RedisLease.recordEnd(for: queue)
+        )
         guard let json = reply.array?.first?.bytes else { return nil }
         var bytes: [UInt8] = []
         let parts = reader.append(json, from: queue, to: &bytes)
@@ -166,24 +175,24 @@ final class RedisQueues: QueueAccess {
     /// Keeps the messages that were taken from returning.
     func renew() throws(BrokerError) {
         guard let lease else { return }
-        let call = ScriptCall(broker.scripts.lease, "renew", lease.id, 0)
+        let call = ScriptCall(broker.scripts.renewLease, lease.id, 0)
         if try publisher().link.call(call, "keeping messages").isNull { throw .leaseEnded }
     }
 
     /// Returns the messages that were taken and not acknowledged.
     func release() throws(BrokerError) {
         guard let lease else { return }
-        _ = try publisher().link.call(ScriptCall(broker.scripts.lease, "release", lease.id), "returning messages")
+        _ = try publisher().link.call(ScriptCall(broker.scripts.releaseLease, lease.id), "returning messages")
         self.lease = nil
     }
 
     private func call(
-        _ action: String,
+        _ script: RedisScript,
         _ queue: String,
         _ verb: String,
         _ arguments: any RedisArgument...
     ) throws(BrokerError) -> RedisValue {
-        var call = ScriptCall(broker.scripts.queue, action, queue)
+        var call = ScriptCall(script, queue)
         for argument in arguments { call.add(argument) }
         let reply = try publisher().link.call(call, "\(verb) queue \(queue)")
         guard !reply.isNull else { throw .missingQueue(queue, attempt: "\(verb) queue \(queue)") }
@@ -195,23 +204,23 @@ extension RedisQueues: QueueRestoring {
     func restore(from source: String, to queue: String) throws(BrokerError) -> Int {
         func key(_ name: String) -> [UInt8] { Array(#""routing_key": "#.utf8) + JSONWriter.bytes(.string(name)) }
         return try step { () throws(BrokerError) in
-            try call("restoreFrom", queue, "returning messages to", source, key(source), key(queue))
+            try call(broker.scripts.restoreFromQueue, queue, "returning messages to", source, key(source), key(queue))
         }
     }
 
     func restoreDelayed(of queue: String) throws(BrokerError) -> Int {
-        try step { () throws(BrokerError) in try call("restoreDelayed", queue, "returning messages to") }
+        try step { () throws(BrokerError) in try call(broker.scripts.restoreDelayed, queue, "returning messages to") }
     }
 }
 
 extension RedisQueues: DelayListing {
     func claimDelayed(of queue: String, ticket: String) throws(BrokerError) -> Bool {
-        try call("claimDelayed", queue, "listing the delayed tasks of", ticket).integer == 1
+        try call(broker.scripts.claimDelayedListing, queue, "listing the delayed tasks of", ticket).integer == 1
     }
 
     func delayed(of queue: String, after cursor: String) throws(BrokerError) -> (batch: DeliveryBatch, cursor: String?)
     {
-        let reply = try call("listDelayed", queue, "listing the delayed tasks of", cursor).array ?? []
+        let reply = try call(broker.scripts.listDelayed, queue, "listing the delayed tasks of", cursor).array ?? []
         var bytes: [UInt8] = []
         var deliveries: [BrokerDelivery] = []
         for message in reply.dropFirst() {

@@ -3,7 +3,7 @@ import ChardRedis
 extension ModelCache {
     static let scripts = [publishScript]
 
-    static let publishScript = SharedScripts["weights-publish"]
+    static let publishScript = LuaLibrary.state.script(PackageResources.weights_publish_lua)
 
     func publish(
         _ model: String,

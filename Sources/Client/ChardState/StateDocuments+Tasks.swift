@@ -28,24 +28,34 @@ extension StateDocuments {
 
     package func commit(_ name: String, _ write: TaskWrite) async throws(StateError) -> TaskWrite.Outcome {
         let (key, log) = try await locateWithLog(name)
-        var content: [UInt8] = []
-        let action: String
-        switch write.action {
-        case .write(let data): (action, content) = ("write", try tail(data, options.newWriter(), key))
-        case .delete: action = "delete"
-        case .expire: action = "expire"
-        }
         let expected =
             switch write.condition {
             case .any: "any"
             case .absent: "none"
             case .version(let version): String(version)
             }
-        let arguments: [any RedisArgument] = [
-            action, content, milliseconds(write.ttl), expected, write.identity.id, write.identity.delivery.rawValue,
-            write.fence, write.identity.formerID, options.origin,
+        var arguments: [any RedisArgument] = [
+            milliseconds(write.ttl),
+            expected,
+            write.identity.id,
+            write.identity.delivery.rawValue,
+            write.fence,
+            write.identity.formerID,
+            options.origin,
         ]
-        let reply = try await evaluateWithLog(StateScripts.commit, key, log, arguments)
+
+        let script: RedisScript
+        switch write.action {
+        case .write(let data):
+            script = StateScripts.commitWrite
+            arguments.append(try tail(data, options.newWriter(), key))
+        case .delete:
+            script = StateScripts.commitDelete
+        case .expire:
+            script = StateScripts.commitExpire
+        }
+
+        let reply = try await evaluateWithLog(script, key, log, arguments)
         let numbers = reply.array?.compactMap(\.integer) ?? []
         if numbers.count == 2, numbers[0] == 2 { return .duplicate(version: numbers[1]) }
         if numbers.count == 2, numbers[0] == 3 { return .stale(fence: numbers[1]) }

@@ -2,30 +2,7 @@ import ChardRedis
 
 /// Finds the Redis permissions that a worker lacks, without changing anything.
 package enum RedisPermissions {
-    /// Needs Redis 7.0. Keys and channels are passed as arguments, because Redis would reject the script for a forbidden key.
-    private static let script = RedisScript(
-        """
-        local missing = {}
-        local function try(what, ...)
-            if not redis.acl_check_cmd(...) then missing[#missing + 1] = what end
-        end
-        if not redis.acl_check_cmd then return missing end
-        local names = #ARGV
-        for i = 1, names do
-            try('keys ' .. ARGV[i] .. '*', 'SET', ARGV[i] .. 'check', '1')
-        end
-        try('channels ' .. ARGV[1] .. '*', 'PUBLISH', ARGV[1] .. 'check', '1')
-        if #missing > 0 then return missing end
-        local key = ARGV[1] .. 'check'
-        for _, call in ipairs({
-            {'GET', key}, {'DEL', key}, {'EXPIRE', key, '1'}, {'INCR', key}, {'HSET', key, 'a', '1'}, {'HGETALL', key},
-            {'ZADD', key, '1', 'a'}, {'ZRANGE', key, '0', '1'}, {'SUBSCRIBE', key}, {'SCRIPT', 'LOAD', 'return 1'},
-        }) do
-            try('command ' .. call[1], unpack(call))
-        end
-        return missing
-        """
-    )
+    private static let script = LuaLibrary.standard.script(PackageResources.missing_permissions_lua)
 
     /// The prefixes of a worker's keys. The first is that of results, which are also channels.
     static func names(_ configuration: WorkerConfiguration) -> [String] {

@@ -15,7 +15,7 @@ package final class RedisNamespace: Sendable {
     /// Follows the app's prefix if Chard cannot write results as the app does.
     private static let ownResults = "chard-own:"
     /// The first half of every mark.
-    /// The script `is-own` searches for it.
+    /// `is_own.lua` searches for it.
     private static let markStart = "c4a2d5e5"
 
     private struct State {
@@ -114,7 +114,7 @@ package final class RedisNamespace: Sendable {
         return found
     }
 
-    private static let ownerScript = SharedScripts["is-own"]
+    private static let ownerScript = LuaLibrary.standard.script(PackageResources.is_own_lua)
 
     /// Nil if the user has just lost the permission for former keys.
     private static func answer(_ reply: RedisValue) throws(RedisError) -> Bool? {
@@ -183,9 +183,8 @@ extension RedisClient {
     /// Whether the user may run a command with one key or channel; true if the server cannot say. Unlike an attempt, this
     /// adds nothing to the server's ACL log.
     package func permits(_ command: String, _ name: String, timeout: Duration? = nil) async throws(RedisError) -> Bool {
-        let script = SharedScripts["permits"].source
-        return try await pipeline([RedisCommand("EVAL", script, 0, command, name)], timeout: timeout).first?.integer
-            != 0
+        let question = RedisCommand(evaluateSource: .permits, keys: [], arguments: [command, name])
+        return try await pipeline([question], timeout: timeout).first?.integer != 0
     }
 
     /// Asks the primaries and the replicas of a cluster, because a subscriber may be connected to any of them.

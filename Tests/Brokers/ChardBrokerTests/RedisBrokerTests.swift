@@ -207,9 +207,9 @@ struct RedisBrokerTests {
             guard ends else { return #expect(await session.next(2) == ["resumed", "may start 1"]) }
             let lease = try #require(try await redis("ZRANGE", redis.keys.leases, 0, 0).array?.first?.text)
             let other = RedisLease().id
-            let script = try #require(broker.broker as? RedisBroker).scripts.lease.source
+            let script = try #require(broker.broker as? RedisBroker).scripts.renewLease.source
             try await redis("ZADD", redis.keys.leases, 0, lease, Int.max / 2048, other)
-            try await redis("EVAL", script, 1, redis.keys.leases, "renew", other, 1)
+            try await redis("EVAL", script, 1, redis.keys.leases, other, 1)
             link.cut()
             #expect(await session.next().first?.hasPrefix("lost") == true)
             try await session.consume(broker.queue)
@@ -245,8 +245,8 @@ struct RedisBrokerTests {
             let name = broker.queue.name
             _ = try await reader.perform { (queues) throws(BrokerError) in try queues.take(from: name) }
             let lease = try #require(try await redis("ZRANGE", redis.keys.leases, 0, 0).array?.first?.text)
-            let script = try #require(broker.broker as? RedisBroker).scripts.lease
-            try await redis("EVAL", script.source, 1, redis.keys.leases, "release", lease)
+            let script = try #require(broker.broker as? RedisBroker).scripts.releaseLease
+            try await redis("EVAL", script.source, 1, redis.keys.leases, lease)
             let session = TestSession(broker.broker)
             try await session.consume(broker.queue)
             try await other.client.publish(broker.message("later"), delay: .milliseconds(50), isFine: true)

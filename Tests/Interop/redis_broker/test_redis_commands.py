@@ -112,7 +112,7 @@ def test_every_command_works_with_the_smallest_rule(redis_worker: Workers, redis
 
 def test_the_scripts_run_only_the_commands_of_the_smallest_rule() -> None:
     """Also on paths that no other test takes with this rule. Users have copied it, so it must not grow."""
-    scripts = "".join(path.read_text() for path in (ROOT / "Sources/Brokers/ChardRedisBroker/Scripts").iterdir())
+    scripts = "".join(path.read_text() for path in (ROOT / "Sources/Brokers/ChardRedisBroker/Lua").iterdir())
     commands = {f"+{name.lower()}" for name in re.findall(r"call\('([A-Z]+)'", scripts)}
     assert len(commands) > 20 and commands - set(ONLY_COMMANDS.split()) == set()
 

@@ -16,12 +16,14 @@ BACKGROUND = re.compile(
     "|".join(
         (
             r"^(PING|SCRIPT|INFO|ROLE|WAIT 0|HSCAN|ZCOUNT)\b",
-            r"worker\.heartbeat|chard:broker:leases (XX|renew|status) |chard-leases-",
+            r"worker\.heartbeat|chard:broker:leases XX |chard-leases-",
             r"^M?GET chard-flow-\S*(entries-change|made:)|chard-flow-\S*checked:",
             r"^WITH (due|waiting) |SET (poll_at = now|driver =)|chard\.process_drivers",
         )
     )
 )
+#: The broker's scripts that renew a lease and read a queue's status, by the commands that they run.
+BACKGROUND_SCRIPTS = re.compile(r"\nZADD chard:broker:leases .*\nHKEYS |\AHEXISTS chard:broker:queues .*\n")
 
 
 class Traffic:
@@ -54,14 +56,21 @@ class Traffic:
 
     def _commands(self, lines: Iterator[dict[str, str]]) -> Iterator[str]:
         """The commands inside a script count if its call does."""
-        is_counted = False
+        calls: list[list[str]] = []
+        is_own = False
         for line in lines:
             if line["command"] == "ECHO end of count":
-                return
+                break
             if line["client_type"] != "lua":
-                is_counted = int(line["client_port"]) in self._redis.ports and not BACKGROUND.search(line["command"])
-            if is_counted:
-                yield _name(line["command"])
+                is_own = int(line["client_port"]) in self._redis.ports
+                if is_own:
+                    calls.append([])
+            if is_own:
+                calls[-1].append(line["command"])
+
+        for call, *inner in calls:
+            if not BACKGROUND.search(call) and not BACKGROUND_SCRIPTS.search("\n".join(inner)):
+                yield from map(_name, [call, *inner])
 
     def _streams(self) -> Counter[str]:
         return _count(self._amqp, _methods) + _count(self._postgres, _statements)

@@ -1,31 +1,61 @@
-"""The scripts of `redis_scripts.lua`, which the Swift worker runs too."""
+"""The Redis scripts in the folder `lua`. The Swift worker runs most of them too.
 
+A line `-- include: NAME` stands for the code of the file `NAME.lua`, which a script includes at most once. Comments on
+their own lines are not sent to Redis. `LuaLibrary.swift` reads the files in the same way.
+"""
+
+import functools
 import pkgutil
 
-
-def _read() -> dict[str, str]:
-    sources: dict[str, str] = {}
-    name = ""
-    for line in (pkgutil.get_data(__name__, "redis_scripts.lua") or b"").decode().splitlines():
-        if line.startswith("--- "):
-            name, _, parts = line[4:].partition(":")
-            sources[name] = "".join(sources[part] for part in parts.split())
-        elif line and not line.lstrip().startswith("--"):
-            sources[name] += line + "\n"
-    return sources
+_INCLUDE = "-- include: "
 
 
-_SOURCES = _read()
-BEGIN = _SOURCES["step-begin"]
-RENEW = _SOURCES["step-renew"]
-DOUBT = _SOURCES["step-doubt"]
-FINISH = _SOURCES["step-finish"]
-LEAVE = _SOURCES["step-leave"]
-TRACK = _SOURCES["step-track"]
-WRITE = _SOURCES["checkpoint-write"]
-READ = _SOURCES["checkpoint-read"]
-COMMIT = _SOURCES["state-commit"]
-PUBLISH_WEIGHTS = _SOURCES["weights-publish"]
-IS_OWN = _SOURCES["is-own"]
-PERMITS = _SOURCES["permits"]
-FULL_SERVER = _SOURCES["full-server"]
+@functools.cache
+def _lines(name: str) -> list[str]:
+    data = pkgutil.get_data(__name__, f"lua/{name}.lua") or b""
+    return data.decode().splitlines()
+
+
+def _expand(name: str, included: set[str]) -> str:
+    source = ""
+    for line in _lines(name):
+        code = line.lstrip()
+        if code.startswith(_INCLUDE):
+            part = code.removeprefix(_INCLUDE)
+            if part not in included:
+                included.add(part)
+                source += _expand(part, included)
+        elif line and not code.startswith("--"):
+            source += line + "\n"
+    return source
+
+
+def _script(name: str) -> str:
+    return _expand(name, set())
+
+
+BEGIN = _script("step_begin")
+RENEW = _script("step_renew")
+DOUBT = _script("step_doubt")
+FINISH = _script("step_finish")
+LEAVE = _script("step_leave")
+TRACK = _script("step_track")
+
+WRITE = _script("checkpoint_write")
+READ = _script("checkpoint_read")
+
+COMMIT_WRITE = _script("state_commit_write")
+COMMIT_DELETE = _script("state_commit_delete")
+COMMIT_EXPIRE = _script("state_commit_expire")
+PUBLISH_WEIGHTS = _script("weights_publish")
+WEIGHTS_INFO = _script("weights_info")
+INCREMENT_METRIC = _script("metric_increment")
+DELETE_METRIC = _script("metric_delete")
+
+IS_OWN = _script("is_own")
+PERMITS = _script("permits")
+
+STORE_RETRY = _script("result_store_retry")
+STORE_WHEN_FULL = _script("result_store_when_full")
+ADD_CHORD_PART = _script("chord_add_part")
+RELEASE_CHORD_CLAIM = _script("chord_release_claim")

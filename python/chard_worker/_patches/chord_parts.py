@@ -11,12 +11,7 @@ from typing import Any
 import celery
 from celery.backends.base import BaseKeyValueStoreBackend
 
-#: Keys: the parts, and their IDs. Arguments: the part's ID, seconds until expiry, and the command that adds the part.
-_ADD = """
-if redis.call('EXISTS', KEYS[1]) == 0 then redis.call('DEL', KEYS[2]) end
-if redis.call('SADD', KEYS[2], ARGV[1]) == 1 then redis.call(ARGV[3], KEYS[1], unpack(ARGV, 4)) end
-if ARGV[2] ~= '0' then redis.call('EXPIRE', KEYS[2], ARGV[2]) end
-"""
+from .._common.redis_scripts import ADD_CHORD_PART
 
 
 @functools.cache
@@ -83,7 +78,7 @@ class _Part:
     def _pipeline(self) -> Any:
         pipe = self._backend.client.pipeline()
         expires = int(self._backend.expires or 0)
-        add = functools.partial(pipe.eval, _ADD, 2, self._parts, self._ids, self._id, expires)
+        add = functools.partial(pipe.eval, ADD_CHORD_PART, 2, self._parts, self._ids, self._id, expires)
         delete = pipe.delete
         pipe.zadd = lambda _, scores: add("ZADD", self._index, *scores)
         pipe.rpush = lambda _, part: add("RPUSH", part)

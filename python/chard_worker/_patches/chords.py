@@ -10,12 +10,12 @@ from typing import Any
 from celery import states
 from celery.exceptions import TaskRevokedError
 
-_RELEASE = "if redis.call('GET', KEYS[1]) ~= 'done' then redis.call('DEL', KEYS[1]) end"
+from .._common.redis_scripts import RELEASE_CHORD_CLAIM
 
 
 def release_claim(backend: Any, group: str | None) -> None:
     if group and _has_claims(backend):
-        backend.client.eval(_RELEASE, 1, backend.get_key_for_group(group, ".c"))
+        backend.client.eval(RELEASE_CHORD_CLAIM, 1, backend.get_key_for_group(group, ".c"))
 
 
 def is_claimed(backend: Any, group: str | None) -> bool:

@@ -5,14 +5,8 @@ import sys
 from typing import Any
 
 from .._common.job import current_job
-from .._common.redis_scripts import FULL_SERVER
+from .._common.redis_scripts import STORE_WHEN_FULL
 from .._protocol import channel
-
-#: Keys: the result, and the memory that was in use when the server became full. Arguments: the result and its seconds.
-_STORE = f"""{FULL_SERVER}
-if ARGV[2] == '0' then redis.call('SET', KEYS[1], ARGV[1]) else redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1]) end
-redis.call('PUBLISH', KEYS[1], ARGV[1])
-"""
 
 
 def install(backend: Any) -> None:
@@ -30,6 +24,6 @@ def install(backend: Any) -> None:
             if "maxmemory" not in str(error) or not (job and job.order.flags & channel.BACKEND_IS_BROKER):
                 raise
         prefix = self.get_key_for_task("-")[: -len("celery-task-meta--")]
-        return self.client.eval(_STORE, 2, key, prefix + b"chard-full", value, int(self.expires or 0))
+        return self.client.eval(STORE_WHEN_FULL, 2, key, prefix + b"chard-full", value, int(self.expires or 0))
 
     module.RedisBackend._set = store

@@ -10,19 +10,9 @@ from typing import Any
 
 from .._common import times
 from .._common.job import current_job
+from .._common.redis_scripts import STORE_RETRY
 
 _RETRY = '{"status": "RETRY"'
-#: Returns a FAILURE or REVOKED instead of overwriting it, unless it is the third argument.
-_STORE = """
-local status = string.match(redis.call('GETRANGE', KEYS[1], 0, 19), '^{"status": "(%u+)"')
-if status == 'SUCCESS' then return end
-if status == 'FAILURE' or status == 'REVOKED' then
-  local stored = redis.call('GET', KEYS[1])
-  if stored ~= ARGV[3] then return stored end
-end
-if ARGV[2] == '0' then redis.call('SET', KEYS[1], ARGV[1]) else redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1]) end
-redis.call('PUBLISH', KEYS[1], ARGV[1])
-"""
 
 
 def install(backend: Any) -> None:
@@ -35,7 +25,7 @@ def install(backend: Any) -> None:
     def store(self: Any, key: Any, value: Any, *args: Any, **kwargs: Any) -> Any:
         if not (isinstance(value, str) and value.startswith(_RETRY)):
             return original(self, key, value, *args, **kwargs)
-        arguments = _STORE, 1, key, value, int(self.expires or 0)
+        arguments = STORE_RETRY, 1, key, value, int(self.expires or 0)
         final = self.client.eval(*arguments, "")
         # That of an earlier message with the same ID, such as a failed job that was sent again.
         if final and not _is_newer_than_job(self.decode(final).get("date_done")):

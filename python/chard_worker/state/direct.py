@@ -4,7 +4,7 @@ import contextlib
 import logging
 from typing import Any
 
-from .._common.redis_scripts import COMMIT
+from .._common import redis_scripts as scripts
 from .._storage.access import Operation, Write
 from .._storage.connection import Connection
 from .._storage.errors import AlreadyExists, NotFound, Unavailable, VersionConflict
@@ -17,6 +17,7 @@ _ATTEMPTS = 3
 #: Only Chard workers own sessions.
 _NO_FENCE = 0
 _COMPARED: tuple[Operation, ...] = ("create", "update", "write", "delete")
+_COMMIT_SCRIPTS = {"write": scripts.COMMIT_WRITE, "delete": scripts.COMMIT_DELETE, "expire": scripts.COMMIT_EXPIRE}
 
 
 class DirectAccess:
@@ -87,21 +88,27 @@ class DirectAccess:
         return Series(self._name, write.operation, write.step, self._within)
 
     def _send(self, write: Write) -> list[int]:
-        tail = pack(write.json.encode(), self._connection.settings.compress_above, self._connection.namespace.mark)
-        arguments = [write.action, tail, self._default_ttl if write.ttl is None else write.ttl, write.expected]
+        connection = self._connection
+        script = _COMMIT_SCRIPTS[write.action]
+        ttl = self._default_ttl if write.ttl is None else write.ttl
+        tail = pack(write.json.encode(), connection.settings.compress_above, connection.namespace.mark)
+
+        def evaluate(keys: list[str], id: str, delivery: str, former_id: str) -> list[int]:
+            arguments: list[Any] = [ttl, write.expected, id, delivery, _NO_FENCE, former_id, connection.origin]
+            if write.action == "write":
+                arguments.append(tail)
+            with connection.use(self._key) as redis:
+                return list(redis.eval(script, len(keys), *keys, *arguments))
+
         if self._task is None:
-            return self._evaluate([self._key], [*arguments, "", "first"])
+            return evaluate([self._key], "", "first", "")
+
         # The log makes it safe to send a write again after a lost reply.
         keys = [self._key, self._log]
         delivery = self._task.delivery
         id, former_id = self._task.next_ids(self._series(write))
         for _ in range(_ATTEMPTS - 1):
             with contextlib.suppress(Unavailable):
-                return self._evaluate(keys, [*arguments, id, delivery], former_id)
+                return evaluate(keys, id, delivery, former_id)
             delivery = "resent" if delivery == "first" else delivery
-        return self._evaluate(keys, [*arguments, id, delivery], former_id)
-
-    def _evaluate(self, keys: list[str], arguments: list[Any], former_id: str = "") -> list[int]:
-        origin = self._connection.origin
-        with self._connection.use(self._key) as redis:
-            return list(redis.eval(COMMIT, len(keys), *keys, *arguments, _NO_FENCE, former_id, origin))
+        return evaluate(keys, id, delivery, former_id)

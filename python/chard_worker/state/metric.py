@@ -4,21 +4,12 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from .._common import redis_scripts as scripts
 from .._storage.connection import Connection
 from .._storage.values import wrong_data
 from .threads import threads
 from .watch import Watch
 
-# All Python processes share one node's fields, so the hash does not grow with each new process.
-_INCREMENT = """
-redis.call('HINCRBY', KEYS[1], ARGV[1], ARGV[2])
-redis.call('PUBLISH', KEYS[1], '{"change": "counted", "node": "python", ' .. ARGV[3] .. '}')
-"""
-_DELETE = """
-local existed = redis.call('UNLINK', KEYS[1])
-if existed == 1 then redis.call('PUBLISH', KEYS[1], '{"change": "deleted", ' .. ARGV[1] .. '}') end
-return existed
-"""
 _SIGNS = {b"p": 1, b"n": -1}
 
 
@@ -40,9 +31,10 @@ class Metric:
         if type(by) is not int:
             raise TypeError(f"by must be an integer, not {type(by).__name__}")
         connection, key = self._place()
+        # All Python processes share one node's fields, so the hash does not grow with each new process.
         field = f"python#{connection.namespace.mark}:{'n' if by < 0 else 'p'}"
         with connection.use(key) as redis:
-            redis.eval(_INCREMENT, 1, key, field, abs(by), connection.origin)
+            redis.eval(scripts.INCREMENT_METRIC, 1, key, field, abs(by), connection.origin)
 
     def read(self) -> MetricReading:
         connection, key = self._place()
@@ -60,7 +52,7 @@ class Metric:
         """Returns whether it existed."""
         connection, key = self._place()
         with connection.use(key) as redis:
-            return bool(redis.eval(_DELETE, 1, key, connection.origin))
+            return bool(redis.eval(scripts.DELETE_METRIC, 1, key, connection.origin))
 
     def watch(self) -> Watch:
         return Watch(self._connection(), "metric", self.name)

@@ -16,7 +16,6 @@ _HEADER_BYTES = 64
 _PART_BYTES = 1 << 20
 _MAX_BYTES = 256 << 20
 _STAGING_SECONDS = 600
-_INFO = "return {redis.call('GETRANGE', KEYS[1], 0, 63), redis.call('STRLEN', KEYS[1])}"
 
 
 @dataclass(frozen=True)
@@ -62,7 +61,7 @@ class Weights:
     def info(self) -> WeightsInfo | None:
         connection, key = self._place()
         with connection.use(key) as redis:
-            header, length = redis.eval(_INFO, 1, key)
+            header, length = redis.eval(scripts.WEIGHTS_INFO, 1, key)
         return WeightsInfo(unpack(header, key).version, length - _HEADER_BYTES) if length else None
 
     def delete(self) -> bool:

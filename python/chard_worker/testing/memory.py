@@ -4,6 +4,7 @@ Each Lua script has a method here. `Tests/Python/test_testing_memory.py` compare
 """
 
 import contextlib
+import functools
 import math
 import threading
 import time
@@ -16,7 +17,6 @@ from .._common.job import current_job
 from .._storage.connection import Connection
 from .._storage.errors import StateError
 from .._storage.settings import Settings
-from ..state import metric, weights
 
 _DAY = 86_400_000
 
@@ -52,11 +52,13 @@ class Memory:
             scripts.TRACK: lambda *_: 1,
             scripts.WRITE: self._write_checkpoint,
             scripts.READ: self._read_checkpoint,
-            scripts.COMMIT: self._commit,
-            metric._INCREMENT: self._increment,
-            metric._DELETE: lambda keys, _: self.delete(keys[0]),
+            scripts.COMMIT_WRITE: functools.partial(self._commit, "write"),
+            scripts.COMMIT_DELETE: functools.partial(self._commit, "delete"),
+            scripts.COMMIT_EXPIRE: functools.partial(self._commit, "expire"),
+            scripts.INCREMENT_METRIC: self._increment,
+            scripts.DELETE_METRIC: lambda keys, _: self.delete(keys[0]),
             scripts.PUBLISH_WEIGHTS: self._publish_weights,
-            weights._INFO: lambda keys: [(stored := self.get(keys[0]) or b"")[:64], len(stored)],
+            scripts.WEIGHTS_INFO: lambda keys: [(stored := self.get(keys[0]) or b"")[:64], len(stored)],
         }
 
     def expire(self) -> None:
@@ -178,12 +180,25 @@ class Memory:
         self.set(keys[0], {"after": after.encode(), **self.values.get(keys[0], {}), "fence": fence}, ex=kept)
         return [self.hget(keys[0], field) for field in ("data", "format", "after")]
 
-    def _commit(self, keys: list[str], action: str, tail: bytes, ttl: int, expected: Any, *writer: Any) -> list[int]:
-        (id, delivery, _, former_id, _), key = writer, keys[0]
+    def _commit(
+        self,
+        action: str,
+        keys: list[str],
+        ttl: int,
+        expected: Any,
+        write_id: str,
+        delivery: str,
+        _fence: int,
+        former_id: str,
+        _origin: str,
+        tail: bytes = b"",
+    ) -> list[int]:
+        key = keys[0]
         log: list[str] = self.values.get(keys[1], []) if keys[1:] else []
         version = self._version(key)
         marks = "r" if delivery == "first" else "rf"
-        if id := next((one for one in (former_id, id) if one and any(one + mark in log for mark in marks)), ""):
+        logged_ids = (one for one in (former_id, write_id) if one and any(one + mark in log for mark in marks))
+        if id := next(logged_ids, ""):
             if expected == "none" and id + "c" not in log:
                 return [0, version]
             return [-1, 0] if action != "write" and id + "m" in log else [2, version]
@@ -194,7 +209,7 @@ class Memory:
         if keys[1:]:
             marks = "r" if delivery == "repeat" else "f"
             marks += "m" * (action != "write" and not version) + "c" * (expected == "none")
-            self.set(keys[1], [*(writer[0] + mark for mark in marks), *log][:1000], (ttl or 6 * _DAY) + _DAY)
+            self.set(keys[1], [*(write_id + mark for mark in marks), *log][:1000], (ttl or 6 * _DAY) + _DAY)
         if action == "write":
             version = self._next_version(key)
             self.set(key, b"%d%s" % (version, tail), ttl)

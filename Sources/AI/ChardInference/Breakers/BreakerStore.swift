@@ -19,24 +19,11 @@ struct BreakerStore: Sendable {
     /// An unused state is forgotten after this time.
     let lifetime: Duration
 
-    /// Writes only over what the writer has read. The clock of all workers is Redis's.
-    private static let exchange = RedisScript(
-        """
-        local t = redis.call('TIME')
-        local now = t[1] * 1000 + math.floor(t[2] / 1000)
-        local mark = redis.call('HGET', KEYS[1], 'mark') or ''
-        if ARGV[1] == 'read' or mark ~= ARGV[2] then
-            return {0, mark, redis.call('HGET', KEYS[1], 'state') or '', now}
-        end
-        redis.call('HSET', KEYS[1], 'mark', ARGV[3], 'state', ARGV[4])
-        redis.call('PEXPIRE', KEYS[1], ARGV[5])
-        if ARGV[6] ~= '' then redis.call('PUBLISH', ARGV[6], KEYS[1]) end
-        return {1, ARGV[3], ARGV[4], now}
-        """
-    )
+    private static let readScript = LuaLibrary.standard.script(PackageResources.breaker_read_lua)
+    private static let writeScript = LuaLibrary.standard.script(PackageResources.breaker_write_lua)
 
     func read() async throws -> Stored {
-        try await run(["read"]).stored
+        try await run(Self.readScript, []).stored
     }
 
     /// Writes a state over the one that was read, unless another worker was faster.
@@ -49,14 +36,14 @@ struct BreakerStore: Sendable {
     ) async throws -> (written: Bool, stored: Stored) {
         let state = Array(try JSONEncoder().encode(breaker))
         let mark = String(UInt64.random(in: 1 ... .max), radix: 36)
-        return try await run([
-            "write", stored.mark, mark, state, Int(lifetime.milliseconds), announce ? channel : "",
+        return try await run(Self.writeScript, [
+            stored.mark, mark, state, Int(lifetime.milliseconds), announce ? channel : "",
         ])
     }
 
-    private func run(_ arguments: [any RedisArgument]) async throws -> (written: Bool, stored: Stored) {
+    private func run(_ script: RedisScript, _ arguments: [any RedisArgument]) async throws -> (written: Bool, stored: Stored) {
         let reply = try await redis.evaluate(
-            Self.exchange,
+            script,
             keys: [key],
             arguments: arguments,
             timeout: .seconds(1)

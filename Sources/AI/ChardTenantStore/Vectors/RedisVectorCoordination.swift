@@ -11,7 +11,6 @@ package final class RedisVectorCoordination: VectorCoordination {
     private let namespace: RedisNamespace
     /// What precedes every key, once it is known.
     private let start = Mutex<String?>(nil)
-    private static let now = "local t = redis.call('TIME') local now = t[1] * 1000 + math.floor(t[2] / 1000)\n"
 
     /// `prefix` follows the namespace's prefix in every key.
     package init(client: RedisClient, prefix: String, namespace: RedisNamespace = RedisNamespace()) {
@@ -20,14 +19,7 @@ package final class RedisVectorCoordination: VectorCoordination {
         self.prefix = prefix
     }
 
-    /// Only a new layout gets the app's mark. Apps that have shared one may share the stores too.
-    private static let stateScript = RedisScript(
-        now + """
-            if redis.call('HSETNX', KEYS[1], 'in_force', ARGV[1]) == 1 then redis.call('HSET', KEYS[1], ARGV[2], 1) end
-            local v = redis.call('HMGET', KEYS[1], 'in_force', 'pending', 'starts_at')
-            return {v[1], v[2] or '', math.max(0, (tonumber(v[3] or 0)) - now)}
-            """
-    )
+    private static let stateScript = LuaLibrary.standard.script(PackageResources.layout_state_lua)
 
     package func state(adopting layout: VectorLayout) async throws -> VectorLayoutState {
         let reply = try await run(Self.stateScript, ["layout"], [try Self.text(layout), namespace.mark]).array ?? []
@@ -41,15 +33,7 @@ package final class RedisVectorCoordination: VectorCoordination {
         )
     }
 
-    private static let announceScript = RedisScript(
-        now + """
-            local v = redis.call('HMGET', KEYS[1], 'in_force', 'pending')
-            if v[1] ~= ARGV[1] then return 0 end
-            if v[2] then return v[2] == ARGV[2] and 1 or 0 end
-            redis.call('HSET', KEYS[1], 'pending', ARGV[2], 'starts_at', string.format('%.0f', now + ARGV[3]))
-            return 1
-            """
-    )
+    private static let announceScript = LuaLibrary.standard.script(PackageResources.layout_announce_lua)
 
     package func announce(
         _ pending: VectorLayout,
@@ -60,27 +44,13 @@ package final class RedisVectorCoordination: VectorCoordination {
         return try await run(Self.announceScript, ["layout"], arguments).integer == 1
     }
 
-    private static let finishScript = RedisScript(
-        """
-        if redis.call('HGET', KEYS[1], 'pending') ~= ARGV[1] then return 0 end
-        redis.call('HSET', KEYS[1], 'in_force', ARGV[1])
-        redis.call('HDEL', KEYS[1], 'pending', 'starts_at')
-        return 1
-        """
-    )
+    private static let finishScript = LuaLibrary.standard.script(PackageResources.layout_finish_lua)
 
     package func finish(_ pending: VectorLayout) async throws -> Bool {
         try await run(Self.finishScript, ["layout"], [try Self.text(pending)]).integer == 1
     }
 
-    private static let beginWriteScript = RedisScript(
-        now + """
-            if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end
-            redis.call('ZADD', KEYS[2], string.format('%.0f', now + ARGV[2]), ARGV[1])
-            redis.call('PEXPIRE', KEYS[2], ARGV[2] * 2)
-            return 1
-            """
-    )
+    private static let beginWriteScript = LuaLibrary.standard.script(PackageResources.collection_begin_write_lua)
 
     package func beginWrite(_ collection: String, token: String, lease: Duration) async throws -> Bool {
         try await run(Self.beginWriteScript, keys(collection), [token, lease.milliseconds]).integer == 1
@@ -91,15 +61,7 @@ package final class RedisVectorCoordination: VectorCoordination {
         _ = try? await client.send(RedisCommand("ZREM", key: key, token))
     }
 
-    private static let beginMoveScript = RedisScript(
-        now + """
-            local owner = redis.call('GET', KEYS[1])
-            if owner and owner ~= ARGV[1] then return -1 end
-            redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
-            redis.call('ZREMRANGEBYSCORE', KEYS[2], '-inf', string.format('%.0f', now))
-            return redis.call('ZCARD', KEYS[2])
-            """
-    )
+    private static let beginMoveScript = LuaLibrary.standard.script(PackageResources.collection_begin_move_lua)
 
     package func beginMove(_ collection: String, token: String, lease: Duration) async throws -> Int? {
         let reply = try await run(Self.beginMoveScript, keys(collection), [token, lease.milliseconds])
@@ -120,14 +82,7 @@ package final class RedisVectorCoordination: VectorCoordination {
         await release(keys(collection)[0], token)
     }
 
-    private static let holdScript = RedisScript(
-        """
-        local owner = redis.call('GET', KEYS[1])
-        if owner and owner ~= ARGV[1] then return 0 end
-        redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
-        return 1
-        """
-    )
+    private static let holdScript = LuaLibrary.standard.script(PackageResources.rebalance_hold_lua)
 
     package func holdRebalance(token: String, lease: Duration) async throws -> Bool {
         try await run(Self.holdScript, ["rebalance"], [token, lease.milliseconds]).integer == 1
@@ -139,13 +94,9 @@ package final class RedisVectorCoordination: VectorCoordination {
 }
 
 extension RedisVectorCoordination {
-    private static let releaseScript = RedisScript(
-        "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0"
-    )
-
     /// An attempt that fails leaves the lease to run out.
     private func release(_ name: String, _ token: String) async {
-        _ = try? await run(Self.releaseScript, [name], [token])
+        _ = try? await run(.releaseLock, [name], [token])
     }
 
     /// The holds are kept beside the layout, which may be under its former key.

@@ -63,22 +63,5 @@ extension Reencryption {
         }
     }
 
-    /// Arguments: the old value, the new value, and its field or index. Lists and sorted sets hold the parts of chords.
-    private static let swap = RedisScript(
-        """
-        local key, old, new, place = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
-        local kind = redis.call('TYPE', key)['ok']
-        if kind == 'string' and redis.call('GET', key) == old then
-          redis.call('SET', key, new, 'KEEPTTL')
-        elseif kind == 'hash' and redis.call('HGET', key, place) == old then
-          redis.call('HSET', key, place, new)
-        elseif kind == 'list' and redis.call('LINDEX', key, place) == old then
-          redis.call('LSET', key, place, new)
-        elseif kind == 'zset' and redis.call('ZSCORE', key, old) then
-          redis.call('ZADD', key, redis.call('ZSCORE', key, old), new)
-          redis.call('ZREM', key, old)
-        end
-        return 1
-        """
-    )
+    private static let swap = LuaLibrary.standard.script(PackageResources.reencrypt_value_lua)
 }

@@ -35,7 +35,7 @@ final class RedisLeaseKeeper {
             }
             do throws(BrokerError) {
                 if link == nil { link = try connector.connect() }
-                _ = try link?.call(ScriptCall(broker.scripts.lease, "renew", lease, 0), "renewing the lease")
+                _ = try link?.call(ScriptCall(broker.scripts.renewLease, lease, 0), "renewing the lease")
             } catch {
                 link = nil
                 connector.failed(error)

@@ -45,7 +45,7 @@ extension RedisSessionConnection {
     func consume(_ queue: String, consumerTag: String, channel: UInt16) throws(BrokerError) {
         try onChannel(channel) { (channel) throws(BrokerError) in
             let attempt = "consuming from queue \(queue)"
-            if try write(ScriptCall(broker.scripts.queue, "exists", queue), attempt)?.isNull == true {
+            if try write(ScriptCall(broker.scripts.queueExists, queue), attempt)?.isNull == true {
                 throw .missingQueue(queue, attempt: attempt)
             }
             let consumer = makeConsumer(queue, consumerTag, channel)

@@ -43,7 +43,7 @@ extension RedisSessionConnection: ConfirmingConnection {
 
     /// Ends the lease. It also requeues the messages whose acknowledgement may have arrived, but which never started.
     var releaseCall: ScriptCall {
-        var call = ScriptCall(broker.scripts.lease, "release", lease.id)
+        var call = ScriptCall(broker.scripts.releaseLease, lease.id)
         for serial in (Array(starts.keys) + requeuedAfterOperations).sorted(by: >) {
             guard let copy = copies[serial] else { continue }
             call.add(receipt: serial, of: lease)
@@ -63,7 +63,7 @@ extension RedisSessionConnection: ConfirmingConnection {
             guard keepsDeliveries, !isKnown else { throw endLease() }
             leaseState = .restoring
         }
-        _ = try link.call(ScriptCall(broker.scripts.lease, "begin", lease.id), attempt)
+        _ = try link.call(ScriptCall(broker.scripts.beginLease, lease.id), attempt)
         let serials = Set(copies.keys).subtracting(answers.acknowledged).subtracting(confirmedStarts).sorted()
         for first in stride(from: 0, to: serials.count, by: 100) {
             _ = try link.call(holdCall(serials[first...].prefix(100)), attempt)
@@ -73,7 +73,7 @@ extension RedisSessionConnection: ConfirmingConnection {
         for consumer in consumers where prepared[consumer.queue] == nil && consumer.needsAcknowledgement {
             try queues.declare(consumer.queue, like: nil)
         }
-        for property in owned { _ = try link.call(leaseCall("acquire", property), attempt) }
+        for property in owned { _ = try link.call(acquireCall(property), attempt) }
         for consumer in consumers { consumer.wantsFetch = true }
         leaseState = .held
         logger.error(
@@ -86,7 +86,7 @@ extension RedisSessionConnection: ConfirmingConnection {
     }
 
     private func holdCall(_ serials: some Sequence<Int>) -> ScriptCall {
-        var call = ScriptCall(broker.scripts.lease, "hold", lease.id)
+        var call = ScriptCall(broker.scripts.holdMessages, lease.id)
         for serial in serials {
             guard let copy = copies[serial] else { continue }
             call.add(receipt: serial, of: lease)

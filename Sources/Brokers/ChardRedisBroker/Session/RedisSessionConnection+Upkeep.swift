@@ -95,7 +95,7 @@ extension RedisSessionConnection {
     }
 
     func renewal() -> ScriptCall {
-        var call = ScriptCall(broker.scripts.lease, "renew", lease.id, upkeep.mayEndLeases ? 1 : 0)
+        var call = ScriptCall(broker.scripts.renewLease, lease.id, upkeep.mayEndLeases ? 1 : 0)
         for consumer in consumers where consumer.finishedCount > 0 {
             call.add(consumer.queue)
             call.add(exchange(&consumer.finishedCount, with: 0))
@@ -143,7 +143,7 @@ extension RedisSessionConnection {
         let oldest = upkeep.serverTime(at: now) / 1000 - timeout
         let overdue = RedisCommand("ZCOUNT", broker.keys.unackedIndex, "-inf", oldest)
         if upkeep.renewed > 0, try link.call(overdue, attempt).integer == 0 { return }
-        let call = ScriptCall(broker.scripts.queue, "overdue", "", timeout, upkeep.restoreRank)
+        let call = ScriptCall(broker.scripts.listOverdue, timeout, upkeep.restoreRank)
         let reply = try link.call(call, attempt).array ?? []
         var router = RedisRouter(link)
         var count = 0
@@ -154,7 +154,7 @@ extension RedisSessionConnection {
             else { continue }
             var bytes: [UInt8] = []
             let step = broker.step(of: reader.append(record.message, from: queue, to: &bytes).priority, in: queue)
-            var call = ScriptCall(broker.scripts.queue, "restore", queue, tag, record.message)
+            var call = ScriptCall(broker.scripts.restoreOverdue, tag, record.message)
             // The record does not say which of an exchange's queues the message came from.
             for name in names { call.add(broker.keys.list(name, step: step)) }
             count += try link.call(call, attempt).integer ?? 0

@@ -175,14 +175,14 @@ final class RedisSessionConnection: BrokerConnection {
 
     // MARK: The lease
 
-    func leaseCall(_ action: String, _ property: RedisLease.Property) -> ScriptCall {
-        ScriptCall(broker.scripts.lease, action, lease.id, property.entry)
+    func acquireCall(_ property: RedisLease.Property) -> ScriptCall {
+        ScriptCall(broker.scripts.acquireProperty, lease.id, property.entry)
     }
 
     /// The call that releases it.
     func drop(_ property: RedisLease.Property) -> ScriptCall {
         owned.remove(property)
-        return leaseCall("drop", property)
+        return ScriptCall(broker.scripts.dropProperty, lease.id, property.entry)
     }
 
     /// False if another session has it.
@@ -191,11 +191,11 @@ final class RedisSessionConnection: BrokerConnection {
         if !hasLease {
             // Others wake the lease's owner from now on, and take silence for its end.
             try openListener()
-            _ = try write(ScriptCall(broker.scripts.lease, "begin", lease.id), "registering with the broker")
+            _ = try write(ScriptCall(broker.scripts.beginLease, lease.id), "registering with the broker")
             hasLease = true
             upkeep.next = .now
         }
-        let reply = try write(leaseCall("acquire", property), "registering with the broker")
+        let reply = try write(acquireCall(property), "registering with the broker")
         guard reply?.integer != 0 else { return false }
         owned.insert(property)
         if reply?.isNull == true, let link {

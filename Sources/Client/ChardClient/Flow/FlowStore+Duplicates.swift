@@ -1,6 +1,6 @@
 import ChardRedis
 
-/// Claims, bursts and followers in Redis. `DuplicateScripts` describes the keys.
+/// Claims, bursts and followers in Redis. The Lua files of `DuplicateScripts` describe the keys.
 extension FlowStore {
     private func claimKeys(_ key: String) -> [any RedisArgument] {
         ["\(prefix)unique:\(key)", "\(prefix)claim:\(key)"]
@@ -74,7 +74,11 @@ extension FlowStore {
     private static func duration(_ milliseconds: String) -> Duration { .milliseconds(Double(milliseconds) ?? 0) }
 
     func claimKeys(from offset: Int, count: Int) async throws -> [String] {
-        let reply = try await client.evaluate(DuplicateScripts.listed, keys: [claimIndex], arguments: [offset, count])
+        let reply = try await client.evaluate(
+            DuplicateScripts.listClaims,
+            keys: [claimIndex],
+            arguments: [offset, count]
+        )
         return (reply.array ?? []).compactMap(\.text)
     }
 
@@ -102,7 +106,7 @@ extension FlowStore {
 
     func follow(_ id: String, _ follower: Follower, for time: Duration) async throws -> Following {
         let reply = try await client.evaluate(
-            DuplicateScripts.follow,
+            DuplicateScripts.addFollower,
             keys: [followers(id), ended(id), ended(follower.id)],
             arguments: [follower.text, Duration.seconds(7 * 86_400).milliseconds, id, time.milliseconds]
         )
@@ -114,7 +118,7 @@ extension FlowStore {
 
     func close(_ id: String, succeeded: Bool, for time: Duration) async throws {
         let arguments: [any RedisArgument] = [succeeded ? 1 : 0, time.milliseconds]
-        _ = try await client.evaluate(DuplicateScripts.close, keys: [ended(id)], arguments: arguments)
+        _ = try await client.evaluate(DuplicateScripts.setEndMark, keys: [ended(id)], arguments: arguments)
     }
 
     func followers(of id: String) async throws -> [String] {
@@ -124,7 +128,8 @@ extension FlowStore {
 
     func answered(_ followers: [String], of id: String) async throws -> Bool {
         let key = self.followers(id)
-        return try await client.evaluate(DuplicateScripts.answered, keys: [key], arguments: followers).integer ?? 0 > 0
+        return try await client.evaluate(DuplicateScripts.removeFollowers, keys: [key], arguments: followers).integer
+            ?? 0 > 0
     }
 
     private func originalKeys(_ queue: String) -> [any RedisArgument] {
@@ -158,7 +163,7 @@ extension FlowStore {
 
     func watch(_ run: String, in queue: String) async throws {
         let arguments: [any RedisArgument] = [run, HoldLimits.lease.milliseconds]
-        _ = try await client.evaluate(DuplicateScripts.watch, keys: [watched(queue)], arguments: arguments)
+        _ = try await client.evaluate(DuplicateScripts.watchRun, keys: [watched(queue)], arguments: arguments)
     }
 
     func unwatch(_ run: String, in queue: String) async throws {
@@ -167,7 +172,7 @@ extension FlowStore {
 
     func lapsedRuns(in queue: String) async throws -> [String] {
         guard try await exists(watched(queue)) else { return [] }
-        let reply = try await client.evaluate(DuplicateScripts.lapsed, keys: [watched(queue)])
+        let reply = try await client.evaluate(DuplicateScripts.listExpiredRuns, keys: [watched(queue)])
         return (reply.array ?? []).compactMap(\.text)
     }
 

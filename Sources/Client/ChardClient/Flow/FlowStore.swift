@@ -41,7 +41,7 @@ struct FlowStore: HoldStore {
         let line = request.line
         let queue = request.queue
         let reply = try await client.evaluate(
-            FlowScripts.take,
+            FlowScripts.takeSlot,
             keys: [slots(line), holdingQueues(queue), made(queue), quiet, waiter(line)],
             arguments: [
                 line.text, request.token, request.limit, HoldLimits.lease.milliseconds, request.contender ?? queue,
@@ -60,7 +60,7 @@ struct FlowStore: HoldStore {
     /// Renews a slot, even if Redis has lost it.
     func keep(_ token: String, _ line: FlowLine) async throws {
         let arguments: [any RedisArgument] = [token, HoldLimits.lease.milliseconds]
-        _ = try await client.evaluate(FlowScripts.keep, keys: [slots(line)], arguments: arguments)
+        _ = try await client.evaluate(FlowScripts.renewSlot, keys: [slots(line)], arguments: arguments)
     }
 
     func free(_ token: String, _ line: FlowLine, of queue: String) async throws -> Int? {
@@ -80,7 +80,7 @@ struct FlowStore: HoldStore {
 
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         let reply = try await client.evaluate(
-            FlowScripts.holdingQueue,
+            FlowScripts.assignHoldingQueue,
             keys: lineKeys(queue) + [made(queue), queuesKey],
             arguments: [line.text, line.mostHoldingQueues, queue, line.isPerKey ? 1 : 0]
         )
@@ -94,16 +94,20 @@ struct FlowStore: HoldStore {
         let arguments: [any RedisArgument] = [
             line.text, holdingQueue, isHeld ? HoldLimits.openWhileHeld.milliseconds : 0,
         ]
-        _ = try await client.evaluate(FlowScripts.parked, keys: lineKeys(queue), arguments: arguments)
+        _ = try await client.evaluate(FlowScripts.recordParkedMessage, keys: lineKeys(queue), arguments: arguments)
     }
 
     func left(_ holdingQueue: Int, _ line: FlowLine, of queue: String) async throws -> Bool {
         let arguments: [any RedisArgument] = [line.text, holdingQueue]
-        return try await client.evaluate(FlowScripts.left, keys: lineKeys(queue), arguments: arguments).integer == 1
+        return try await client.evaluate(FlowScripts.closeLine, keys: lineKeys(queue), arguments: arguments).integer
+            == 1
     }
 
     func closedHoldingQueues(of queue: String) async throws -> [Int]? {
-        let reply = try await client.evaluate(FlowScripts.closed, keys: [free(queue), "\(prefix)checked:\(queue)"])
+        let reply = try await client.evaluate(
+            FlowScripts.listFreeHoldingQueues,
+            keys: [free(queue), "\(prefix)checked:\(queue)"]
+        )
         return reply.array?.compactMap { $0.text.flatMap(Int.init) }
     }
 
@@ -151,11 +155,11 @@ struct FlowStore: HoldStore {
 
     func lock(_ name: String, for owner: String, _ time: Duration) async throws -> Bool {
         let arguments: [any RedisArgument] = [owner, max(1, time.milliseconds)]
-        return try await client.evaluate(FlowScripts.lock, keys: [lock(name)], arguments: arguments).text == owner
+        return try await client.evaluate(FlowScripts.takeLock, keys: [lock(name)], arguments: arguments).text == owner
     }
 
     func unlock(_ name: String, of owner: String) async throws {
-        _ = try await client.evaluate(FlowScripts.unlock, keys: [lock(name)], arguments: [owner])
+        _ = try await client.evaluate(.releaseLock, keys: [lock(name)], arguments: [owner])
     }
 
     private func lock(_ name: String) -> String { "\(prefix)claim:\(name)" }

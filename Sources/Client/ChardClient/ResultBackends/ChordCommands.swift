@@ -94,47 +94,7 @@ package struct ChordCommands: Sendable {
 
     static let scripts = [partScript, extendScript, finishScript]
 
-    private static let partScript = RedisScript(
-        """
-        local j, t, s, d, c = KEYS[1], KEYS[2], KEYS[3], KEYS[4], KEYS[5]
-        local done = redis.call('GET', c) == 'done'
-        if done and ARGV[8] == '0' then return {-1, 0, false, 0} end
-        if redis.call('SADD', d, ARGV[1] .. ':' .. ARGV[3]) == 1 then
-          if ARGV[7] == '1' then redis.call('ZADD', j, ARGV[3], ARGV[2]) else redis.call('RPUSH', j, ARGV[2]) end
-          if ARGV[9] ~= '' then redis.call('SETNX', s, ARGV[9]) end
-        end
-        if ARGV[4] ~= '0' then
-          for _, key in ipairs({j, t, s, d}) do redis.call('EXPIRE', key, ARGV[4]) end
-        end
-        if done then return {-1, 0, false, 0} end
-        local count = redis.call(ARGV[7] == '1' and 'ZCARD' or 'LLEN', j)
-        local added = tonumber(redis.call('GET', t) or 0)
-        local size = redis.call('GET', s)
-        local claimed = 0
-        if size and count >= tonumber(size) + added
-            and redis.call('SET', c, ARGV[6], 'NX', 'EX', ARGV[5]) then
-          claimed = 1
-        end
-        return {count, added, size, claimed}
-        """
-    )
-
-    private static let extendScript = RedisScript(
-        """
-        local owner = redis.call('GET', KEYS[1])
-        if owner == ARGV[1] then return redis.call('EXPIRE', KEYS[1], ARGV[2]) end
-        if owner or redis.call('EXISTS', KEYS[2]) == 0 then return 0 end
-        redis.call('SET', KEYS[1], ARGV[1], 'EX', ARGV[2])
-        return 1
-        """
-    )
-
-    private static let finishScript = RedisScript(
-        """
-        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
-        redis.call('DEL', KEYS[2], KEYS[3], KEYS[4], KEYS[5])
-        redis.call('SET', KEYS[1], 'done', 'EX', ARGV[2])
-        return 1
-        """
-    )
+    private static let partScript = LuaLibrary.client.script(PackageResources.chord_count_part_lua)
+    private static let extendScript = LuaLibrary.client.script(PackageResources.chord_extend_claim_lua)
+    private static let finishScript = LuaLibrary.client.script(PackageResources.chord_finish_lua)
 }

@@ -8,7 +8,7 @@ package struct FullServer: Sendable {
     /// Holds that number of bytes.
     let key: String
 
-    private static let prelude = SharedScripts["full-server"].source
+    private static let prelude = LuaLibrary.client.script(PackageResources.full_server_lua).source
 
     package static func isCause(of error: RedisServerError?) -> Bool { error.map { "\($0)".contains("OOM ") } ?? false }
 

@@ -122,59 +122,11 @@ package final class RedisResultCommands: Sendable {
         return text.dropLast("+00:00".utf8.count)
     }
 
-    /// Keys: result. Arguments: document, seconds that it is kept (0: for ever), and of a state that is no end the time when
-    /// its run began: a FAILURE or REVOKED that came after that stays. A run that begins later, under the same id, replaces
-    /// it.
-    package static let storeScript = RedisScript(
-        """
-        local stored = redis.call('GET', KEYS[1])
-        \(StoredPayload.scriptGuard)
-        local state = stored and string.match(stored, '^{"status": "(%u+)"')
-        local late = state == 'SUCCESS'
-        if (state == 'FAILURE' or state == 'REVOKED') and (ARGV[3] or '') ~= '' then
-          local done = string.match(stored, '"date_done": "([^"+]+)%+00:00"')
-          late = done and done > ARGV[3]
-        end
-        if late then
-          redis.call('PUBLISH', KEYS[1], stored)
-          return 0
-        end
-        if tonumber(ARGV[2]) > 0 then
-          redis.call('SETEX', KEYS[1], ARGV[2], ARGV[1])
-        else
-          redis.call('SET', KEYS[1], ARGV[1])
-        end
-        redis.call('PUBLISH', KEYS[1], ARGV[1])
-        return 1
-        """
-    )
+    package static let storeScript = LuaLibrary.client.script(PackageResources.result_store_lua)
 
     /// Counts a start of a message that was delivered before; see ``ResultStore/countStart(_:of:unlessFinished:)``. The first
     /// delivery is not counted, so the numbers begin at 2.
-    ///
-    /// Keys: result, starts, retried, starts in format 3. Arguments: seconds that starts are kept, `unlessFinished` (1), the start,
-    /// the app's mark.
-    /// The starts are a hash, whose values add up to the count.
-    static let startScript = RedisScript(
-        """
-        if ARGV[2] == '1' then
-          local stored = redis.call('GET', KEYS[1])
-          \(StoredPayload.scriptGuard)
-          if stored and string.sub(stored, 1, 20) == '{"status": "SUCCESS"' then return 0 end
-          if redis.call('EXISTS', KEYS[3]) == 1 then return -1 end
-        end
-        local former = redis.call('GET', KEYS[4])
-        if former then
-          redis.call('HSET', KEYS[2], 'former', former)
-          redis.call('DEL', KEYS[4])
-        end
-        redis.call('HSET', KEYS[2], ARGV[3], 1, ARGV[4], 0)
-        local starts = 0
-        for _, count in ipairs(redis.call('HVALS', KEYS[2])) do starts = starts + count end
-        redis.call('EXPIRE', KEYS[2], ARGV[1])
-        return starts + 1
-        """
-    )
+    static let startScript = LuaLibrary.client.script(PackageResources.start_count_lua)
 
     // `namespace` turns these names into keys.
 

@@ -58,16 +58,5 @@ extension RedisResults {
         [String(message.receipt, radix: 16), message.digestText]
     }
 
-    /// Arguments: the time of the oldest receipt that still counts, of the newest that may be taken, and its names.
-    private static let takeScript = RedisScript(
-        """
-        redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', ARGV[1])
-        for i = 3, #ARGV do
-          local time = redis.call('ZSCORE', KEYS[1], ARGV[i])
-          if time and tonumber(time) > tonumber(ARGV[2]) then return 1 end
-          if time then return 1 + redis.call('ZREM', KEYS[1], ARGV[i]) end
-        end
-        return 0
-        """
-    )
+    private static let takeScript = LuaLibrary.client.script(PackageResources.receipt_take_lua)
 }

@@ -13,13 +13,7 @@ extension RedisResults: ResultStore {
         )
     }
 
-    private static let uncountScript = RedisScript(
-        """
-        if ARGV[1] ~= '' then return redis.call('HDEL', KEYS[1], ARGV[1]) end
-        redis.call('HSET', KEYS[1], 'first', -1, ARGV[2], 0)
-        return redis.call('EXPIRE', KEYS[1], 86400)
-        """
-    )
+    private static let uncountScript = LuaLibrary.client.script(PackageResources.start_uncount_lua)
 
     // MARK: Groups and chords
 

@@ -42,7 +42,8 @@ package final class RedisResults: ResultReader {
         options.connection.scripts =
             [RedisResultCommands.storeScript, RedisResultCommands.startScript, ResultEchoes.script]
             + ChordCommands.scripts
-            + LeaseScripts.all + CheckpointScripts.all + OnceScripts.all + FlowScripts.all
+            + LeaseScripts.all + CheckpointScripts.all + OnceScripts.all
+            + FlowScripts.all + DuplicateScripts.all + ThrottleScripts.all
         client = RedisClient(url: url, options: options)
         echoes = ResultEchoes(client: client, commands: commands)
     }

@@ -58,15 +58,7 @@ package final class ResultEchoes: Sendable {
         }
     }
 
-    /// Keys: results.
-    static let script = RedisScript(
-        """
-        for _, key in ipairs(KEYS) do
-          local stored = redis.call('GET', key)
-          if stored then redis.call('PUBLISH', key, stored) end
-        end
-        """
-    )
+    static let script = LuaLibrary.client.script(PackageResources.result_echo_lua)
 }
 
 extension ResultDocument {

@@ -10,9 +10,6 @@ package enum StoredPayload {
     /// Before the compression's type, a zero byte and the compressed text. No serializer's output begins with a zero byte.
     private static let mark = Array("\0celery-compressed\0".utf8)
 
-    /// For a script, after `local stored = redis.call('GET', …)`: returns null if the stored value is compressed.
-    static let scriptGuard = "if stored and string.byte(stored) == 0 then return false end"
-
     static func isCompressed(_ bytes: [UInt8]) -> Bool { bytes.starts(with: mark) }
 
     /// The text.
@@ -72,22 +69,7 @@ extension RedisClient {
         _ = try await evaluate(Self.replaceScript, keys: [key], arguments: [Digest.hex(Digest.sha1(bytes)), text])
     }
 
-    /// Keys: state. Arguments: the hash of what is there, the text.
-    private static let replaceScript = RedisScript(
-        """
-        local stored = redis.call('GET', KEYS[1])
-        if not stored or redis.sha1hex(stored) ~= ARGV[1] then return 0 end
-        local rest = redis.call('PTTL', KEYS[1])
-        if ARGV[2] == '' then
-          redis.call('DEL', KEYS[1])
-        elseif rest > 0 then
-          redis.call('SET', KEYS[1], ARGV[2], 'PX', rest)
-        else
-          redis.call('SET', KEYS[1], ARGV[2])
-        end
-        return 1
-        """
-    )
+    private static let replaceScript = LuaLibrary.client.script(PackageResources.result_replace_lua)
 }
 
 extension RedisResults {

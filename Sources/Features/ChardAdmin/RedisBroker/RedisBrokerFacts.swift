@@ -65,7 +65,7 @@ package struct RedisBrokerFacts: Sendable {
 
     /// The calls that the user may not make. A command that is renamed or disabled is an error, and counts as denied.
     private static func denied(_ calls: [[String]], on client: RedisClient) async throws(RedisError) -> [[String]] {
-        let script = "return (not redis.acl_check_cmd or redis.acl_check_cmd(unpack(ARGV))) and 1 or 0"
+        let script = RedisScript.permits.source
         let commands = calls.map { RedisCommand("EVAL", arguments: [script, "0"] + $0) }
         let replies = try await client.pipeline(commands, timeout: timeout)
         return zip(calls, replies).filter { _, reply in reply.integer != 1 }.map { call, _ in call }

@@ -2,25 +2,11 @@ import ChardRedis
 
 /// What a Redis user may do beyond Chard's needs, found without running any of those commands.
 package enum RedisPrivileges {
-    /// Lists the dangerous commands that the user may run. It uses `pcall`, because a command that is renamed or
-    /// disabled makes `acl_check_cmd` fail.
-    private static let script = """
-        if not redis.acl_check_cmd then return false end
-        local allowed = {}
-        for _, call in ipairs({
-            {'FLUSHALL'}, {'FLUSHDB'}, {'CONFIG', 'SET', 'a', 'b'}, {'ACL', 'SETUSER', 'a'}, {'SHUTDOWN'},
-            {'REPLICAOF', 'no', 'one'}, {'MODULE', 'LOAD', 'a'}, {'MONITOR'},
-        }) do
-            local known, permitted = pcall(redis.acl_check_cmd, unpack(call))
-            if known and permitted then allowed[#allowed + 1] = call[1] end
-        end
-        if redis.acl_check_cmd('SET', ARGV[1], '1') then allowed[#allowed + 1] = 'SET on any key' end
-        return allowed
-        """
+    private static let script = LuaLibrary.standard.script(PackageResources.excess_privileges_lua)
 
     /// The dangerous commands that any primary allows, or nil before Redis 7, which cannot report them.
     package static func excess(_ client: RedisClient, timeout: Duration) async throws(RedisError) -> [String]? {
-        let command = RedisCommand("EVAL", script, "0", "key-of-another-application")
+        let command = RedisCommand("EVAL", script.source, "0", "key-of-another-application")
         var excess: [String] = []
         for (_, reply) in try await client.askAll(command, timeout: timeout) {
             guard let names = reply.array else { return nil }

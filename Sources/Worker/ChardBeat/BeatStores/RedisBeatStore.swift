@@ -47,79 +47,17 @@ struct RedisBeatStore: BeatStore {
         live = LiveEntries(client: client, prefix: prefix)
     }
 
-    /// Of each entry.
+    /// Of each entry. `entry_claim_run.lua` has the same number.
     private static let keptRuns = 20
 
-    private static let beginScript = RedisScript(
-        """
-        local leader = redis.call('GET', KEYS[1])
-        if leader and tonumber(string.match(leader, '^%d+')) > tonumber(ARGV[1]) then return -1 end
-        redis.call('SET', KEYS[1], ARGV[1] .. ' ' .. ARGV[2])
-        redis.call('DEL', KEYS[2])
-        return 1
-        """
-    )
-
-    private static let claimScript = RedisScript(
-        """
-        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
-        local last = redis.call('HGET', KEYS[2], ARGV[2])
-        if last and tonumber(string.match(last, '^-?%d+')) >= tonumber(ARGV[3]) then return 0 end
-        redis.call('HSET', KEYS[2], ARGV[2], ARGV[3] .. ' ' .. ARGV[4])
-        redis.call('HSET', KEYS[3], ARGV[2], ARGV[3])
-        redis.call('HSET', KEYS[4], ARGV[2], ARGV[3])
-        redis.call('LPUSH', KEYS[5], ARGV[3])
-        redis.call('LTRIM', KEYS[5], 0, \(keptRuns - 1))
-        return 1
-        """
-    )
-
-    private static let resetScript = RedisScript(
-        """
-        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
-        if ARGV[5] and ARGV[5] ~= (redis.call('GET', KEYS[6]) or '') then return 0 end
-        local last = redis.call('HGET', KEYS[2], ARGV[2])
-        redis.call('HSETNX', KEYS[4], ARGV[2], last and string.match(last, '^-?%d+') or '')
-        redis.call('HSET', KEYS[2], ARGV[2], ARGV[3] .. ' ' .. ARGV[4])
-        return 1
-        """
-    )
-
-    private static let forgetScript = RedisScript(
-        """
-        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return -1 end
-        if ARGV[5] and ARGV[5] ~= (redis.call('GET', KEYS[6]) or '') then return 0 end
-        redis.call('HDEL', KEYS[2], ARGV[2])
-        redis.call('HDEL', KEYS[3], ARGV[2])
-        return 1
-        """
-    )
-
-    private static let confirmScript = RedisScript(
-        """
-        if redis.call('HGET', KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
-        return redis.call('HDEL', KEYS[1], ARGV[1])
-        """
-    )
-
-    private static let swapScript = RedisScript(
-        """
-        if (redis.call('HGET', KEYS[1], ARGV[1]) or '') ~= ARGV[2] then return 0 end
-        if ARGV[3] == '' then redis.call('HDEL', KEYS[1], ARGV[1]) else redis.call('HSET', KEYS[1], ARGV[1], ARGV[3]) end
-        return 1
-        """
-    )
-
-    /// Keys: last, begun, imported. It never takes back a run that Chard has sent by the same schedule.
-    private static let importScript = RedisScript(
-        """
-        local last, begun = redis.call('HGET', KEYS[1], ARGV[1]), redis.call('HGET', KEYS[2], ARGV[1])
-        if last and begun and begun ~= '' and string.match(last, ' (.*)') == ARGV[3] then return 0 end
-        redis.call('HSETNX', KEYS[2], ARGV[1], '')
-        redis.call('HSET', KEYS[1], ARGV[1], ARGV[2] .. ' ' .. ARGV[3])
-        return redis.call('INCR', KEYS[3])
-        """
-    )
+    private static let library = LuaLibrary(includes: ["entry_write": PackageResources.entry_write_lua])
+    private static let beginScript = library.script(PackageResources.leadership_begin_lua)
+    private static let claimScript = library.script(PackageResources.entry_claim_run_lua)
+    private static let resetScript = library.script(PackageResources.entry_reset_lua)
+    private static let forgetScript = library.script(PackageResources.entry_forget_lua)
+    private static let confirmScript = library.script(PackageResources.entry_confirm_run_lua)
+    private static let swapScript = library.script(PackageResources.entry_swap_current_run_lua)
+    private static let importScript = library.script(PackageResources.entry_import_run_lua)
 
     func begin(_ lease: LeaderLease) async throws -> BeatMemory {
         let reply = try await client.evaluate(

@@ -56,10 +56,5 @@ struct ReplayGate: Gate {
         return .discard
     }
 
-    private static let claimScript = RedisScript(
-        """
-        redis.call('SET', KEYS[1], ARGV[1], 'NX', 'EX', ARGV[2])
-        return redis.call('GET', KEYS[1])
-        """
-    )
+    private static let claimScript = LuaLibrary.standard.script(PackageResources.nonce_claim_lua)
 }

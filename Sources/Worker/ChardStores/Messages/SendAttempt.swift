@@ -80,24 +80,6 @@ package struct SendAttempt: Sendable, Hashable {
         results.commands.globalPrefix + "chard-attempt-" + id
     }
 
-    /// The key holds the number of the attempt that runs, `cancelled`, or the negated number of the last withdrawn attempt.
-    private static let claimScript = RedisScript(
-        """
-        if redis.call('SET', KEYS[1], ARGV[1], 'NX', 'EX', ARGV[2]) then return ARGV[1] end
-        local holder = redis.call('GET', KEYS[1])
-        local withdrawn = string.match(holder, '^%-(%d+)$')
-        if not withdrawn or tonumber(ARGV[1]) <= tonumber(withdrawn) then return holder end
-        redis.call('SET', KEYS[1], ARGV[1], 'EX', ARGV[2])
-        return ARGV[1]
-        """
-    )
-
-    private static let withdrawScript = RedisScript(
-        """
-        local withdrawn = string.match(redis.call('GET', KEYS[1]) or '-0', '^%-(%d+)$')
-        if not withdrawn then return 0 end
-        if tonumber(ARGV[1]) > tonumber(withdrawn) then redis.call('SET', KEYS[1], '-' .. ARGV[1], 'EX', ARGV[2]) end
-        return 1
-        """
-    )
+    private static let claimScript = LuaLibrary.stores.script(PackageResources.attempt_claim_lua)
+    private static let withdrawScript = LuaLibrary.stores.script(PackageResources.attempt_withdraw_lua)
 }

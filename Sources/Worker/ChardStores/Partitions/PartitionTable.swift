@@ -40,62 +40,10 @@ package struct PartitionTable: Sendable {
         keys = ["members", "owners", "serving", "version"].map { "\(prefix){\(exchange)}:\($0)" }
     }
 
-    private static let viewSource = """
-        local time = redis.call('TIME')
-        local now = time[1] * 1000 + math.floor(time[2] / 1000)
-        local function view()
-          return {redis.call('ZRANGEBYSCORE', KEYS[1], now, '+inf'), redis.call('HGETALL', KEYS[2]),
-                  redis.call('HGETALL', KEYS[3]), tonumber(redis.call('GET', KEYS[4]) or '0'),
-                  time[1] * 1000000 + time[2]}
-        end
-
-        """
-
-    private static let readScript = RedisScript(viewSource + "return view()")
-
-    /// The mark has the counts of members, because a worker that joins or dies does not change the version. It also has
-    /// the worker's last heartbeat: if Redis has lost that, the same version may stand for other owners.
-    private static let beatScript = RedisScript(
-        viewSource + """
-            local function mark()
-              return table.concat({
-                redis.call('GET', KEYS[4]) or '0', redis.call('HLEN', KEYS[2]), redis.call('ZCARD', KEYS[1]),
-                redis.call('ZCOUNT', KEYS[1], now, '+inf'), redis.call('ZSCORE', KEYS[1], ARGV[1]) or ''}, ' ')
-            end
-            local isSame = mark() == ARGV[4]
-            redis.call('ZADD', KEYS[1], now + ARGV[2], ARGV[1])
-            redis.call('HSET', KEYS[3], ARGV[1], ARGV[3])
-            for _, key in ipairs(KEYS) do redis.call('EXPIRE', key, 86400) end
-            return {mark(), time[1] * 1000000 + time[2], not isSame and view() or {}}
-            """
-    )
-
-    /// The members whose time is over are taken out with the change that takes their partitions from them.
-    private static let assignScript = RedisScript(
-        viewSource + """
-            if (redis.call('GET', KEYS[4]) or '0') ~= ARGV[1] then return 0 end
-            for _, name in ipairs(redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', '(' .. now)) do
-              redis.call('ZREM', KEYS[1], name)
-              redis.call('HDEL', KEYS[3], name)
-            end
-            redis.call('DEL', KEYS[2])
-            for index = 2, #ARGV, 2 do redis.call('HSET', KEYS[2], ARGV[index], ARGV[index + 1]) end
-            redis.call('INCR', KEYS[4])
-            return 1
-            """
-    )
-
-    private static let leaveScript = RedisScript(
-        """
-        redis.call('ZREM', KEYS[1], ARGV[1])
-        redis.call('HDEL', KEYS[3], ARGV[1])
-        local owners = redis.call('HGETALL', KEYS[2])
-        for index = 1, #owners, 2 do
-          if owners[index + 1] == ARGV[1] then redis.call('HDEL', KEYS[2], owners[index]) end
-        end
-        return redis.call('INCR', KEYS[4])
-        """
-    )
+    private static let readScript = LuaLibrary.stores.script(PackageResources.partition_read_lua)
+    private static let beatScript = LuaLibrary.stores.script(PackageResources.partition_heartbeat_lua)
+    private static let assignScript = LuaLibrary.stores.script(PackageResources.partition_assign_lua)
+    private static let leaveScript = LuaLibrary.stores.script(PackageResources.partition_leave_lua)
 
     package func read() async throws -> View { View(try await evaluate(Self.readScript, [])) }
 

@@ -41,30 +41,5 @@ extension RevocationStore {
     }
 
     /// A state that is final, or that says that the task runs, is left alone.
-    private static let markScript = RedisScript(
-        """
-        local untouched = { PENDING = true, RECEIVED = true, RETRY = true, REJECTED = true }
-        local final = { SUCCESS = true, FAILURE = true, REVOKED = true }
-        local count = 0
-        for index, key in ipairs(KEYS) do
-          local stored = redis.call('GET', key)
-          local state = 'PENDING'
-          if stored then
-            state = string.match(stored, '^{"status": "([^"]+)"')
-            -- A compressed state cannot be read here, and may be final.
-            if not state then pcall(function() state = cjson.decode(stored)['status'] end) end
-          end
-          if untouched[state] or (ARGV[#ARGV] == '1' and state and not final[state]) then
-            if tonumber(ARGV[1]) > 0 then
-              redis.call('SETEX', key, ARGV[1], ARGV[index + 1])
-            else
-              redis.call('SET', key, ARGV[index + 1])
-            end
-            redis.call('PUBLISH', key, ARGV[index + 1])
-            count = count + 1
-          end
-        end
-        return count
-        """
-    )
+    private static let markScript = LuaLibrary.stores.script(PackageResources.revocation_mark_lua)
 }

@@ -8,7 +8,6 @@ import ChardRedis
 package enum CheckpointScripts {
     static let all = [write, read]
 
-    package static let write = SharedScripts["checkpoint-write"]
-
-    package static let read = SharedScripts["checkpoint-read"]
+    package static let write = LuaLibrary.client.script(PackageResources.checkpoint_write_lua)
+    package static let read = LuaLibrary.client.script(PackageResources.checkpoint_read_lua)
 }

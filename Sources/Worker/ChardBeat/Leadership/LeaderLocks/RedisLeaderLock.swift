@@ -28,36 +28,8 @@ struct RedisLeaderLock: LeaderLock {
         try await client.send(RedisCommand("GET", key: lockKey)).text.map(LeaderRecord.holder)
     }
 
-    /// A lock of our own is taken anew: the answer to the attempt that made it may have been lost.
-    private static let acquireScript = RedisScript(
-        """
-        local owner = redis.call('GET', KEYS[1])
-        if owner and owner ~= ARGV[1] then return {0, redis.call('PTTL', KEYS[1])} end
-        redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
-        local fence = redis.call('INCR', KEYS[2])
-        local leader = redis.call('GET', KEYS[3])
-        local seen = leader and tonumber(string.match(leader, '^%d+')) or 0
-        if seen >= fence then
-            fence = seen + 1
-            redis.call('SET', KEYS[2], string.format('%.0f', fence))
-        end
-        return {1, fence}
-        """
-    )
-
-    private static let renewScript = RedisScript(
-        """
-        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
-        return redis.call('PEXPIRE', KEYS[1], ARGV[2])
-        """
-    )
-
-    private static let releaseScript = RedisScript(
-        """
-        if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
-        return redis.call('DEL', KEYS[1])
-        """
-    )
+    private static let acquireScript = LuaLibrary.standard.script(PackageResources.leader_lock_acquire_lua)
+    private static let renewScript = LuaLibrary.standard.script(PackageResources.leader_lock_renew_lua)
 
     func acquire() async throws -> LeaderLockAttempt {
         let start = now
@@ -89,7 +61,7 @@ struct RedisLeaderLock: LeaderLock {
 
     func release(_ lease: LeaderLease) async {
         _ = try? await client.evaluate(
-            Self.releaseScript,
+            .releaseLock,
             keys: [lockKey],
             arguments: [lease.token],
             timeout: .seconds(1)

@@ -1,0 +1,1 @@
+../../../../python/chard_worker/_common/lua/checkpoint_write.lua
