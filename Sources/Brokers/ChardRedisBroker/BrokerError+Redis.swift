@@ -16,30 +16,47 @@ extension BrokerError {
     /// Some versions wrap the error of a script's command in one of their own, so the code may be anywhere in the line.
     init(redisReply line: String, attempt: String) {
         let text = line.firstRange(of: " script: ").map { String(line[..<$0.lowerBound]) } ?? line
-        func has(_ words: String...) -> Bool { words.contains { line.contains($0) } }
-        let (kind, advice): (Kind, String) =
-            if has("OOM ") {
-                (.blocked, "free memory in Redis or raise its maxmemory")
-            } else if has("MISCONF ") {
-                (.blocked, "Redis cannot save to disk; check its log")
-            } else if has("NOREPLICAS ") {
-                (.blocked, "too few replicas are connected")
-            } else if has("NOPERM ", "ACL failure", "executing the script can't") {
-                (.denied, "grant the Redis user the missing permission, see `chard check`")
-            } else if has("CROSSSLOT ", "MOVED ", "non local key", "same slot") {
-                (.invalid, "in a Redis Cluster, the key prefix needs a hash tag such as {celery}, and the URL its node")
-            } else if has("undeclared key") {
-                (.invalid, "Chard's scripts compute their keys; start Dragonfly with " + Self.dragonflyFlag)
-            } else if has("READONLY ") {
-                (.unavailable, "the server is a replica")
-            } else if has("WRONGTYPE ") {
-                (.refused, "another program uses one of the queue's keys; rename the queue or delete the key")
-            } else if has("unknown command") {
-                (.invalid, "Chard needs Redis 7 or Valkey with Lua scripts")
-            } else {
-                (.unavailable, "")
-            }
-        self.init(kind: kind, attempt: attempt, reason: advice.isEmpty ? text : "\(text); \(advice)")
+        guard let (kind, advice) = Self.diagnose(line) else {
+            self.init(kind: .unavailable, attempt: attempt, reason: text)
+            return
+        }
+        self.init(kind: kind, attempt: attempt, reason: "\(text); \(advice)")
+    }
+
+    /// The kind of an error that Redis is known to report, and what the operator can do about it.
+    private static func diagnose(_ line: String) -> (kind: Kind, advice: String)? {
+        func mentions(_ words: String...) -> Bool { words.contains { line.contains($0) } }
+
+        if mentions("OOM ") {
+            return (.blocked, "free memory in Redis or raise its maxmemory")
+        }
+        if mentions("MISCONF ") {
+            return (.blocked, "Redis cannot save to disk; check its log")
+        }
+        if mentions("NOREPLICAS ") {
+            return (.blocked, "too few replicas are connected")
+        }
+        if mentions("NOPERM ", "ACL failure", "executing the script can't") {
+            return (.denied, "grant the Redis user the missing permission, see `chard check`")
+        }
+        if mentions("CROSSSLOT ", "MOVED ", "non local key", "same slot") {
+            return (
+                .invalid, "in a Redis Cluster, the key prefix needs a hash tag such as {celery}, and the URL its node"
+            )
+        }
+        if mentions("undeclared key") {
+            return (.invalid, "Chard's scripts compute their keys; start Dragonfly with " + dragonflyFlag)
+        }
+        if mentions("READONLY ") {
+            return (.unavailable, "the server is a replica")
+        }
+        if mentions("WRONGTYPE ") {
+            return (.refused, "another program uses one of the queue's keys; rename the queue or delete the key")
+        }
+        if mentions("unknown command") {
+            return (.invalid, "Chard needs Redis 7 or Valkey with Lua scripts")
+        }
+        return nil
     }
 
     private static let dragonflyFlag = "--default_lua_flags=allow-undeclared-keys"

@@ -6,7 +6,11 @@ struct KombuBinding: Hashable {
     /// Before kombu 5.7, `*` could span several words.
     private var hasLooseStars = false
 
-    init(key: String, isTopic: Bool, queue: String) { (self.key, self.isTopic, self.queue) = (key, isTopic, queue) }
+    init(key: String, isTopic: Bool, queue: String) {
+        self.key = key
+        self.isTopic = isTopic
+        self.queue = queue
+    }
 
     /// A separator such as `:` may also occur in names. Only the binding for `routingKey` can be read then.
     init?(member: String, separator: String, routingKey: String) {
@@ -26,18 +30,26 @@ struct KombuBinding: Hashable {
 
     /// As `TopicExchange.key_to_pattern` in `kombu/transport/virtual/exchange.py` writes it.
     func member(separator: String) -> String {
-        let words = key.split(separator: ".", omittingEmptySubsequences: false).map { word in
-            if word == "*" { return #"[^\.]+"# }
-            if word == "#" { return ".*?" }
-            return word.unicodeScalars.map { scalar in
-                let isPlain = scalar.properties.isAlphabetic || scalar.properties.numericType != nil
-                return isPlain || scalar == "#" || scalar == "*" ? String(scalar) : "\\\(scalar)"
-            }.joined()
-        }
-        return [key, isTopic ? "^\(words.joined(separator: #"\."#))$" : "", queue].joined(separator: separator)
+        let words = key.split(separator: ".", omittingEmptySubsequences: false).map(Self.expression(for:))
+        let pattern = isTopic ? "^\(words.joined(separator: #"\."#))$" : ""
+        return [key, pattern, queue].joined(separator: separator)
     }
 
-    /// Matches as that expression does. Unlike on RabbitMQ, `a.#` does not match `a`.
+    /// The regular expression for one word of a topic.
+    private static func expression(for word: Substring) -> String {
+        if word == "*" { return #"[^\.]+"# }
+        if word == "#" { return ".*?" }
+
+        var expression = ""
+        for scalar in word.unicodeScalars {
+            let isAlphanumeric = scalar.properties.isAlphabetic || scalar.properties.numericType != nil
+            if !isAlphanumeric, scalar != "#", scalar != "*" { expression += "\\" }
+            expression.unicodeScalars.append(scalar)
+        }
+        return expression
+    }
+
+    /// Matches as kombu's regular expression does. Unlike on RabbitMQ, `a.#` does not match `a`.
     func matches(_ routingKey: String) -> Bool {
         guard isTopic else { return key == routingKey }
         let text = Array(routingKey.utf8)

@@ -2,6 +2,7 @@ import ChardRedis
 
 /// The keys, channels and commands that a worker uses on a Redis broker, for checking a server before one starts.
 package struct RedisBrokerUsage: Sendable {
+    /// A key that the worker uses, and the type that it must have.
     package struct Key: Sendable, Hashable {
         package let name: String
         /// As `TYPE` reports it.
@@ -32,8 +33,10 @@ package struct RedisBrokerUsage: Sendable {
     /// The keys of the configured queues, and those that all queues share.
     package var keys: [Key] {
         var keys = [
-            Key(name: names.unacked, type: "hash"), Key(name: names.unackedIndex, type: "zset"),
-            Key(name: names.leases, type: "zset"), Key(name: names.queues, type: "hash"),
+            Key(name: names.unacked, type: "hash"),
+            Key(name: names.unackedIndex, type: "zset"),
+            Key(name: names.leases, type: "zset"),
+            Key(name: names.queues, type: "hash"),
         ]
         for queue in configuration.catalogue.allQueues {
             let own = queue.isForEveryWorker ? [] : lists(of: queue.name)
@@ -72,12 +75,43 @@ package struct RedisBrokerUsage: Sendable {
 
     /// A valid call of each command that a worker cannot do without. `docs/security/permissions.md` has the same list.
     package var commands: [[String]] {
-        """
-        DEL k, EVAL s 0, EVALSHA s 0, EXISTS k, HDEL k a, HEXISTS k a, HGET k a, HINCRBY k a 1, HKEYS k, HLEN k, \
-        HSET k a 1, HSETNX k a 1, LLEN k, LPUSH k a, LRANGE k 0 1, LTRIM k 0 1, PEXPIRE k 1, PING, PTTL k, \
-        PUNSUBSCRIBE, RPUSH k a, SADD k a, SET k a, SMEMBERS k, SMOVE k k a, SREM k a, TIME, UNLINK k, ZADD k 1 a, \
-        ZCARD k, ZCOUNT k 0 1, ZRANGE k 0 1, ZRANGEBYSCORE k 0 1, ZREM k a, ZSCORE k a
-        """
-        .split(separator: ",").map { $0.split(separator: " ").map { $0 == "k" ? sampleKey : String($0) } }
+        let key = sampleKey
+        return [
+            ["DEL", key],
+            ["EVAL", "s", "0"],
+            ["EVALSHA", "s", "0"],
+            ["EXISTS", key],
+            ["HDEL", key, "a"],
+            ["HEXISTS", key, "a"],
+            ["HGET", key, "a"],
+            ["HINCRBY", key, "a", "1"],
+            ["HKEYS", key],
+            ["HLEN", key],
+            ["HSET", key, "a", "1"],
+            ["HSETNX", key, "a", "1"],
+            ["LLEN", key],
+            ["LPUSH", key, "a"],
+            ["LRANGE", key, "0", "1"],
+            ["LTRIM", key, "0", "1"],
+            ["PEXPIRE", key, "1"],
+            ["PING"],
+            ["PTTL", key],
+            ["PUNSUBSCRIBE"],
+            ["RPUSH", key, "a"],
+            ["SADD", key, "a"],
+            ["SET", key, "a"],
+            ["SMEMBERS", key],
+            ["SMOVE", key, key, "a"],
+            ["SREM", key, "a"],
+            ["TIME"],
+            ["UNLINK", key],
+            ["ZADD", key, "1", "a"],
+            ["ZCARD", key],
+            ["ZCOUNT", key, "0", "1"],
+            ["ZRANGE", key, "0", "1"],
+            ["ZRANGEBYSCORE", key, "0", "1"],
+            ["ZREM", key, "a"],
+            ["ZSCORE", key, "a"],
+        ]
     }
 }

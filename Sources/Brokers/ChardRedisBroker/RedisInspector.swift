@@ -15,6 +15,7 @@ package final class RedisInspector: QueueInspector {
     }
 
     private static let timeout = Duration.seconds(5)
+    private static let searchPageSize = 100
 
     private let client: RedisBrokerClient
     private let watched: Set<String>
@@ -64,26 +65,26 @@ package final class RedisInspector: QueueInspector {
             let attempt = "searching delayed messages"
             let wanted = Array(text.utf8)
             let keys = link.broker.keys
-            let end = MonotonicTime.now.advanced(by: timeout)
-            var seen = 0
+            let deadline = MonotonicTime.now.advanced(by: timeout)
+            var searchedCount = 0
             var reader = KombuReader()
+
             for queue in queues {
                 var rank = 0
-                while seen < limit, MonotonicTime.now < end {
-                    let page = RedisCommand("ZRANGE", keys.own + "delayed:" + queue, rank, rank + 99)
+                while searchedCount < limit, MonotonicTime.now < deadline {
+                    let page = RedisCommand("ZRANGE", keys.delayed(queue), rank, rank + Self.searchPageSize - 1)
                     let receipts = try link.call(page, attempt).texts
                     if receipts.isEmpty { break }
-                    (rank, seen) = (rank + receipts.count, seen + receipts.count)
+                    rank += receipts.count
+                    searchedCount += receipts.count
+
                     let records = try link.call(RedisCommand("HMGET", key: keys.unacked, arguments: receipts), attempt)
                     for record in (records.array ?? []).compactMap(\.bytes) where record.contains(wanted) {
                         guard let message = KombuMessage.parts(ofRecord: record)?.message else { continue }
                         var bytes: [UInt8] = []
-                        let delivery = BrokerDelivery(
-                            reader.append(message, from: queue, to: &bytes),
-                            channel: 0,
-                            tag: 0
-                        )
-                        if let value = read(DeliveryBatch(bytes: bytes, deliveries: [delivery]), queue) { return value }
+                        let parts = reader.append(message, from: queue, to: &bytes)
+                        let batch = DeliveryBatch(bytes: bytes, deliveries: [BrokerDelivery(parts, channel: 0, tag: 0)])
+                        if let value = read(batch, queue) { return value }
                     }
                 }
             }

@@ -4,6 +4,7 @@ import ChardRedis
 
 /// Publishes on one connection, and waits until the server has the messages, and one of its replicas if it has any.
 final class RedisPublisher {
+    /// A message to publish, with what makes it safe to send again.
     struct Item {
         let message: BrokerMessage
         let delay: Duration
@@ -34,6 +35,9 @@ final class RedisPublisher {
 
     /// Consecutive messages for one list, which go out in one call.
     private struct Push {
+        private static let maxMessages = 500
+        private static let maxBytes = 4 << 20
+
         let queue: String
         let list: String
         let lifetime: Int
@@ -41,13 +45,15 @@ final class RedisPublisher {
         var call: ScriptCall
         var indices: [Int] = []
 
-        var isFull: Bool { indices.count >= 500 || call.arguments.count >= 4 << 20 }
+        var isFull: Bool { indices.count >= Self.maxMessages || call.arguments.count >= Self.maxBytes }
     }
 
     /// Redis accepts values of up to 512 MiB, and Base64 adds a third.
     private static let maxBytes = 380 << 20
     /// In milliseconds, for lists that nobody has declared, because their reader may be gone.
-    private static let (controlReplyLifetime, resultLifetime) = (300_000, 86_400_000)
+    private static let controlReplyLifetime = 300_000
+    private static let resultLifetime = 86_400_000
+    /// How many milliseconds `WAIT` waits for a replica.
     private static let replicaTimeout = 250
 
     let link: RedisBrokerLink
@@ -56,6 +62,7 @@ final class RedisPublisher {
     private var serial = 1 << 48
     private var hasReplica = false
     private var nextReplicaCheck = MonotonicTime(nanoseconds: 0)
+    /// The push that further messages for its list can still join.
     private var open: Push?
     /// For each reply that is due, the messages that it is about. `queue` is nil unless the reply is a count of them.
     private var expected: [(indices: [Int], queue: String?)] = []
@@ -81,9 +88,10 @@ final class RedisPublisher {
                 failures[index] = error
             }
         }
-        let awaitsReplica =
-            awaitsReplica && !items.allSatisfy { $0.message.cause == .pythonTask }
+
+        let awaitsReplica = awaitsReplica && !items.allSatisfy { $0.message.cause == .pythonTask }
         if awaitsReplica { try checkReplicas() }
+
         for (index, item) in items.enumerated() {
             switch routes[index] {
             case .broadcast(let channel)?:
@@ -136,6 +144,8 @@ final class RedisPublisher {
         let step = broker.step(of: KombuMessage.priority(of: message.properties), in: queue)
         let list = broker.keys.list(queue, step: step)
         guard item.delay <= .zero else { return delay(item, index: index, queue: queue, list: list, step: step) }
+
+        // `push.lua` describes the lifetime.
         let lifetime =
             switch (message.mandatory, message.exchange.isEmpty) {
             case (true, true): -1
@@ -195,8 +205,7 @@ final class RedisPublisher {
                 let count = try link.checked(reply, "publishing to \(queue ?? link.url.description)").integer ?? 0
                 guard let queue, count < indices.count else { continue }
                 for index in indices.dropFirst(max(0, count)) {
-                    failures[index] =
-                        count == -2 ? .leaseMissing : count < 0 ? .unroutable(to: queue) : .rejected(by: queue)
+                    failures[index] = Self.failure(ofPushReply: count, queue: queue)
                 }
             } catch  where !error.endsConnection {
                 for index in indices { failures[index] = error }
@@ -205,7 +214,16 @@ final class RedisPublisher {
         if waits, try link.nextReply().integer ?? 0 < 1 { try noteReplicas(false) }
     }
 
-    /// With a count of 0, `WAIT` answers at once how many replicas have this connection's writes.
+    /// The error for a message that `push.lua` or `delayed_add.lua` has not accepted.
+    private static func failure(ofPushReply reply: Int, queue: String) -> BrokerError {
+        switch reply {
+        case -2: .leaseMissing
+        case ..<0: .unroutable(to: queue)
+        default: .rejected(by: queue)
+        }
+    }
+
+    /// With a count of 0, `WAIT` reports at once how many replicas have this connection's writes.
     /// Replicas report that once a second, so a busy connection has to ask `ROLE`.
     private func checkReplicas() throws(BrokerError) {
         guard !hasReplica, MonotonicTime.now >= nextReplicaCheck else { return }
@@ -217,9 +235,9 @@ final class RedisPublisher {
     }
 
     /// A master also loses its replicas when one of them is promoted. What it has accepted since then is lost.
-    private func noteReplicas(_ isAny: Bool) throws(BrokerError) {
-        hasReplica = isAny
+    private func noteReplicas(_ hasAny: Bool) throws(BrokerError) {
+        hasReplica = hasAny
         nextReplicaCheck = .now.advanced(by: .seconds(2))
-        if !isAny, link.stream.isFormerMaster { throw .formerMaster(link.url) }
+        if !hasAny, link.stream.isFormerMaster { throw .formerMaster(link.url) }
     }
 }

@@ -186,6 +186,9 @@ final class RedisQueues: QueueAccess {
         self.lease = nil
     }
 
+    /// Runs a script whose first argument is a queue, and which returns nil if that does not exist.
+    ///
+    /// - Parameter verb: What the call does to the queue, for errors.
     private func call(
         _ script: RedisScript,
         _ queue: String,

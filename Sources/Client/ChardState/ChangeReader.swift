@@ -17,6 +17,7 @@ struct ChangeReader: Sendable {
     private let database: Int
     /// Nil if every app on this channel has the same keys.
     private let mark: String?
+    /// Set if the last message was the origin of another app's bulk creation.
     private var skipsNextBulk = false
 
     init(_ kind: StateKind, prefix: String, database: Int, mark: String?) {
@@ -29,11 +30,14 @@ struct ChangeReader: Sendable {
     mutating func changes(on channel: [UInt8], _ payload: [UInt8]) -> [StateChange] {
         let name = String(decoding: channel.dropFirst(prefix.utf8.count), as: UTF8.self)
         guard name.utf8.starts(with: kind.frame.prefix.utf8) else { return [] }
+
         var isForeign = skipsNextBulk && name == kind.bulkChannel
         skipsNextBulk = false
         if payload.first == UInt8(ascii: "{"), let origin = try? JSONDecoder().decode(Origin.self, from: Data(payload))
         {
-            isForeign = (origin.db ?? database) != database || (mark != nil && origin.app != nil && origin.app != mark)
+            let isOfOtherDatabase = (origin.db ?? database) != database
+            let isOfOtherApp = mark != nil && origin.app != nil && origin.app != mark
+            isForeign = isOfOtherDatabase || isOfOtherApp
             skipsNextBulk = isForeign && name == kind.bulkChannel
         }
         return isForeign ? [] : StateChange.all(kind: kind, channel: name, payload: payload)

@@ -68,25 +68,32 @@ package final class SessionCache: Sendable {
                 state.slots.withLock { $0.close(ticket) }
                 return nil
             }
-            state.slots.withLock { $0.subscribed(ticket) { for source in sources { source.subscription.cancel() } } }
-            for source in sources {
-                Task.detached { [state] in
-                    var reader = source.reader
-                    for await event in source.subscription.events {
-                        guard case .message(let payload) = event else { break }
-                        // Another app's announcement also invalidates, because it may have displaced one of this app.
-                        let change = reader.changes(on: Array(source.subscription.channel.utf8), payload).first
-                        let version = change?.change == .created || change?.change == .updated ? change?.version : nil
-                        state.slots.withLock { $0.invalidate(ticket.name, writtenVersion: version) }
-                    }
-                    state.slots.withLock { $0.close(ticket) }
+            state.slots.withLock { slots in
+                slots.subscribed(ticket) {
+                    for source in sources { source.subscription.cancel() }
                 }
             }
+            for source in sources { follow(source.subscription, with: source.reader, for: ticket) }
             return ticket
         }
     }
 
-    /// Nil if a subscription fails.
+    /// Invalidates the ticket's session at each announcement, and removes it when the subscription ends or has a gap.
+    private func follow(_ subscription: RedisSubscription, with reader: ChangeReader, for ticket: Ticket) {
+        Task.detached { [state] in
+            var reader = reader
+            for await event in subscription.events {
+                guard case .message(let payload) = event else { break }
+                // Another app's announcement also invalidates, because it may have displaced one of this app.
+                let change = reader.changes(on: Array(subscription.channel.utf8), payload).first
+                let isWrite = change?.change == .created || change?.change == .updated
+                state.slots.withLock { $0.invalidate(ticket.name, writtenVersion: isWrite ? change?.version : nil) }
+            }
+            state.slots.withLock { $0.close(ticket) }
+        }
+    }
+
+    /// Subscribes to the session's channels. Returns nil if a subscription fails.
     private func subscribe(to name: String) async -> [(reader: ChangeReader, subscription: RedisSubscription)]? {
         guard let key = try? StateKind.session.key(name),
             let readers = try? await shared.readers(.session, key, isPattern: false, timeout: .seconds(1))

@@ -76,9 +76,10 @@ extension StateDocuments {
         // The indices of the names that have their former key.
         var former = Set<Int>()
         if namespace.prefix != namespace.formerPrefix {
-            let found = try await prefixes(of: part.map { batch.names[$0] })
-            former = Set(zip(part, found).filter { $0.1 != namespace.prefix }.map { $0.0 })
+            let keyPrefixes = try await prefixes(of: part.map { batch.names[$0] })
+            for (index, prefix) in zip(part, keyPrefixes) where prefix != namespace.prefix { former.insert(index) }
         }
+
         let commands = try encode(part, of: batch, former: former, from: source)
         var isResent = false
         var replies: [RedisValue]
@@ -88,6 +89,7 @@ extension StateDocuments {
             isResent = true
             replies = try await send(commands, count: part.count)
         }
+
         var announcement = Array(String(batch.version).utf8)
         var refused: [Int] = []
         var failure: StateError?
@@ -98,6 +100,7 @@ extension StateDocuments {
             announcement.append(UInt8(ascii: "\n"))
             announcement.append(contentsOf: batch.names[index].utf8)
         }
+
         for (index, reply) in zip(part, replies) {
             switch reply {
             case .null: refused.append(index)
@@ -106,11 +109,13 @@ extension StateDocuments {
             default: announce(index)
             }
         }
+
         var existing: [Int] = []
         for (index, header) in zip(refused, try await headers(refused.map { batch.names[$0] })) {
             // The attempt whose reply was lost may have created it.
             if isResent, header?.writer == batch.writer { announce(index) } else { existing.append(index) }
         }
+
         if announcement.contains(UInt8(ascii: "\n")) {
             try await publish(announcement, on: channelPrefix + kind.bulkChannel)
         }

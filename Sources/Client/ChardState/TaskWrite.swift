@@ -15,12 +15,12 @@ package struct TaskWrite: Sendable {
         case version(Int)
     }
 
-    /// See ``StateScripts/commit``.
+    /// Which delivery of its message makes a write. See `state_log.lua`.
     package enum Delivery: String, Sendable {
         case first, resent, `repeat`, stale
     }
 
-    /// The same in every delivery of a message.
+    /// Identifies a write. Its ID is the same in every delivery of a message.
     package struct Identity: Sendable {
         package let id: String
         /// Its ID in format 3; empty if no earlier release can have made the write.

@@ -84,13 +84,14 @@ package final class RedisNamespace: Sendable {
         on client: RedisClient,
         timeout: Duration? = nil
     ) async throws(RedisError) -> [String] {
-        var found = [String](repeating: prefix, count: names.count)
+        var chosen = [String](repeating: prefix, count: names.count)
         guard let first = names.first, try await permitsFormer("GET", first, on: client, timeout: timeout) else {
-            return found
+            return chosen
         }
         guard try await permitsCurrent("GET", first, on: client, timeout: timeout) else {
             return names.map { _ in formerPrefix }
         }
+
         let lookups = names.flatMap { name in
             [RedisCommand("EXISTS", key: prefix + name), RedisCommand("EXISTS", key: formerPrefix + name)]
         }
@@ -99,25 +100,26 @@ package final class RedisNamespace: Sendable {
         var absent = [Int]()
         // If Redis rejects the current key, the caller's own command reports that.
         for index in names.indices where replies[2 * index].integer == 0 {
-            guard let exists = try Self.answer(replies[2 * index + 1]) else { return found }
+            guard let exists = try Self.flag(in: replies[2 * index + 1]) else { return chosen }
             if exists { former.append(index) } else { absent.append(index) }
         }
+
         let checks = former.map {
             RedisCommand(evaluateSource: Self.ownerScript, keys: [formerPrefix + names[$0]], arguments: [mark])
         }
         for (index, reply) in zip(former, try await client.pipeline(checks, timeout: timeout)) {
-            if try Self.answer(reply) == true { found[index] = formerPrefix }
+            if try Self.flag(in: reply) == true { chosen[index] = formerPrefix }
         }
         if !absent.isEmpty, try await hasEarlierWorkers(on: backend ?? client, timeout: timeout) {
-            for index in absent { found[index] = formerPrefix }
+            for index in absent { chosen[index] = formerPrefix }
         }
-        return found
+        return chosen
     }
 
     private static let ownerScript = LuaLibrary.standard.script(PackageResources.is_own_lua)
 
-    /// Nil if the user has just lost the permission for former keys.
-    private static func answer(_ reply: RedisValue) throws(RedisError) -> Bool? {
+    /// Reads a reply of 1 or 0. Nil if the user has just lost the permission for former keys.
+    private static func flag(in reply: RedisValue) throws(RedisError) -> Bool? {
         guard let error = reply.firstError else { return reply.integer == 1 }
         guard error.code == "NOPERM" else { throw .server(error) }
         return nil
@@ -154,7 +156,7 @@ package final class RedisNamespace: Sendable {
         timeout: Duration?
     ) async throws(RedisError) -> Bool {
         let question = "\(command) \(start)\(name.prefix { $0 != ":" && $0 != "-" })"
-        if let known = state.withLock({ $0.permissions[question] }), known.until > .now { return known.isPermitted }
+        if let cached = state.withLock({ $0.permissions[question] }), cached.until > .now { return cached.isPermitted }
         let isPermitted = try await client.permits(command, start + name, timeout: timeout)
         state.withLock { $0.permissions[question] = (isPermitted, .now + .seconds(5)) }
         return isPermitted
@@ -163,7 +165,7 @@ package final class RedisNamespace: Sendable {
     // MARK: Workers of earlier releases
 
     private func hasEarlierWorkers(on client: RedisClient, timeout: Duration?) async throws(RedisError) -> Bool {
-        if let known = state.withLock({ $0.earlierWorkers }), known.until > .now { return known.areRunning }
+        if let cached = state.withLock({ $0.earlierWorkers }), cached.until > .now { return cached.areRunning }
         let command = RedisCommand("PUBSUB", "NUMSUB", revocationChannel, formatChannel)
         let replies =
             client.url.isCluster
@@ -196,9 +198,9 @@ extension RedisClient {
         let single = entries.compactMap(\.array).flatMap { fields in
             fields.dropFirst(2).map { RedisValue.array([fields[0], fields[1], $0]) }
         }
-        let known = url.servers.first ?? ServerAddress("localhost", 6379)
+        let cached = url.servers.first ?? ServerAddress("localhost", 6379)
         var replies: [RedisValue] = []
-        for node in Set((RedisSlotRange.list(.array(single), from: known) ?? []).map(\.node)) {
+        for node in Set((RedisSlotRange.list(.array(single), from: cached) ?? []).map(\.node)) {
             var server = url
             server.endpoint = .tcp(host: node.host, port: node.port)
             let client = RedisClient(url: server)

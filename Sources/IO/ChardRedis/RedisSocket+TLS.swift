@@ -92,7 +92,7 @@ extension RedisSocket {
 
 extension RedisSocket.Failure {
     init(_ error: TLSError) {
-        let cure =
+        let advice =
             switch error.cause {
             case .authority: "; set ssl_ca_certs to the CA that signed it, or tls.ca"
             case .date: "; renew the server's certificate"
@@ -101,6 +101,6 @@ extension RedisSocket.Failure {
             case .noTLS: "; if the server does not use TLS, use redis:// or remove ssl=true"
             case .other: ""
             }
-        self.init(reason: error.description + cure)
+        self.init(reason: error.description + advice)
     }
 }

@@ -10,7 +10,7 @@ package final class RedisStream {
     private let url: RedisURL
     private let address: RedisAddress
     private let socket: RedisSocket
-    /// How long the server may be silent while it owes something.
+    /// How long the server may be silent while a reply is due.
     package var timeout: Duration {
         didSet { if timeout != oldValue { socket.setTCPTimeouts(limit: timeout) } }
     }
@@ -114,12 +114,18 @@ package final class RedisStream {
         var loss: RedisError?
         do { try write(greeting.bytes) } catch { loss = error }
         for step in greeting.steps {
-            // What the server said before it hung up explains more than that it did.
-            var answer: RedisValue?
-            do { answer = try nextReply() } catch { (answer, loss) = (takeReply(), error) }
-            guard let answer else { break }
-            if let failure = greeting.failure(of: step, answer: answer) { throw failure }
+            // An error that the server sent before it closed the connection explains more than the loss does.
+            var reply: RedisValue?
+            do {
+                reply = try nextReply()
+            } catch {
+                reply = takeReply()
+                loss = error
+            }
+            guard let reply else { break }
+            if let failure = greeting.failure(of: step, answer: reply) { throw failure }
         }
+
         guard let loss else { return }
         guard case .lost(_, let reason) = loss else { throw loss }
         let advice = url.tls == nil && !url.servers.isEmpty ? "; if the server uses TLS, use a rediss URL" : ""

@@ -4,6 +4,7 @@ import Synchronization
 
 /// Passes requests to a ``RedisClientLoop`` on a thread of its own.
 final class RedisBrokerClient: BrokerClient {
+    /// The requests that the loop has not taken yet.
     final class Inbox: Sendable {
         /// Nil once the client has stopped.
         let requests = Mutex<[RedisClientLoop.Request]?>([])
@@ -51,10 +52,14 @@ final class RedisBrokerClient: BrokerClient {
     private func begin(_ items: [RedisPublisher.Item], timeout: Duration) -> PublishConfirms {
         let confirms = PublishConfirms(count: items.count)
         let deadline = MonotonicTime.now.advanced(by: timeout)
-        submit(items.enumerated().map { .publish(.init(item: $1, index: $0, confirms: confirms, deadline: deadline)) })
+        let requests = items.enumerated().map { index, item in
+            RedisClientLoop.Request.publish(.init(item: item, index: index, confirms: confirms, deadline: deadline))
+        }
+        submit(requests)
         return confirms
     }
 
+    /// Runs `body` on the client's thread, once it is connected.
     func call<Value: Sendable>(
         timeout: Duration,
         _ body: @escaping @Sendable (RedisClientLoop, RedisPublisher) throws(BrokerError) -> Value
@@ -72,10 +77,18 @@ final class RedisBrokerClient: BrokerClient {
     }
 
     private func submit(_ requests: [RedisClientLoop.Request]) {
-        guard inbox.requests.withLock({ $0?.append(contentsOf: requests) }) == nil else { return reactor.waker.wake() }
-        for request in requests { request.fail(RedisClientLoop.stopped) }
+        let isAccepted = inbox.requests.withLock { pending in
+            pending?.append(contentsOf: requests)
+            return pending != nil
+        }
+        if isAccepted {
+            reactor.waker.wake()
+        } else {
+            for request in requests { request.fail(RedisClientLoop.stopped) }
+        }
     }
 
+    /// Takes messages under one lease across several calls.
     private struct Reader: QueueReader {
         let client: RedisBrokerClient
         let id: Int

@@ -5,6 +5,7 @@ import Synchronization
 
 /// Carries out a client's requests in order. All messages that have piled up go out in one pipeline.
 final class RedisClientLoop: ReactorSource {
+    /// One message of a batch. `index` is its position in `confirms`.
     struct Publish: Sendable {
         var item: RedisPublisher.Item
         let index: Int
@@ -12,6 +13,7 @@ final class RedisClientLoop: ReactorSource {
         let deadline: MonotonicTime
     }
 
+    /// An operation that needs the connection to itself.
     struct Call: Sendable {
         let deadline: MonotonicTime
         /// Reports a result itself. The loop passes an error to `fail`.
@@ -42,6 +44,10 @@ final class RedisClientLoop: ReactorSource {
     private static let pause = Duration.milliseconds(100)
     /// In bytes per second.
     private static let slowestLink = 10_000
+    private static let maxBatchCount = 4000
+    private static let maxBatchBytes = 16 << 20
+    /// How many blocked messages are sent at once, to see whether the server has room again.
+    private static let maxRetryCount = 100
 
     private var connector: RedisConnector
     private let inbox: RedisBrokerClient.Inbox
@@ -74,6 +80,7 @@ final class RedisClientLoop: ReactorSource {
             // Servers close idle connections, which is not worth a warning.
             if (try? link.stream.receive()) == nil || link.stream.hasReply { disconnect() }
         }
+
         if publisher == nil, hasWork, now >= connector.nextAttempt { connect() }
         if let publisher {
             do throws(BrokerError) {
@@ -84,10 +91,12 @@ final class RedisClientLoop: ReactorSource {
                 disconnect()
             }
         }
+
         guard hasWork else { return nextRenewal }
         if now >= nextDeadlineCheck { dropOverdue(.now) }
-        let isStuck = publisher == nil || waiting.isEmpty
-        return isStuck ? min(.now.advanced(by: Self.pause), publisher == nil ? connector.nextAttempt : retryAt) : now
+        if publisher == nil { return min(.now.advanced(by: Self.pause), connector.nextAttempt) }
+        if waiting.isEmpty { return min(.now.advanced(by: Self.pause), retryAt) }
+        return now
     }
 
     func shutDown() {
@@ -116,7 +125,8 @@ final class RedisClientLoop: ReactorSource {
     func reader(_ id: Int, on publisher: RedisPublisher) throws(BrokerError) -> RedisQueues {
         if reader?.id != id {
             try reader?.queues?.release()
-            (reader, nextRenewal) = ((id, RedisQueues(publisher)), .now.advanced(by: connector.broker.renewal))
+            reader = (id, RedisQueues(publisher))
+            nextRenewal = .now.advanced(by: connector.broker.renewal)
         }
         guard let queues = reader?.queues else {
             throw BrokerError(kind: .unavailable, attempt: "reading a queue", reason: "the connection was lost")
@@ -161,6 +171,7 @@ final class RedisClientLoop: ReactorSource {
             nextRenewal = now.advanced(by: connector.broker.renewal)
             try reader?.queues?.renew()
         }
+
         if case .call(let call)? = waiting.first {
             waiting.removeFirst()
             do throws(BrokerError) {
@@ -170,10 +181,11 @@ final class RedisClientLoop: ReactorSource {
                 if error.endsConnection { throw error }
             }
         }
+
         var batch: [Publish] = []
         var bytes = 0
         let isBlocked = !blocked.isEmpty
-        while case .publish(let next)? = waiting.first, batch.count < 4000, bytes < 16 << 20 {
+        while case .publish(let next)? = waiting.first, batch.count < Self.maxBatchCount, bytes < Self.maxBatchBytes {
             waiting.removeFirst()
             // Delays, broadcasts and the messages of tasks succeed on a full server.
             if isBlocked, next.item.delay <= .zero, next.item.message.mandatory, next.item.message.cause == .sender {
@@ -184,8 +196,9 @@ final class RedisClientLoop: ReactorSource {
             }
         }
         if !batch.isEmpty { blocked += try send(batch, with: publisher) }
+
         guard isBlocked, now >= retryAt else { return }
-        let again = Array(blocked.prefix(100))
+        let again = Array(blocked.prefix(Self.maxRetryCount))
         blocked.removeFirst(again.count)
         blocked.prepend(contentsOf: try send(again, with: publisher))
     }
@@ -212,6 +225,7 @@ final class RedisClientLoop: ReactorSource {
             waiting.prepend(contentsOf: repeats)
             throw error
         }
+
         var refused: [Publish] = []
         for (index, publish) in batch.enumerated() {
             if let error = failures[index], error.kind == .blocked {

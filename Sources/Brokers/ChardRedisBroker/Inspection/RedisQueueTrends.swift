@@ -1,4 +1,4 @@
-/// Derives rates and waiting times by comparing readings. Pure: the time comes with each reading.
+/// Derives rates and waiting times by comparing readings. It has no clock, because the time comes with each reading.
 struct RedisQueueTrends: Sendable {
     private struct Counts {
         var time: Double
@@ -12,6 +12,24 @@ struct RedisQueueTrends: Sendable {
         var counts: [Counts] = []
         /// For each list, its next message and when that was first seen there.
         var heads: [String: (hash: Int, since: Double)] = [:]
+
+        /// Keeps only as many counts as are needed to span the window.
+        mutating func dropOutdatedCounts(before new: Counts) {
+            // The queue was deleted, or the server has lost its data.
+            if new.finished < counts.last?.finished ?? 0 { counts = [] }
+            while counts.count > 1, new.time - counts[1].time >= RedisQueueTrends.window { counts.removeFirst() }
+        }
+
+        mutating func updateHeads(_ hashes: [String: Int], at now: Double) {
+            let earlier = exchange(&heads, with: [:])
+            for (list, hash) in hashes {
+                if let head = earlier[list], head.hash == hash {
+                    heads[list] = head
+                } else {
+                    heads[list] = (hash, now)
+                }
+            }
+        }
     }
 
     /// Rates are averages over at least about 10 s, as on RabbitMQ.
@@ -26,31 +44,36 @@ struct RedisQueueTrends: Sendable {
         let earlier = exchange(&trends, with: [:])
         return queues.map { queue in
             var metrics = QueueMetrics(name: queue.name)
-            (metrics.ready, metrics.unacknowledged, metrics.consumers) = (queue.ready, queue.held, queue.consumers)
+            metrics.ready = queue.ready
+            metrics.unacknowledged = queue.held
+            metrics.consumers = queue.consumers
             metrics.delayed = queue.delayed
             metrics.uncounted = .init()
             guard let ready = queue.ready else { return metrics }
+
             var trend = earlier[queue.name] ?? Trend()
-            // The queue was deleted, or the server has lost its data.
-            if queue.finished < trend.counts.last?.finished ?? 0 { trend.counts = [] }
-            while trend.counts.count > 1, now - trend.counts[1].time >= Self.window { trend.counts.removeFirst() }
-            if let then = trend.counts.first, now - then.time >= Self.shortestWindow {
-                func rate(_ count: Int) -> Double { Double(count) / (now - then.time) }
-                let finished = rate(queue.finished - then.finished)
-                let growth = rate(ready + queue.held - then.ready - then.held)
-                metrics.finishRate = finished
-                metrics.arrivalRate = max(0, finished + growth)
-                metrics.deliveryRate = max(0, finished + rate(queue.held - then.held))
-                metrics.uncounted?.growthRate = growth
+            let counts = Counts(time: now, ready: ready, held: queue.held, finished: queue.finished)
+            trend.dropOutdatedCounts(before: counts)
+            if let oldest = trend.counts.first, now - oldest.time >= Self.shortestWindow {
+                Self.setRates(of: &metrics, from: oldest, to: counts)
             }
-            trend.counts.append(Counts(time: now, ready: ready, held: queue.held, finished: queue.finished))
-            let seen = exchange(&trend.heads, with: [:])
-            for (list, hash) in queue.heads {
-                trend.heads[list] = seen[list].flatMap { $0.hash == hash ? $0 : nil } ?? (hash, now)
-            }
+            trend.counts.append(counts)
+
+            trend.updateHeads(queue.heads, at: now)
             if ready > 0 { metrics.observedWait = trend.heads.values.reduce(queue.overdue) { max($0, now - $1.since) } }
             trends[queue.name] = trend
             return metrics
         }
+    }
+
+    private static func setRates(of metrics: inout QueueMetrics, from old: Counts, to new: Counts) {
+        func rate(_ count: Int) -> Double { Double(count) / (new.time - old.time) }
+
+        let finishRate = rate(new.finished - old.finished)
+        let growthRate = rate(new.ready + new.held - old.ready - old.held)
+        metrics.finishRate = finishRate
+        metrics.arrivalRate = max(0, finishRate + growthRate)
+        metrics.deliveryRate = max(0, finishRate + rate(new.held - old.held))
+        metrics.uncounted?.growthRate = growthRate
     }
 }

@@ -32,18 +32,24 @@ package struct RedisServerState: Sendable, Hashable {
             if let colon = line.firstIndex(of: ":") { fields[line[..<colon]] = line[colon...].dropFirst() }
         }
         func number(_ name: Substring) -> Int? { fields[name].flatMap { Int($0) }.map { max(0, $0) } }
+
         version = fields["valkey_version"].map { "Valkey \($0)" } ?? fields["redis_version"].map { "Redis \($0)" }
-        (uptime, clients) = (number("uptime_in_seconds"), number("connected_clients"))
+        uptime = number("uptime_in_seconds")
+        clients = number("connected_clients")
         memoryUsed = number("used_memory").map { max(0, $0 - (number("mem_not_counted_for_evict") ?? 0)) }
         memoryLimit = number("maxmemory").flatMap { $0 > 0 ? $0 : nil }
-        (evictionPolicy, evictedKeys) = (fields["maxmemory_policy"].map(String.init), number("evicted_keys"))
+        evictionPolicy = fields["maxmemory_policy"].map(String.init)
+        evictedKeys = number("evicted_keys")
         hasAppendOnlyFile = number("aof_enabled").map { $0 > 0 }
         cannotSave = fields["rdb_last_bgsave_status"] == "err" || fields["aof_last_write_status"] == "err"
         replicas = number("connected_slaves")
     }
 
     /// The share of the limit that is in use.
-    package var memoryShare: Double? { memoryUsed.flatMap { used in memoryLimit.map { Double(used) / Double($0) } } }
+    package var memoryShare: Double? {
+        guard let memoryUsed, let memoryLimit else { return nil }
+        return Double(memoryUsed) / Double(memoryLimit)
+    }
 
     /// Whether a full server deletes keys that have no expiry, and so whole queues.
     package var mayEvictQueues: Bool { memoryLimit != nil && evictionPolicy?.hasPrefix("allkeys") == true }

@@ -4,13 +4,16 @@ import ChardIO
 final class RedisConsumer {
     /// Stands in for an unlimited prefetch, because one script returns all messages of a worker that has died.
     static let maxPrefetch = 10_000
-    private static let maxBatch = 500
+    private static let maxBatchCount = 500
+    private static let maxBatchBytes = 4 << 20
 
     let queue: String
     let tag: String
-    /// Its channel cancels it before it closes.
+    /// The channel cancels its consumers before it closes, so it always outlives them.
     unowned let channel: RedisChannel
+    /// What follows each message in its record in `unacked`.
     let recordEnd: [UInt8]
+    /// The keys of the queue's lists, in the order in which they are served.
     let lists: [String]
     private let prefetch: Int
     /// Only the oldest consumer of a partition gets messages.
@@ -21,10 +24,11 @@ final class RedisConsumer {
     var isCancelled = false
     /// Set if it fetches only once, for ``ConsumerConnection/fetch(from:id:channel:)``.
     var fetchID: UInt32?
+    /// The prefetch that the consumer shares with others, if any.
     var window: RedisWindow?
     var priority = 0
     /// The fetches since it last had its turn in the shared window.
-    var passedOver = 0
+    var skippedFetches = 0
     /// Set while a queue of a higher rank has messages but no room. That queue's next fetch includes this one.
     var isHeldBack = false
     private var heldCount = 0
@@ -36,16 +40,17 @@ final class RedisConsumer {
     private var batchLimit = 16
     /// Whether the queue may have messages for it.
     var wantsFetch = true
-    /// Whether it is the first idle consumer, and whether Redis has been asked to report changes of the lists since.
+    /// Whether it is the first idle consumer, which watches the lists for all of them.
     var isWatching = false
+    /// Whether Redis has been asked to report changes of the lists since the last fetch.
     var isTracked = false
     /// Whether it is among the idle consumers in Redis.
     var isInLine = false
     /// Whether a delayed message may be due, so that it fetches although its prefetch is full.
     var hasDueMessages = false
     /// When a delayed message is due.
-    var nextLook = MonotonicTime.distantFuture
-    /// For servers that do not report changes of keys.
+    var nextDueCheck = MonotonicTime.distantFuture
+    /// When to check the lists again, on a server that does not report changes of keys.
     var nextPoll = MonotonicTime.distantFuture
 
     init(_ queue: String, tag: String, channel: RedisChannel, keys: RedisKeys) {
@@ -59,13 +64,20 @@ final class RedisConsumer {
 
     /// How many messages to ask for now.
     var wanted: Int {
-        wantsFetch || hasDueMessages ? max(0, min(prefetch - heldCount, batchLimit, window?.room ?? .max)) : 0
+        guard wantsFetch || hasDueMessages else { return 0 }
+        return max(0, min(prefetch - heldCount, batchLimit, window?.room ?? .max))
     }
 
+    /// How many due messages to ask for now.
     var dueWanted: Int { max(0, min(prefetch - heldDueCount, batchLimit)) }
 
-    /// An idle consumer whose shared window has filled up must pass its turn on.
-    var needsFetch: Bool { wanted > 0 && !isHeldBack || hasDueMessages && dueWanted > 0 || wantsFetch && isInLine }
+    /// Whether the next round must include a fetch for this consumer.
+    var needsFetch: Bool {
+        if wanted > 0, !isHeldBack { return true }
+        if hasDueMessages, dueWanted > 0 { return true }
+        // An idle consumer whose shared window has filled up must pass its turn on.
+        return wantsFetch && isInLine
+    }
 
     func countHeld(_ change: Int, isDue: Bool) {
         if isDue {
@@ -77,10 +89,12 @@ final class RedisConsumer {
     }
 
     /// Whether it holds so many messages that no slot runs out of work while a fetch waits a little.
-    var isStocked: Bool { heldCount > max(2 * (concurrency ?? prefetch), prefetch / 2) }
+    var hasEnoughWork: Bool { heldCount > max(2 * (concurrency ?? prefetch), prefetch / 2) }
 
+    /// Adapts the size of the next batch to the size of these messages.
     func noteBatch(count: Int, bytes: Int) {
         guard count > 0 else { return }
-        batchLimit = max(1, min(Self.maxBatch, batchLimit * 2, (4 << 20) / max(1, bytes / count)))
+        let averageBytes = max(1, bytes / count)
+        batchLimit = max(1, min(Self.maxBatchCount, batchLimit * 2, Self.maxBatchBytes / averageBytes))
     }
 }

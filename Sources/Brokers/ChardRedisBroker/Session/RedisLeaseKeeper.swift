@@ -7,11 +7,16 @@ import Synchronization
 ///
 /// The session's renewals wait behind its fetches, and a large message on a slow link can outlast the lease.
 final class RedisLeaseKeeper {
+    /// The time of the session's last renewal, which both threads use.
     private final class LastRenewal: Sendable {
         let nanoseconds = Atomic<Int64>(MonotonicTime.now.nanoseconds)
     }
 
+    /// Runs on the keeper's thread, and is connected only while the renewal is overdue.
     private final class Loop: ReactorSource {
+        /// The part of a lease after which the session's renewal is overdue.
+        private static let overdueFraction = 0.4
+
         private var connector: RedisConnector
         private let lease: String
         private let last: LastRenewal
@@ -28,7 +33,7 @@ final class RedisLeaseKeeper {
         func turn(now: MonotonicTime, ready: ReactorEvents) -> MonotonicTime {
             let broker = connector.broker
             let renewed = MonotonicTime(nanoseconds: last.nanoseconds.load(ordering: .relaxed))
-            let due = renewed.advanced(by: broker.keys.settings.lease * 0.4)
+            let due = renewed.advanced(by: broker.keys.settings.lease * Self.overdueFraction)
             guard now >= due else {
                 link = nil
                 return due

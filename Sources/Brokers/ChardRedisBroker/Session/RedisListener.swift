@@ -3,6 +3,7 @@ import ChardRedis
 
 /// A session's second socket. It receives broadcasts, wake-ups from other consumers, and reports of changed lists.
 final class RedisListener {
+    /// Something that the server has sent without a request.
     enum Notice {
         case broadcast(pattern: String, channel: String, json: [UInt8])
         case wake(queue: String)
@@ -18,7 +19,7 @@ final class RedisListener {
     /// Whether the server reports changes of keys. Some proxies and managed servers do not.
     private(set) var isTracking = false
     private(set) var patterns: Set<String> = []
-    /// Those that arrived while a reply was awaited.
+    /// The notices that arrived while a reply was awaited.
     private var notices: [Notice] = []
     private var pingedAt: MonotonicTime?
 
@@ -59,6 +60,9 @@ final class RedisListener {
         pingedAt = .now
     }
 
+    /// Returns the notices that have arrived. Throws if a ping has had no reply for too long.
+    ///
+    /// - Parameter notSilentBefore: A time up to which the server's silence does not count.
     func receive(isReadable: Bool, notSilentBefore: MonotonicTime?) throws(BrokerError) -> [Notice] {
         if let pingedAt, let notSilentBefore { self.pingedAt = max(pingedAt, notSilentBefore) }
         try link.flush()
@@ -78,7 +82,7 @@ final class RedisListener {
         }
     }
 
-    /// False if the reply is not a message, nor that to a ping.
+    /// Handles a message or the reply to a ping. Returns false for any other reply.
     private func takeUnrequested(_ reply: RedisValue) -> Bool {
         let parts = reply.array ?? []
         switch (parts.first?.text, parts.count) {

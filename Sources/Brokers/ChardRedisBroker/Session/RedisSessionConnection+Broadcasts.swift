@@ -7,6 +7,7 @@ struct RedisSubscriber {
     let channel: RedisChannel
     /// The queue that collects its messages. Nil if they go straight to the channel.
     let queue: String?
+    /// The subscription's name, or an empty string for the subscriber of a queue.
     var name = ""
 
     init(_ exchange: String, keys: [String], channel: RedisChannel, queue: String?) {
@@ -23,6 +24,7 @@ struct RedisSubscriber {
     }
 }
 
+/// Subscribing to exchanges, and publishing on a session.
 extension RedisSessionConnection {
     func declare(_ exchange: Exchange, channel: UInt16) throws(BrokerError) {
         try onChannel(channel) { (_) throws(BrokerError) in try queues.declare(exchange) }
@@ -32,13 +34,19 @@ extension RedisSessionConnection {
         try onChannel(channel) { (channel) throws(BrokerError) in
             let name = subscription.name
             if subscription.hasFixedName { try own(.name(name), by: channel) }
-            let route = try noting { () throws(BrokerError) in
+            let route = try failingConnectionOnError { () throws(BrokerError) in
                 var router = RedisRouter(try settledPublisher().link)
                 return try router.route(exchange: subscription.exchange, key: "")
             }
             if case .broadcast = route {
-                subscribers.append(.init(subscription.exchange, keys: subscription.keys, channel: channel, queue: nil))
-                subscribers[subscribers.count - 1].name = name
+                var subscriber = RedisSubscriber(
+                    subscription.exchange,
+                    keys: subscription.keys,
+                    channel: channel,
+                    queue: nil
+                )
+                subscriber.name = name
+                subscribers.append(subscriber)
                 return try updateListener()
             }
             // Celery's workers send their replies to a list.
@@ -80,7 +88,7 @@ extension RedisSessionConnection {
 
     /// A full server accepts replies too, so that its workers can be inspected.
     private func publish(_ message: BrokerMessage) throws(BrokerError) -> BrokerError? {
-        try noting { () throws(BrokerError) in
+        try failingConnectionOnError { () throws(BrokerError) in
             try settledPublisher().publish([RedisPublisher.Item(message)], isForced: true, awaitsReplica: false)[0]
         }
     }
@@ -104,7 +112,7 @@ extension RedisSessionConnection {
 
     func openListener() throws(BrokerError) {
         guard listener == nil else { return }
-        try noting { () throws(BrokerError) in
+        try failingConnectionOnError { () throws(BrokerError) in
             listener = try RedisListener(beside: try settledPublisher().link, name: name, lease: lease.id)
         }
         try updateListener()
@@ -113,16 +121,22 @@ extension RedisSessionConnection {
     /// During an interruption, `resume` does this.
     func updateListener() throws(BrokerError) {
         guard !isInterrupted || !isResumable else { return }
-        guard let listener else { return subscribers.isEmpty ? () : try openListener() }
-        let patterns = subscribers.flatMap { one in one.keys.map { broker.keys.pattern(of: one.exchange, key: $0) } }
-        try noting { () throws(BrokerError) in try listener.listen(to: Set(patterns)) }
+        guard let listener else {
+            if !subscribers.isEmpty { try openListener() }
+            return
+        }
+
+        let patterns = subscribers.flatMap { subscriber in
+            subscriber.keys.map { broker.keys.pattern(of: subscriber.exchange, key: $0) }
+        }
+        try failingConnectionOnError { () throws(BrokerError) in try listener.listen(to: Set(patterns)) }
         if listener.hasInput { wake() }
     }
 
     func receiveBroadcasts(isReadable: Bool) throws(BrokerError) {
         // On a slow link, the reply to a ping waits behind a fetch.
-        let excuse = round.isEmpty ? nil : link?.stream.lastInput
-        for notice in try listener?.receive(isReadable: isReadable, notSilentBefore: excuse) ?? [] {
+        let lastActivity = round.isEmpty ? nil : link?.stream.lastInput
+        for notice in try listener?.receive(isReadable: isReadable, notSilentBefore: lastActivity) ?? [] {
             switch notice {
             case .wake(let queue):
                 for consumer in consumers where consumer.queue == queue {
@@ -130,20 +144,31 @@ extension RedisSessionConnection {
                     consumer.hasDueMessages = true
                 }
             case .changed(let keys):
-                for consumer in consumers
-                where consumer.isWatching && keys?.contains(where: consumer.lists.contains) ?? true {
-                    consumer.wantsFetch = true
+                for consumer in consumers where consumer.isWatching {
+                    let isAffected = keys?.contains(where: consumer.lists.contains) ?? true
+                    if isAffected { consumer.wantsFetch = true }
                 }
             case .broadcast(let pattern, let channel, let json):
-                for one in subscribers where one.wants(pattern: pattern, channel: channel, broker.keys) {
-                    guard let queue = one.queue else {
-                        deliver(json, from: "", on: one.channel, held: nil)
-                        continue
-                    }
-                    let list = broker.keys.list(queue, step: broker.step(of: 0, in: queue))
-                    operations.append(ScriptCall(broker.scripts.push, queue, list, 1, 0, "", json))
-                }
+                distribute(json, pattern: pattern, channel: channel)
             }
+        }
+    }
+
+    /// Passes a broadcast to each subscriber that wants it, directly or through its queue.
+    private func distribute(_ json: [UInt8], pattern: String, channel: String) {
+        for subscriber in subscribers where subscriber.wants(pattern: pattern, channel: channel, broker.keys) {
+            guard let queue = subscriber.queue else {
+                deliver(json, from: "", on: subscriber.channel, held: nil)
+                continue
+            }
+
+            let list = broker.keys.list(queue, step: broker.step(of: 0, in: queue))
+            let ignoresMaxMemory = 1
+            let unlimitedLifetime = 0
+            let noCondition = ""
+            operations.append(
+                ScriptCall(broker.scripts.push, queue, list, ignoresMaxMemory, unlimitedLifetime, noCondition, json)
+            )
         }
     }
 }

@@ -1,5 +1,6 @@
 import ChardRedis
 
+/// Starting and cancelling consumers, and settling their deliveries.
 extension RedisSessionConnection {
     func prepare(for worker: ConsumerSetup) throws(BrokerError) {
         isWorker = true
@@ -48,16 +49,21 @@ extension RedisSessionConnection {
             if try write(ScriptCall(broker.scripts.queueExists, queue), attempt)?.isNull == true {
                 throw .missingQueue(queue, attempt: attempt)
             }
+
             let consumer = makeConsumer(queue, consumerTag, channel)
             let settings = prepared[queue]
-            (consumer.isExclusive, consumer.concurrency) = (settings?.partition != nil, settings?.concurrency)
+            consumer.isExclusive = settings?.partition != nil
+            consumer.concurrency = settings?.concurrency
             if channel.sharingQueue == queue {
-                (consumer.window, consumer.priority) = (sharedWindow, settings?.priority ?? 0)
+                consumer.window = sharedWindow
+                consumer.priority = settings?.priority ?? 0
             }
+
             if let settings, settings.broadcast != nil { try own(broadcastQueue: settings) }
             try start(consumer)
             keepsDeliveries = true
             if keeper == nil { keeper = RedisLeaseKeeper(broker, name: name, lease: lease.id) }
+
             // Redis keeps no broadcasts, so they are collected in the queue's list from now on.
             guard !subscribers.contains(where: { $0.queue == queue }) else { return }
             for binding in settings?.redisBindings ?? [] where binding.type == "fanout" {
@@ -111,40 +117,40 @@ extension RedisSessionConnection {
         wake()
     }
 
-    // MARK: Answers
+    // MARK: Settlements
 
     func acknowledge(_ tag: UInt64, multiple: Bool, channel: UInt16) {
         func note(_ held: RedisChannel.Held) {
-            answers.acknowledged.append(held.serial)
+            settlements.acknowledged.append(held.serial)
             held.consumer.finishedCount += 1
         }
         guard let channel = channels[channel] else { return }
-        if multiple { channel.answer(through: tag, note) } else { channel.answer(tag).map(note) }
+        if multiple { channel.settle(through: tag, note) } else { channel.settle(tag).map(note) }
     }
 
     func flushAcknowledgements() { flush() }
 
     func requeue(_ tag: UInt64, channel: UInt16) {
-        guard let held = channels[channel]?.answer(tag) else { return }
-        answers.front.append(held.serial)
+        guard let held = channels[channel]?.settle(tag) else { return }
+        settlements.front.append(held.serial)
         wake()
     }
 
     /// As in Celery, a rejected message goes behind the others. A partition keeps its order.
     func reject(_ tag: UInt64, requeue: Bool, channel: UInt16) {
-        guard let held = channels[channel]?.answer(tag) else { return }
+        guard let held = channels[channel]?.settle(tag) else { return }
         if !requeue {
-            answers.acknowledged.append(held.serial)
+            settlements.acknowledged.append(held.serial)
         } else if held.consumer.isExclusive {
-            answers.front.append(held.serial)
+            settlements.front.append(held.serial)
         } else {
-            answers.back.append(held.serial)
+            settlements.back.append(held.serial)
         }
         wake()
     }
 
     func ping(channel: UInt16) {
-        answers.pings.append(channel)
+        settlements.pings.append(channel)
         flush()
     }
 }

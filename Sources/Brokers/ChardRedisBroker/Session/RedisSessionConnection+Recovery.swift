@@ -4,7 +4,7 @@ import Logging
 
 /// Keeps a worker from dropping the only copy of a message: after a flush, and between an acknowledgement and the start.
 extension RedisSessionConnection: ConfirmingConnection {
-    /// A fetched message. It is kept until Redis has its answer.
+    /// A fetched message. It is kept until Redis has confirmed its settlement.
     struct Copy {
         let json: [UInt8]
         let consumer: RedisConsumer
@@ -20,9 +20,9 @@ extension RedisSessionConnection: ConfirmingConnection {
     // MARK: Early acknowledgements
 
     func acknowledgeBeforeStart(_ tag: UInt64, channel: UInt16) {
-        guard let channel = channels[channel], let held = channel.answer(tag) else { return }
+        guard let channel = channels[channel], let held = channel.settle(tag) else { return }
         held.consumer.finishedCount += 1
-        answers.starting.append(held.serial)
+        settlements.starting.append(held.serial)
         starts[held.serial] = Start(channel: channel, tag: tag)
     }
 
@@ -55,6 +55,8 @@ extension RedisSessionConnection: ConfirmingConnection {
 
     // MARK: Lost data
 
+    private static let messagesPerHoldCall = 100
+
     /// Call it when Redis does not know the lease, and no reply is due. Throws if other workers have ended it.
     func recoverLease(on link: RedisBrokerLink) throws(BrokerError) {
         let attempt = "restoring the lease"
@@ -63,16 +65,19 @@ extension RedisSessionConnection: ConfirmingConnection {
             guard keepsDeliveries, !isKnown else { throw endLease() }
             leaseState = .restoring
         }
+
         _ = try link.call(ScriptCall(broker.scripts.beginLease, lease.id), attempt)
-        let serials = Set(copies.keys).subtracting(answers.acknowledged).subtracting(confirmedStarts).sorted()
-        for first in stride(from: 0, to: serials.count, by: 100) {
-            _ = try link.call(holdCall(serials[first...].prefix(100)), attempt)
+        let serials = Set(copies.keys).subtracting(settlements.acknowledged).subtracting(confirmedStarts).sorted()
+        for first in stride(from: 0, to: serials.count, by: Self.messagesPerHoldCall) {
+            _ = try link.call(holdCall(serials[first...].prefix(Self.messagesPerHoldCall)), attempt)
         }
+
         let queues = RedisQueues(RedisPublisher(link))
         for queue in partitions + prepared.values { try queues.declare(queue) }
         for consumer in consumers where prepared[consumer.queue] == nil && consumer.needsAcknowledgement {
             try queues.declare(consumer.queue, like: nil)
         }
+
         for property in owned { _ = try link.call(acquireCall(property), attempt) }
         for consumer in consumers { consumer.wantsFetch = true }
         leaseState = .held
@@ -85,6 +90,7 @@ extension RedisSessionConnection: ConfirmingConnection {
         )
     }
 
+    /// The call that stores these messages under the lease again.
     private func holdCall(_ serials: some Sequence<Int>) -> ScriptCall {
         var call = ScriptCall(broker.scripts.holdMessages, lease.id)
         for serial in serials {

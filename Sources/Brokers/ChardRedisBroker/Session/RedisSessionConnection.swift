@@ -4,7 +4,7 @@ import ChardRedis
 import DequeModule
 import Logging
 
-/// The state of a session on Redis: its channels, its lease, and what Redis has yet to hear.
+/// The state of a session on Redis: its channels, its lease, and what it has yet to send.
 ///
 /// Commands go out in *rounds*. A round is one pipeline, and the next starts when all its replies are in. Whatever piles up
 /// meanwhile shares one script call. Calls that wait for a reply first let the rounds finish.
@@ -38,7 +38,7 @@ final class RedisSessionConnection: BrokerConnection {
     var isEstablished = false
     /// Whether it has been prepared for a worker, which flushes in every turn.
     var isWorker = false
-    /// Whether it has consumed messages that need an answer, and its lease has not ended.
+    /// Whether it has consumed messages that need an acknowledgement, and its lease has not ended.
     var keepsDeliveries = false
 
     var channels: [UInt16: RedisChannel] = [:]
@@ -51,17 +51,20 @@ final class RedisSessionConnection: BrokerConnection {
     var subscribers: [RedisSubscriber] = []
     var confirmCount: UInt64 = 0
 
-    /// By their serial numbers.
+    /// The fetched messages, by their serial numbers.
     var copies: [Int: Copy] = [:]
+    /// The deliveries whose tasks start when Redis has their acknowledgement, by their serial numbers.
     var starts: [Int: Start] = [:]
+    /// The serial numbers of the starts that Redis has confirmed, until the delegate is notified.
     var confirmedStarts: [Int] = []
     /// Starts that nobody waits for any more. They are requeued when the lease holds them again.
     var requeuedAfterOperations: [Int] = []
 
-    var answers = Answers()
-    /// Calls that may be repeated. They are sent after the answers and before the next fetch.
+    /// The acknowledgements and requeues for the next round.
+    var settlements = Settlements()
+    /// Calls that may be repeated. They are sent after the settlements and before the next fetch.
     var operations: [ScriptCall] = []
-    /// They are called when Redis has the answers and operations that came before them.
+    /// They are called when Redis has the settlements and operations that came before them.
     var waiters: [@Sendable () -> Void] = []
     /// The replies that are due, and since when.
     var round: Deque<Step> = []
@@ -104,7 +107,7 @@ final class RedisSessionConnection: BrokerConnection {
 
     func closeChannel(_ number: UInt16) {
         guard let channel = channels.removeValue(forKey: number) else { return }
-        channel.answer(through: .max) { answers.front.append($0.serial) }
+        channel.settle(through: .max) { settlements.front.append($0.serial) }
         requests.removeAll { $0.channel === channel }
         for case .settle(_, let fetches) in round {
             for fetch in fetches where !fetch.consumer.isCancelled && fetch.consumer.channel === channel {
@@ -135,7 +138,7 @@ final class RedisSessionConnection: BrokerConnection {
     // MARK: Calls that wait
 
     func withQueues<Value>(_ body: (any QueueAccess) throws(BrokerError) -> Value) throws(BrokerError) -> Value {
-        try noting { () throws(BrokerError) in try body(queues) }
+        try failingConnectionOnError { () throws(BrokerError) in try body(queues) }
     }
 
     var queues: RedisQueues {
@@ -144,7 +147,7 @@ final class RedisSessionConnection: BrokerConnection {
         }
     }
 
-    /// The publisher, after Redis has answered everything that came before.
+    /// The publisher, after Redis has replied to everything that came before.
     func settledPublisher() throws(BrokerError) -> RedisPublisher {
         finishRounds()
         guard let publisher else {
@@ -156,7 +159,9 @@ final class RedisSessionConnection: BrokerConnection {
     /// Makes a call that may be repeated. Nil if it has to wait for the end of an interruption.
     func write(_ call: ScriptCall, _ attempt: String) throws(BrokerError) -> RedisValue? {
         do throws(BrokerError) {
-            return try noting { () throws(BrokerError) in try settledPublisher().link.call(call, attempt) }
+            return try failingConnectionOnError { () throws(BrokerError) in
+                try settledPublisher().link.call(call, attempt)
+            }
         } catch  where error.endsConnection && isResumable {
             operations.append(call)
             return nil
@@ -164,7 +169,7 @@ final class RedisSessionConnection: BrokerConnection {
     }
 
     /// Drops the sockets if `body` fails in a way that ends them.
-    func noting<Value>(_ body: () throws(BrokerError) -> Value) throws(BrokerError) -> Value {
+    func failingConnectionOnError<Value>(_ body: () throws(BrokerError) -> Value) throws(BrokerError) -> Value {
         do throws(BrokerError) {
             return try body()
         } catch {
@@ -179,13 +184,13 @@ final class RedisSessionConnection: BrokerConnection {
         ScriptCall(broker.scripts.acquireProperty, lease.id, property.entry)
     }
 
-    /// The call that releases it.
+    /// Forgets a property, and returns the call that releases it in Redis.
     func drop(_ property: RedisLease.Property) -> ScriptCall {
         owned.remove(property)
         return ScriptCall(broker.scripts.dropProperty, lease.id, property.entry)
     }
 
-    /// False if another session has it.
+    /// Gives the lease a property, and begins the lease if needed. Returns false if another session has the property.
     @discardableResult
     func acquire(_ property: RedisLease.Property) throws(BrokerError) -> Bool {
         if !hasLease {
@@ -200,12 +205,12 @@ final class RedisSessionConnection: BrokerConnection {
         owned.insert(property)
         if reply?.isNull == true, let link {
             leaseState = .missing
-            try noting { () throws(BrokerError) in try recoverLease(on: link) }
+            try failingConnectionOnError { () throws(BrokerError) in try recoverLease(on: link) }
         }
         return true
     }
 
-    /// Another worker has returned this one's messages, so their deliveries cannot be answered any more.
+    /// Another worker has returned this one's messages, so their deliveries cannot be settled any more.
     func endLease() -> BrokerError {
         keepsDeliveries = false
         fail(.leaseEnded)
@@ -221,20 +226,30 @@ final class RedisSessionConnection: BrokerConnection {
         listener = nil
         failure = error
         requests = []
-        var unanswered: [ScriptCall] = []
+
+        var unconfirmed: [ScriptCall] = []
         for step in exchange(&round, with: []) {
-            if case .settle(let sent, _) = step { answers.merge(sent) }
-            if case .operation(let call) = step { unanswered.append(call) }
-            if case .waiter(let done) = step { waiters.append(done) }
+            switch step {
+            case .settle(let sent, _): settlements.merge(sent)
+            case .operation(let call): unconfirmed.append(call)
+            case .waiter(let done): waiters.append(done)
+            case .listCheck, .renewal, .extended, .expiredLeases, .role, .statistics, .ignored: break
+            }
         }
-        operations = unanswered + operations
+        operations = unconfirmed + operations
         wake()
     }
 
-    /// Sets `failure` if that is not possible.
+    /// Continues the session on a new connection. Sets `failure` if that is not possible.
     func resume(on link: RedisBrokerLink) {
-        (url, publisher, upkeep) = (link.url, RedisPublisher(link), Upkeep(broker))
-        for consumer in consumers { (consumer.wantsFetch, consumer.isWatching) = (true, false) }
+        url = link.url
+        publisher = RedisPublisher(link)
+        upkeep = Upkeep(broker)
+        for consumer in consumers {
+            consumer.wantsFetch = true
+            consumer.isWatching = false
+        }
+
         do throws(BrokerError) {
             // First, so that the messages of a lost reply return together with the others, in order.
             if leaseState == .held { renewed(try link.call(renewal(), "renewing the lease")) }
@@ -246,16 +261,17 @@ final class RedisSessionConnection: BrokerConnection {
         }
     }
 
-    /// Returns the unanswered deliveries at once.
+    /// Returns the unsettled deliveries at once.
     func close() {
         finishRounds()
         if hasLease, let link {
             // A renewal adds to the counters, and shows whether Redis still has the messages.
-            if !copies.isEmpty || consumers.contains(where: { $0.finishedCount > 0 }),
-                (try? link.call(renewal(), "renewing the lease"))?.isNull == true, !copies.isEmpty
-            {
-                leaseState = .missing
-                try? recoverLease(on: link)
+            if !copies.isEmpty || consumers.contains(where: { $0.finishedCount > 0 }) {
+                let reply = try? link.call(renewal(), "renewing the lease")
+                if reply?.isNull == true, !copies.isEmpty {
+                    leaseState = .missing
+                    try? recoverLease(on: link)
+                }
             }
             hasLease = (try? link.call(releaseCall, "returning messages")) == nil
         }
@@ -275,7 +291,8 @@ final class RedisSessionConnection: BrokerConnection {
     }
 
     func takeInput() -> (batch: DeliveryBatch?, events: [BrokerEvent]) {
-        let (bytes, deliveries) = (exchange(&bytes, with: []), exchange(&deliveries, with: []))
+        let bytes = exchange(&self.bytes, with: [])
+        let deliveries = exchange(&self.deliveries, with: [])
         let batch = deliveries.isEmpty ? nil : DeliveryBatch(bytes: bytes, deliveries: deliveries)
         return (batch, takeConfirmedStarts() + exchange(&events, with: []))
     }
@@ -284,7 +301,7 @@ final class RedisSessionConnection: BrokerConnection {
     func requeueUndelivered() {
         for delivery in exchange(&deliveries, with: []) {
             if let held = channels[delivery.channel]?.withdraw(delivery.deliveryTag) {
-                answers.front.append(held.serial)
+                settlements.front.append(held.serial)
             }
         }
         bytes = []

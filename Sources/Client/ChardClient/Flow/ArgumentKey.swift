@@ -90,6 +90,7 @@ package struct FlowArguments: Sendable {
         value.utf8.contains(UInt8(ascii: ",")) ? hashed(value) : short(value)
     }
 
+    /// The value of an owner's header, unless the task has inherited it.
     private func stated(_ header: String) -> CeleryValue? { inherited.contains(header) ? .none : owner[header] }
 
     static func key(_ name: String, _ value: String) -> String { "\(name)=\(short(value))" }
@@ -97,11 +98,11 @@ package struct FlowArguments: Sendable {
     /// Whether an argument has the value that an operator has typed, in JSON's or in Python's spelling.
     func has(_ name: String, value: String) -> Bool {
         guard let argument = self[name] else { return value == "null" }
-        return [argument, stated(name)].contains { one in
-            guard let one else { return false }
+        return [argument, stated(name)].contains { candidate in
+            guard let candidate else { return false }
+            if Self.text(candidate) == Self.short(value) || candidate.isSpelled(value) { return true }
             // Earlier releases matched a typed value only by its JSON.
-            return Self.text(one) == Self.short(value) || one.isSpelled(value)
-                || one.hasTypedValue && Self.json(one) == value
+            return candidate.hasTypedValue && Self.json(candidate) == value
         }
     }
 
@@ -123,14 +124,16 @@ package struct FlowArguments: Sendable {
         args.contains(where: \.hasTypedValue) || kwargs.values.contains(where: \.hasTypedValue)
     }
 
+    /// The arguments with one spelling for all equal values. See `CeleryValue.meaning`.
     fileprivate var byMeaning: FlowArguments {
         guard hasTypedValue else { return self }
         var arguments = self
-        (arguments.args, arguments.kwargs) = (args.map(\.meaning), kwargs.mapValues(\.meaning))
+        arguments.args = args.map(\.meaning)
+        arguments.kwargs = kwargs.mapValues(\.meaning)
         return arguments
     }
 
-    /// The same for all arguments, whether they are passed by name or by position.
+    /// The key of all arguments. It does not depend on whether they are passed by name or by position.
     var all: String {
         var named = kwargs
         var rest: [CeleryValue] = []
@@ -146,9 +149,9 @@ package struct FlowArguments: Sendable {
         return Self.short((rest.map(Self.exact) + sorted).joined(separator: ","))
     }
 
-    private static let longest = 100
+    private static let maxPlainBytes = 100
 
-    /// Long ones by their hash: they are part of a key.
+    /// A value as a part of a key. A long value is replaced by its hash.
     static func text(_ value: CeleryValue) -> String {
         let value = value.meaning
         switch value {
@@ -181,7 +184,7 @@ package struct FlowArguments: Sendable {
     }
 
     private static func short(_ text: String) -> String {
-        let isPlain = text.utf8.count <= longest && !text.unicodeScalars.contains { $0.value < 32 }
+        let isPlain = text.utf8.count <= maxPlainBytes && !text.unicodeScalars.contains { $0.value < 32 }
         return isPlain ? text : hashed(text)
     }
 

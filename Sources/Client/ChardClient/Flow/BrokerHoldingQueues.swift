@@ -9,10 +9,10 @@ import Synchronization
 package final class BrokerHoldingQueues: Sendable {
     private let celery: Celery
     private let moverBox = Mutex<(any BrokerClient)?>(nil)
-    /// Holding queues that are known to exist.
-    private let known = Mutex<Set<String>>([])
+    /// The holding queues that are known to exist.
+    private let declaredNames = Mutex<Set<String>>([])
 
-    /// When each was last seen to exist, for fetches.
+    /// When each holding queue was last seen to exist, for fetches.
     private let seen = Mutex<[String: MonotonicTime]>([:])
 
     package init(_ celery: Celery) { self.celery = celery }
@@ -35,21 +35,21 @@ package final class BrokerHoldingQueues: Sendable {
     }
 
     /// Publishes copies of messages to the holding queues that their routing keys name, and returns those that failed.
-    package func put(_ all: [(BrokerMessage, QueueSettings)]) async throws(BrokerError) -> PublishConfirms.Failures {
-        let messages = all.map(\.0)
-        for (message, queue) in all {
+    package func put(_ parked: [(BrokerMessage, QueueSettings)]) async throws(BrokerError) -> PublishConfirms.Failures {
+        let messages = parked.map { message, _ in message }
+        for (message, queue) in parked {
             let name = message.routingKey
-            guard !known.withLock({ $0.contains(name) }) else { continue }
+            guard !declaredNames.withLock({ $0.contains(name) }) else { continue }
             let model = celery.consumerTimeouts.applied(to: queue)
             try await celery.publisher.perform { (queues) throws(BrokerError) in try queues.declare(name, like: model) }
-            known.withLock { _ = $0.insert(name) }
+            declaredNames.withLock { _ = $0.insert(name) }
         }
         let failures = await celery.publisher.failures(
             of: messages,
             timeout: celery.configuration.broker.publishTimeout
         )
         // The queues may have been deleted.
-        known.withLock { for failure in failures { $0.remove(messages[failure.index].routingKey) } }
+        declaredNames.withLock { for failure in failures { $0.remove(messages[failure.index].routingKey) } }
         return failures
     }
 
@@ -72,7 +72,7 @@ package final class BrokerHoldingQueues: Sendable {
         seen.withLock { $0[name] = now }
     }
 
-    /// Nil if it does not exist.
+    /// The number of messages in a holding queue, or nil if it does not exist.
     package func count(_ holdingQueue: Int, of queue: String) async throws(BrokerError) -> Int? {
         try await celery.publisher.status(
             of: ParkedMessage.holdingQueue(holdingQueue, of: queue),
@@ -107,7 +107,9 @@ package final class BrokerHoldingQueues: Sendable {
                 turns += step.turns
                 if step.taken == 0 { break }
             }
-        } catch  where error.kind == .notFound {}
+        } catch  where error.kind == .notFound {
+            // A queue that does not exist has nothing to delete.
+        }
         return (count, turns)
     }
 
@@ -133,6 +135,7 @@ package final class BrokerHoldingQueues: Sendable {
                 }
                 tags.append(tag)
             }
+
             let failures = try queues.publish(kept.map { $0.message.returned(to: queue) }, timeout: .seconds(15))
             if let failure = failures.values.first {
                 try queues.acknowledge(kept.indices.filter { failures[$0] == nil }.map { kept[$0].tag })

@@ -7,6 +7,7 @@ import Synchronization
 /// The queue `chard.lines` has a message `QUEUE LINE` for each, separated by a tab. A line is never closed, and the number
 /// of its holding queue is a digest of its name.
 package final class BrokerLineIndex: LineStore {
+    /// One line of one queue.
     private struct Entry: Hashable {
         var queue: String
         var line: FlowLine
@@ -23,12 +24,12 @@ package final class BrokerLineIndex: LineStore {
     package static let name = "chard.lines"
 
     private let celery: Celery
-    /// All that were ever read, and how many the index had at the last reading.
-    private let known = Mutex<(entries: Set<Entry>, count: Int)>(([], 0))
+    /// All entries that were ever read, and how many the index had at the last reading.
+    private let cache = Mutex<(entries: Set<Entry>, count: Int)>(([], 0))
 
     package init(_ celery: Celery) { self.celery = celery }
 
-    /// Asks on a connection of its own, which it closes again.
+    /// Whether the index exists. This asks on a connection of its own, which it closes again.
     package func exists() async throws -> Bool {
         let client = celery.broker.silentClient(name: "chard lines")
         defer { client.stop() }
@@ -43,12 +44,15 @@ package final class BrokerLineIndex: LineStore {
         if creating { try await add([]) }
         guard let count = try await celery.publisher.status(of: Self.name)?.messages else { return false }
         // Another worker may be reading it, and then holds some of its messages. So it is never read as shorter.
-        guard count > 0, count != known.withLock(\.count) else { return true }
+        guard count > 0, count != cache.withLock(\.count) else { return true }
         // Taking a message from a quorum queue without a leader closes the connection, so it is not the publisher's.
         let client = celery.broker.silentClient(name: "chard lines")
         defer { client.stop() }
         let entries = try await client.perform { (queues) throws(BrokerError) in try Self.read(queues) }
-        known.withLock { $0 = ($0.entries.union(entries), entries.count) }
+        cache.withLock { cache in
+            cache.entries.formUnion(entries)
+            cache.count = entries.count
+        }
         return true
     }
 
@@ -86,9 +90,9 @@ package final class BrokerLineIndex: LineStore {
 
     package func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         let entry = Entry(queue: queue, line: line)
-        if !known.withLock({ $0.entries.contains(entry) }) {
+        if !cache.withLock({ $0.entries.contains(entry) }) {
             try await add([entry])
-            known.withLock { _ = $0.entries.insert(entry) }
+            cache.withLock { _ = $0.entries.insert(entry) }
         }
         return Self.holdingQueue(of: line)
     }
@@ -98,20 +102,20 @@ package final class BrokerLineIndex: LineStore {
 
     package func allLines() async throws -> [FlowControl.Line] {
         try await refresh()
-        return known.withLock(\.entries).compactMap { entry in
+        return cache.withLock(\.entries).compactMap { entry in
             guard case .rate(let task, let isDue) = entry.line else { return nil }
             let name = ParkedMessage.holdingQueue(Self.holdingQueue(of: entry.line), of: entry.queue)
             return .rate(of: task, isDue: isDue, queue: entry.queue, holdingQueue: name)
         }
     }
 
-    /// As of the last `refresh`.
-    package func queuesWithParkedTasks() -> [String] { known.withLock { Set($0.entries.map(\.queue)) }.sorted() }
+    /// The queues that had lines at the last `refresh`.
+    package func queuesWithParkedTasks() -> [String] { cache.withLock { Set($0.entries.map(\.queue)) }.sorted() }
 
-    /// As of the last `refresh`.
+    /// All of a queue's lines at the last `refresh`, as one page.
     package func lines(of queue: String, from cursor: inout Int, count: Int) -> [(line: FlowLine, holdingQueue: Int)] {
         cursor = 0
-        let lines = known.withLock(\.entries).filter { $0.queue == queue }.map(\.line).sorted { $0.text < $1.text }
+        let lines = cache.withLock(\.entries).filter { $0.queue == queue }.map(\.line).sorted { $0.text < $1.text }
         return lines.map { ($0, Self.holdingQueue(of: $0)) }
     }
 }

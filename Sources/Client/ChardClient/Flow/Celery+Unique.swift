@@ -9,11 +9,14 @@ extension Celery {
         to queues: [String],
         _ send: ([TaskMessage.Draft], [String]) async throws -> Void
     ) async throws -> [String] {
-        var (drafts, ids) = (drafts, drafts.map(\.id))
+        var drafts = drafts
+        var ids = drafts.map(\.id)
+        // The claims that this call has taken, with the ID of their task.
         var claims: [String: String] = [:]
         var new: [Int] = []
         var overrides: FlowOverrides?
         let store = holdStore
+
         for index in drafts.indices {
             if let store, let (key, rule) = claim(of: drafts[index]) {
                 let draft = drafts[index]
@@ -33,6 +36,7 @@ extension Celery {
             }
             new.append(index)
         }
+
         do {
             if !new.isEmpty { try await send(new.map { drafts[$0] }, new.map { queues[$0] }) }
         } catch {
@@ -70,6 +74,7 @@ extension Celery {
         var own = Claim.waiting(draft.id, in: queue)
         own.ignoresResult = draft.ignoreResult ?? directory[draft.task]?.options.ignoreResult ?? false
         let time = min(rule.time + delay, draft.expires.map(until) ?? rule.time + delay)
+
         var expected: Claim?
         while case .found(let found) = try await store.swapClaim(
             key,
@@ -91,6 +96,7 @@ extension Celery {
         return nil
     }
 
+    /// Whether the claim's task has a final state.
     func hasEnded(_ claim: Claim) async throws -> Bool {
         try await resultStore?.meta(of: claim.id)?.status.isReady == true
     }
@@ -102,10 +108,12 @@ extension Celery {
         case .heldIfStored: return claim.ignoresResult ? true : try await hasEnded(claim)
         case .heldIfUnfinished: return try await !hasEnded(claim)
         case .heldIfQueued:
-            return try await hasEnded(claim) ? false : try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
+            if try await hasEnded(claim) { return false }
+            return try await publisher.status(of: claim.queue)?.messages ?? 0 > 0
         }
     }
 
+    /// The key and the rule of a unique task. Nil for other tasks, and for retries and steps of workflows.
     private func claim(of draft: TaskMessage.Draft) -> (key: String, rule: Uniqueness)? {
         let task = directory[draft.task]
         let settings = configuration.catalogue.settings(forTask: draft.task)?.flow

@@ -26,8 +26,9 @@ package struct Claim: Sendable, Hashable {
     /// How long a waiting message is in a delay queue, where it cannot be purged.
     package var delay = Duration.zero
     package var ignoresResult = false
-    /// Set by the store: the time since the token was first written, and since the last write.
+    /// The time since the token was first written. The store sets it.
     package var age = Duration.zero
+    /// The time since the last write. The store sets it.
     package var idle = Duration.zero
 
     package init(id: String, token: String, state: State) {
@@ -60,7 +61,7 @@ package struct Claim: Sendable, Hashable {
         package var id: String
         /// How long it is known to have been due.
         package var waited = Duration.zero
-        /// Whether it is a redelivery, and whether it is a retry.
+        /// Whether it is a redelivery.
         package var isRepeat = false
         var isRetry = false
 
@@ -72,11 +73,12 @@ package struct Claim: Sendable, Hashable {
         }
     }
 
+    /// What a worker does with a message that finds this claim.
     package enum Decision: Sendable, Hashable {
         case take
         /// Drop it. It gets the holder's result when there is one.
         case follow
-        /// The same, unless the holder was revoked or has ended.
+        /// Drop it, unless the holder was revoked or has ended.
         case followIfUnfinished
         /// Drop it with the stored result.
         case copy(succeeded: Bool)
@@ -113,6 +115,7 @@ package struct Claim: Sendable, Hashable {
 
     // MARK: At a producer
 
+    /// Whether a claim keeps a producer from sending a duplicate.
     enum Standing: Sendable, Hashable {
         case free
         case held
@@ -125,16 +128,21 @@ package struct Claim: Sendable, Hashable {
     }
 
     /// A producer may still be publishing the message of a claim that is this young.
-    private static let publishing = Duration.milliseconds(250)
+    private static let publishingTime = Duration.milliseconds(250)
 
     func standing(under rule: Uniqueness) -> Standing {
+        let isWithinPeriod = rule.stage == .period && age < rule.time
         switch state {
-        case .released: .free
-        case .legacy: rule.stage == .period ? .held : .heldIfUnfinished
-        case .waiting: isDelayed || idle < Self.publishing ? .heldIfUnfinished : .heldIfQueued
+        case .released:
+            return .free
+        case .legacy:
+            return rule.stage == .period ? .held : .heldIfUnfinished
+        case .waiting:
+            return isDelayed || idle < Self.publishingTime ? .heldIfUnfinished : .heldIfQueued
         case .running:
-            isAlive && (rule.stage == .running || rule.stage == .period && age < rule.time) ? .held : .free
-        case .succeeded, .failed: rule.stage == .period && age < rule.time ? .heldIfStored : .free
+            return isAlive && (rule.stage == .running || isWithinPeriod) ? .held : .free
+        case .succeeded, .failed:
+            return isWithinPeriod ? .heldIfStored : .free
         }
     }
 }

@@ -45,7 +45,13 @@ public struct FlowControl: Sendable {
         /// Why its tasks wait, for people.
         package var reasonText: String {
             guard let seconds = pause.map({ $0.time.components.seconds + 1 }) else { return reason.text }
-            let unit: Int64 = seconds > 2 * 86_400 ? 86_400 : seconds > 7200 ? 3600 : seconds > 120 ? 60 : 1
+            let unit: Int64 =
+                switch seconds {
+                case ...120: 1
+                case ...7200: 60
+                case ...(2 * 86_400): 3600
+                default: 86_400
+                }
             return "throttle, paused for \(Duration.seconds((seconds + unit / 2) / unit * unit).settingText)"
         }
 
@@ -145,24 +151,25 @@ public struct FlowControl: Sendable {
     /// At most `limit` lines of each queue.
     package func lines(limit: Int = 500, where isWanted: (FlowLine) -> Bool = { _ in true }) async throws -> [Line] {
         var all: [Line] = []
-        for queue in Set(celery.configuration.catalogue.queues.map(\.name) + (try await store.queuesWithParkedTasks()))
-            .sorted()
-        {
+        let configured = celery.configuration.catalogue.queues.map(\.name)
+        let queues = Set(configured + (try await store.queuesWithParkedTasks()))
+        for queue in queues.sorted() {
             var cursor = 0
             var lines = [(line: FlowLine, holdingQueue: Int)]()
             repeat {
                 lines += try await store.lines(of: queue, from: &cursor, count: min(limit, 500))
             } while cursor != 0 && lines.count < limit
+
             for (line, holdingQueue) in lines.prefix(limit) where isWanted(line) {
-                let place = ParkedMessage.holdingQueue(holdingQueue, of: queue)
+                let name = ParkedMessage.holdingQueue(holdingQueue, of: queue)
                 switch line {
                 case .limit(let task, let key):
                     let running = try await store.taken(line)
-                    all.append(Line(queue: queue, holdingQueue: place, task: task, key: key, running: running))
+                    all.append(Line(queue: queue, holdingQueue: name, task: task, key: key, running: running))
                 case .rate(let task, let isDue):
-                    all.append(.rate(of: task, isDue: isDue, queue: queue, holdingQueue: place))
-                case .keyed(let keyed): all.append(try await describe(keyed, in: queue, holdingQueue: place))
-                case .pause(let id): all.append(Line(queue: queue, holdingQueue: place, task: nil, key: id, running: 0))
+                    all.append(.rate(of: task, isDue: isDue, queue: queue, holdingQueue: name))
+                case .keyed(let keyed): all.append(try await describe(keyed, in: queue, holdingQueue: name))
+                case .pause(let id): all.append(Line(queue: queue, holdingQueue: name, task: nil, key: id, running: 0))
                 case .stray: break
                 }
             }
@@ -176,6 +183,7 @@ public struct FlowControl: Sendable {
         return Set(keyed.filter { $0.reason == .worker }.map(\.holdingQueue))
     }
 
+    /// Finds out which of a keyed line's rules its tasks are waiting for.
     private func describe(_ keyed: KeyedLine, in queue: String, holdingQueue: String) async throws -> Line {
         let keys = [keyed.fair, keyed.throttle?.key, keyed.limit?.key].compactMap(\.self).filter { !$0.isEmpty }
         let key = OrderedSet(keys).joined(separator: ",")
@@ -187,6 +195,7 @@ public struct FlowControl: Sendable {
             running: 0,
             reason: .worker
         )
+
         func refuses(_ resource: FlowLine) async throws -> Bool {
             try await store.throttling(of: KeyedLine.refusals(of: resource)) != nil
         }

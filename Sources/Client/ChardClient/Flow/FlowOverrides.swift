@@ -4,7 +4,7 @@ import CeleryProtocol
 package struct FlowOverrides: Sendable {
     struct Rule: Sendable {
         var pattern: GlobPattern
-        /// As it was written.
+        /// The YAML as it was written.
         var definition: String
         var settings: FlowSettings
     }
@@ -48,7 +48,7 @@ package struct FlowOverrides: Sendable {
         return settings
     }
 
-    /// For the log.
+    /// The pauses and rules in one line, for the log.
     package var summary: String {
         let paused = pauses.map(\.subject)
         let set = rules.map(\.pattern.text)

@@ -43,6 +43,7 @@ extension FlowStore {
             .integer == 1
     }
 
+    /// Runs a script that includes `claim_swapping.lua`.
     private func evaluate(
         _ script: RedisScript,
         _ change: ClaimChange,
@@ -52,9 +53,16 @@ extension FlowStore {
     ) async throws -> RedisValue {
         let new = change.claim
         let arguments: [any RedisArgument] = [
-            expected.map { $0.token + $0.state.rawValue } ?? "", new.id, new.token, new.state.rawValue, new.queue,
-            new.delay.milliseconds, new.ignoresResult ? 1 : 0, max(1, change.lifetime.milliseconds),
-            change.listedFor.milliseconds, change.key,
+            expected.map { $0.token + $0.state.rawValue } ?? "",
+            new.id,
+            new.token,
+            new.state.rawValue,
+            new.queue,
+            new.delay.milliseconds,
+            new.ignoresResult ? 1 : 0,
+            max(1, change.lifetime.milliseconds),
+            change.listedFor.milliseconds,
+            change.key,
         ]
         let keys = claimKeys(change.key) + [claimIndex, ended(new.id)]
         return try await client.evaluate(script, keys: keys + moreKeys, arguments: arguments + moreArguments)
@@ -62,12 +70,16 @@ extension FlowStore {
 
     private static func swap(_ reply: RedisValue) -> ClaimSwap { reply.integer == 1 ? .swapped : .found(claim(reply)) }
 
+    /// Reads the fields that `claim.lua` returns.
     private static func claim(_ reply: RedisValue) -> Claim? {
         let fields = (reply.array ?? []).compactMap(\.text)
         guard fields.count == 8, let state = Claim.State(rawValue: fields[2]) else { return nil }
         var claim = Claim(id: fields[0], token: fields[1], state: state)
-        (claim.queue, claim.delay, claim.ignoresResult) = (fields[3], duration(fields[4]), fields[5] == "1")
-        (claim.age, claim.idle) = (duration(fields[6]), duration(fields[7]))
+        claim.queue = fields[3]
+        claim.delay = duration(fields[4])
+        claim.ignoresResult = fields[5] == "1"
+        claim.age = duration(fields[6])
+        claim.idle = duration(fields[7])
         return claim
     }
 

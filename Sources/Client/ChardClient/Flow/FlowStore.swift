@@ -9,24 +9,25 @@ struct FlowStore: HoldStore {
     /// Pauses and runtime rules.
     private let live: LiveEntries
 
-    /// - Parameter place: Identifies the virtual host, because several may share a Redis.
-    fileprivate init(_ results: RedisResults, place: String) {
+    /// - Parameter hostPrefix: Identifies the virtual host, because several may share a Redis.
+    fileprivate init(_ results: RedisResults, hostPrefix: String) {
         client = results.client
-        prefix = client.url.together("\(results.commands.globalPrefix)chard-flow-\(place)")
+        prefix = client.url.together("\(results.commands.globalPrefix)chard-flow-\(hostPrefix)")
         live = LiveEntries(client: client, prefix: prefix)
     }
 
     private func slots(_ line: FlowLine) -> String { "\(prefix)slots:\(line.text)" }
     private func holdingQueues(_ queue: String) -> String { "\(prefix)rooms:\(queue)" }
     private func free(_ queue: String) -> String { "\(prefix)free:\(queue)" }
-    private func made(_ queue: String) -> String { "\(prefix)made:\(queue)" }
-    private func came(_ queue: String) -> String { "\(prefix)came:\(queue)" }
+    private func holdingQueueCount(_ queue: String) -> String { "\(prefix)made:\(queue)" }
+    private func arrivals(_ queue: String) -> String { "\(prefix)came:\(queue)" }
     private var queuesKey: String { "\(prefix)parking" }
     private var quiet: String { "\(prefix)quiet" }
     private func waiter(_ line: FlowLine) -> String { "\(prefix)waiter:\(line.text)" }
 
+    /// The keys that `holding_queue_keys.lua` describes.
     private func lineKeys(_ queue: String) -> [any RedisArgument] {
-        [holdingQueues(queue), free(queue), came(queue), "\(prefix)sharers:\(queue)"]
+        [holdingQueues(queue), free(queue), arrivals(queue), "\(prefix)sharers:\(queue)"]
     }
 
     func entries() async throws -> [String: String] { try await live.texts() }
@@ -42,7 +43,7 @@ struct FlowStore: HoldStore {
         let queue = request.queue
         let reply = try await client.evaluate(
             FlowScripts.takeSlot,
-            keys: [slots(line), holdingQueues(queue), made(queue), quiet, waiter(line)],
+            keys: [slots(line), holdingQueues(queue), holdingQueueCount(queue), quiet, waiter(line)],
             arguments: [
                 line.text, request.token, request.limit, HoldLimits.lease.milliseconds, request.contender ?? queue,
                 request.isFirst ? 1 : 0,
@@ -81,7 +82,7 @@ struct FlowStore: HoldStore {
     func holdingQueue(of line: FlowLine, in queue: String) async throws -> Int {
         let reply = try await client.evaluate(
             FlowScripts.assignHoldingQueue,
-            keys: lineKeys(queue) + [made(queue), queuesKey],
+            keys: lineKeys(queue) + [holdingQueueCount(queue), queuesKey],
             arguments: [line.text, line.mostHoldingQueues, queue, line.isPerKey ? 1 : 0]
         )
         guard let holdingQueue = reply.text.flatMap(Int.init) else {
@@ -118,18 +119,18 @@ struct FlowStore: HoldStore {
     /// The number of holding queues of each queue; nil if it is not registered.
     func holdingQueueCounts(of queues: [String]) async throws -> [Int?] {
         guard !queues.isEmpty else { return [] }
-        let reply = try await client.send(RedisCommand("MGET", keys: queues.map(made)))
+        let reply = try await client.send(RedisCommand("MGET", keys: queues.map(holdingQueueCount)))
         return (reply.array ?? []).map { $0.text.flatMap(Int.init) }
     }
 
     /// Records how many holding queues a queue has, and which have messages.
     ///
-    /// - Parameter hasForgotten: Whether Redis has lost its data, so that slots may be in use without a record.
+    /// - Parameter hasLostData: Whether Redis has lost its data, so that slots may be in use without a record.
     func open(_ queue: String, holdingQueues count: Int, filled: [Int], hasLostData: Bool) async throws {
         var commands: [RedisCommand] = []
         if hasLostData { commands.append(RedisCommand("SET", key: quiet, "1", "PX", 4000)) }
         commands += filled.map { RedisCommand("HSETNX", key: holdingQueues(queue), FlowLine.stray($0).text, $0) }
-        commands.append(RedisCommand("SET", key: made(queue), count, "NX"))
+        commands.append(RedisCommand("SET", key: holdingQueueCount(queue), count, "NX"))
         if let error = try await client.pipeline(commands).lazy.compactMap(\.firstError).first { throw error }
     }
 
@@ -167,7 +168,7 @@ struct FlowStore: HoldStore {
 
 extension Celery {
     /// Nil without Redis.
-    var flowStore: FlowStore? { results.map { FlowStore($0, place: place) } }
+    var flowStore: FlowStore? { results.map { FlowStore($0, hostPrefix: place) } }
 
     /// Separates the keys of virtual hosts. Empty for the default one.
     package var place: String {

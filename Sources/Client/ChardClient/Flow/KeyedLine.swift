@@ -8,7 +8,10 @@ package struct KeyedLine: Sendable, Hashable {
         /// `argument=value`, separated by commas.
         package var key: String
 
-        package init(name: String, key: String) { (self.name, self.key) = (name, key) }
+        package init(name: String, key: String) {
+            self.name = name
+            self.key = key
+        }
 
         /// The same for all tasks that share the rule, whatever they call its arguments.
         package var shared: Scope { Scope(name: name, key: KeyedLine.values(of: key)) }
@@ -16,7 +19,7 @@ package struct KeyedLine: Sendable, Hashable {
 
     /// Nil if only fairness applies. Tasks of all names then share the line.
     package var task: String?
-    /// Its name is empty for the task's own limit.
+    /// The scope of the concurrency limit. Its name is empty for the task's own limit.
     package var limit: Scope?
     package var throttle: Scope?
     /// The key of its fairness.
@@ -45,14 +48,27 @@ package struct KeyedLine: Sendable, Hashable {
 
     /// The values of a key from `FlowArguments.sharedKey`.
     package static func values(of key: String) -> String {
-        key.split(separator: ",").map { $0.drop { $0 != "=" }.dropFirst() }.joined(separator: ",")
+        let values = key.split(separator: ",").map { argument in
+            argument.drop { $0 != "=" }.dropFirst()
+        }
+        return values.joined(separator: ",")
     }
 
     /// Eight fields with tabs between them. A key has a `+` before it, because it may be empty.
     var text: String {
-        let scopes = [limit, throttle].map { "\($0?.name ?? "")\t\($0.map { "+" + $0.key } ?? "")" }
-        let rest = [fair.map { "+" + $0 } ?? "", isDue ? "due" : "", rank.map(String.init) ?? ""]
-        return ([task ?? ""] + scopes + rest).joined(separator: "\t")
+        func field(forKey key: String?) -> String { key.map { "+" + $0 } ?? "" }
+
+        let fields: [String] = [
+            task ?? "",
+            limit?.name ?? "",
+            field(forKey: limit?.key),
+            throttle?.name ?? "",
+            field(forKey: throttle?.key),
+            field(forKey: fair),
+            isDue ? "due" : "",
+            rank.map(String.init) ?? "",
+        ]
+        return fields.joined(separator: "\t")
     }
 
     init?(_ text: Substring) {
@@ -62,6 +78,8 @@ package struct KeyedLine: Sendable, Hashable {
         task = parts[0].isEmpty ? nil : String(parts[0])
         limit = key(2).map { Scope(name: String(parts[1]), key: $0) }
         throttle = key(4).map { Scope(name: String(parts[3]), key: $0) }
-        (fair, isDue, rank) = (key(5), !parts[6].isEmpty, Int(parts[7]))
+        fair = key(5)
+        isDue = !parts[6].isEmpty
+        rank = Int(parts[7])
     }
 }

@@ -4,7 +4,7 @@ import Synchronization
 
 /// A cached Redis hash of runtime settings. It is reloaded after a change, and restored if Redis loses it.
 package final class LiveEntries: Sendable {
-    private struct Known {
+    private struct Snapshot {
         /// Differs after each change; nil if nothing was ever set.
         var change: String?
         var texts: [String: String] = [:]
@@ -13,7 +13,7 @@ package final class LiveEntries: Sendable {
     private let client: RedisClient
     private let entriesKey: String
     private let changeKey: String
-    private let known = Mutex(Known())
+    private let snapshot = Mutex(Snapshot())
 
     /// - Parameter prefix: The prefix of its keys.
     package init(client: RedisClient, prefix: String) {
@@ -22,25 +22,25 @@ package final class LiveEntries: Sendable {
         changeKey = prefix + "entries-change"
     }
 
-    /// By name, as `LiveEntry` writes them.
+    /// All entries by name, as `LiveEntry` writes them.
     package func texts() async throws -> [String: String] {
         let change = try await client.send(RedisCommand("GET", key: changeKey)).text
-        let known = known.withLock { $0 }
+        let snapshot = self.snapshot.withLock { $0 }
         // `chard encryption reencrypt` replaces ciphertexts without a new change mark, and their old key may be retired.
-        let hasCiphertext = known.texts.values.contains { Ciphertext.matches($0.utf8) }
-        if change == known.change, !hasCiphertext { return known.texts }
+        let hasCiphertext = snapshot.texts.values.contains { Ciphertext.matches($0.utf8) }
+        if change == snapshot.change, !hasCiphertext { return snapshot.texts }
         guard let change else {
-            try await restore(known)
-            return known.texts
+            try await restore(snapshot)
+            return snapshot.texts
         }
         let texts = try await client.send(RedisCommand("HGETALL", key: entriesKey)).pairs
-        return self.known.withLock { known in
-            known = Known(change: change, texts: Dictionary(texts) { $1 })
-            return known.texts
+        return self.snapshot.withLock { snapshot in
+            snapshot = Snapshot(change: change, texts: Dictionary(texts) { $1 })
+            return snapshot.texts
         }
     }
 
-    /// Reads only this one, unless Redis has lost them all.
+    /// Reads only this entry, unless Redis has lost them all.
     package func text(of name: String) async throws -> String? {
         guard try await client.send(RedisCommand("GET", key: changeKey)).text != nil else {
             return try await texts()[name]
@@ -48,9 +48,9 @@ package final class LiveEntries: Sendable {
         return try await client.send(RedisCommand("HGET", key: entriesKey, name)).text
     }
 
-    private func restore(_ known: Known) async throws {
-        let commands = known.texts.map { RedisCommand("HSETNX", key: entriesKey, $0.key, $0.value) }
-        try await send(commands + [RedisCommand("SET", key: changeKey, known.change ?? "")])
+    private func restore(_ snapshot: Snapshot) async throws {
+        let commands = snapshot.texts.map { RedisCommand("HSETNX", key: entriesKey, $0.key, $0.value) }
+        try await send(commands + [RedisCommand("SET", key: changeKey, snapshot.change ?? "")])
     }
 
     /// - Parameters:

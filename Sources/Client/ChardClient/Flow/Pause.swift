@@ -60,26 +60,32 @@ public struct Pause: Sendable, Hashable {
     // MARK: In Redis
 
     var value: CeleryValue {
-        .map([
-            "queue": queue.map { .string($0) } ?? .null, "task": task.map { .string($0) } ?? .null,
-            "arguments": .map(
-                CeleryMap(uniqueKeysWithValues: arguments.sorted { $0.key < $1.key }.map { ($0, .string($1)) })
-            ),
-            "reason": .string(reason), "who": .string(who), "since": .int(Int(since.microsecondsSince1970)),
+        let sortedArguments = arguments.sorted { $0.key < $1.key }.map { name, value in
+            (name, CeleryValue.string(value))
+        }
+        return .map([
+            "queue": queue.map { .string($0) } ?? .null,
+            "task": task.map { .string($0) } ?? .null,
+            "arguments": .map(CeleryMap(uniqueKeysWithValues: sortedArguments)),
+            "reason": .string(reason),
+            "who": .string(who),
+            "since": .int(Int(since.microsecondsSince1970)),
             "until": until.map { .int(Int($0.microsecondsSince1970)) } ?? .null,
         ])
     }
 
     init?(id: String, _ value: CeleryValue) {
         guard let map = value.mapValue, let since = map["since"]?.intValue else { return nil }
+
+        var arguments: [String: String] = [:]
+        for (name, value) in map["arguments"]?.mapValue ?? [:] {
+            arguments[name] = value.stringValue
+        }
+
         self.init(
             queue: map["queue"]?.stringValue,
             task: map["task"]?.stringValue,
-            arguments: Dictionary(
-                (map["arguments"]?.mapValue ?? [:]).compactMap { name, value in
-                    value.stringValue.map { (name, $0) }
-                }
-            ) { $1 },
+            arguments: arguments,
             reason: map["reason"]?.stringValue ?? "",
             until: map["until"]?.intValue.map { Timestamp(microsecondsSince1970: Int64($0)) },
             who: map["who"]?.stringValue ?? ""

@@ -21,7 +21,7 @@ extension RedisResultCommands {
         return (commands, 2)
     }
 
-    /// One command.
+    /// The one command that removes these receipts.
     package func removeReceipts(_ digests: [UInt64]) -> [UInt8] {
         var command = RESPWriter.begun(2 + digests.count, "ZREM")
         RESPWriter.append(receiptsKey, into: &command)
@@ -50,7 +50,11 @@ extension RedisResults {
             keys: [commands.receiptsKey],
             arguments: [now - Receipt.lifetime * 1000, newest, names[0], names[1]]
         )
-        return reply.integer == 2 ? .taken : reply.integer == 1 ? .recent : .missing
+        switch reply.integer {
+        case 2: return .taken
+        case 1: return .recent
+        default: return .missing
+        }
     }
 
     /// Up to format 4, a receipt was kept under the digest alone.

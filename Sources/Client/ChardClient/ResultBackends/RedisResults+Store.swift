@@ -60,9 +60,12 @@ extension RedisResults: ResultStore {
         )
         let numbers = (reply.array ?? []).map { $0.integer ?? $0.text.flatMap(Int.init) }
         guard numbers.count == 4, let count = numbers[0], let added = numbers[1] else { return .incomplete }
+        let size = numbers[2]
+        let hasClaim = numbers[3] == 1
+
         if count == -1 { return .done }
-        if numbers[3] == 1 { return .ours }
-        if let size = numbers[2], count >= size + added { return .others }
+        if hasClaim { return .ours }
+        if let size, count >= size + added { return .others }
         return .incomplete
     }
 

@@ -12,7 +12,7 @@ package enum StoredPayload {
 
     static func isCompressed(_ bytes: [UInt8]) -> Bool { bytes.starts(with: mark) }
 
-    /// The text.
+    /// The stored text, decompressed and decrypted.
     ///
     /// - Throws: `ResultTooLarge` when it has more bytes than `maxBytes`; `CompressionError` when it can't be unpacked;
     ///   `DecryptionError`.
@@ -20,7 +20,7 @@ package enum StoredPayload {
         try EncryptedResult.decrypt(decompressed(bytes, maxBytes: maxBytes))
     }
 
-    /// Nil if it can never be read.
+    /// The stored JSON value, or nil if it can never be read.
     ///
     /// - Throws: `DecryptionError` for a missing key, which an operator can still add.
     package static func value(_ bytes: [UInt8]) throws -> CeleryValue? {

@@ -9,6 +9,7 @@ package protocol CheckpointLedger: Sendable {
     func unfence(_ id: String) async throws
 }
 
+/// One start of a task, as the store of checkpoints sees it.
 package struct CheckpointWriter: Sendable, Hashable {
     /// The number of the start, or the fence of the lease.
     package var fence: Int

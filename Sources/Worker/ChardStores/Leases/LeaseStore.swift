@@ -36,22 +36,41 @@ struct LeaseStore: LeaseLedger {
 
     func take(_ request: Lease.Request) async throws -> Lease.Acquisition {
         let lease = request.lease
-        let (origin, fence, starts) =
-            switch request.origin {
-            case .new: ("new", 0, 0)
-            case .redelivered: ("redelivered", 0, 0)
-            case .resent: ("resent", 0, 0)
-            case .copy(let fence, let starts): ("copy", fence, starts)
-            }
+        let origin: String
+        var copyFence = 0
+        var copyStarts = 0
+        switch request.origin {
+        case .new:
+            origin = "new"
+        case .redelivered:
+            origin = "redelivered"
+        case .resent:
+            origin = "resent"
+        case .copy(let fence, let starts):
+            origin = "copy"
+            copyFence = fence
+            copyStarts = starts
+        }
+
         let reply = try await client.evaluateState(
             LeaseScripts.take,
             keys: [results.key(of: lease.taskID), try await locate(lease)],
             arguments: [
-                request.token, milliseconds, request.message.properties, request.message.body, request.worker, origin,
-                fence, starts, request.mostStarts, request.identity.digestText,
-                Int(Receipt.confirmationTime.nanoseconds / 1_000_000),
+                request.token,
+                milliseconds,
+                request.message.properties,
+                request.message.body,
+                request.worker,
+                origin,
+                copyFence,
+                copyStarts,
+                request.mostStarts,
+                request.identity.digestText,
+                Receipt.confirmationTime.milliseconds,
             ]
         )
+
+        // `lease_take.lua` describes the reply.
         let numbers = reply.array?.compactMap(\.integer) ?? []
         switch numbers.first {
         case 1 where numbers.count == 5:

@@ -6,6 +6,7 @@ import ChardRedis
 /// Numbers the messages of a task whose producer may have to publish it again, because it crashed before the broker's
 /// confirm. The first attempt to reach a worker claims the task, and the others are discarded.
 package struct SendAttempt: Sendable, Hashable {
+    /// The result of claiming the task for an attempt.
     package enum Standing: Sendable { case first, duplicate, cancelled }
 
     /// Retries drop it, as they do every `x-chard-` header.
@@ -40,6 +41,7 @@ package struct SendAttempt: Sendable, Hashable {
         return String(decoding: bytes, as: UTF8.self)
     }
 
+    /// Whether the ID is from `makeTaskID()`, so that its messages must be checked.
     @inline(__always)
     package static func guards(_ id: String) -> Bool {
         let bytes = id.utf8.span
@@ -53,7 +55,11 @@ package struct SendAttempt: Sendable, Hashable {
             keys: [Self.key(id, results)],
             arguments: [number, seconds]
         ).text
-        return holder == String(number) ? .first : holder == Self.cancelled ? .cancelled : .duplicate
+        switch holder {
+        case String(number): return .first
+        case Self.cancelled: return .cancelled
+        default: return .duplicate
+        }
     }
 
     /// For a message without the header, such as a retry.

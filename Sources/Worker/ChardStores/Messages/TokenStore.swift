@@ -18,6 +18,7 @@ package protocol TokenStore: Sendable {
     func forget(_ name: String, of key: String) async throws
 }
 
+/// The result of taking the name that a worker has given to a message.
 package enum AssignedName: Sendable, Hashable {
     case missing
     /// Its worker may be about to forget it.
@@ -30,7 +31,8 @@ package struct TokenTable: Sendable {
     /// The newest claims are kept, and as many before them.
     package static let generation = 50_000
 
-    private var (claims, earlierClaims) = ([String: MessageToken](), [String: MessageToken]())
+    private var claims: [String: MessageToken] = [:]
+    private var earlierClaims: [String: MessageToken] = [:]
     private var names: [String: (name: String, time: Int)] = [:]
 
     package init() {}

@@ -35,6 +35,7 @@ package struct OnceStep: Sendable {
     }
 }
 
+/// What a run finds when it begins a step.
 package enum OnceState: Sendable, Hashable {
     case mayRun
     case done([UInt8])

@@ -92,8 +92,11 @@ extension OnceStore {
             name: values["name"] ?? key,
             reason: values["reason"] ?? "its worker died or lost its connection to Redis"
         )
-        (step.tenant, step.client, step.key) = (values["tenant"], values["client"], key)
-        (step.task, step.taskID) = (values["task"], values["id"])
+        step.tenant = values["tenant"]
+        step.client = values["client"]
+        step.key = key
+        step.task = values["task"]
+        step.taskID = values["id"]
         step.since = values["since"].flatMap(Double.init).map { $0 / 1000 }
         return step
     }

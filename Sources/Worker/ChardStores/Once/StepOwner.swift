@@ -4,9 +4,10 @@ import OrderedCollections
 
 /// The tenant and the gateway client that a step belongs to.
 package struct StepOwner: Sendable, Hashable {
-    private static let (tenantHeader, clientHeader) = ("tenant_id", "chard_client")
+    private static let tenantHeader = "tenant_id"
+    private static let clientHeader = "chard_client"
 
-    /// As the message has them.
+    /// The owner's headers, as the message has them.
     package private(set) var headers: CeleryMap = [:]
 
     package init(header: (String) -> CeleryValue? = { _ in .none }) {
@@ -25,8 +26,12 @@ package struct StepOwner: Sendable, Hashable {
         return JSONWriter.bytes(CeleryValue.array([tenant, client].map { $0.map(CeleryValue.string) ?? .null }))
     }
 
+    /// The part of the owner that tells steps of this scope apart.
     package func within(_ scope: OnceScope) -> StepOwner {
-        StepOwner { scope == .client || scope == .tenant && $0 != Self.clientHeader ? headers[$0] : .none }
+        StepOwner { name in
+            let isIncluded = scope == .client || (scope == .tenant && name != Self.clientHeader)
+            return isIncluded ? headers[name] : .none
+        }
     }
 
     /// The owner that the task had in earlier releases, which passed no headers on. Nil if it has inherited none.

@@ -18,19 +18,19 @@ extension Celery {
         let replies = try await results.client.pipeline(
             ids.map { RedisCommand("GET", key: results.commands.key(of: $0)) }
         )
-        var ends: [String: StoredFinalState] = [:]
+        var states: [String: StoredFinalState] = [:]
         for (id, reply) in zip(ids, replies) {
             guard
                 let text = try? reply.bytes.map({ try StoredPayload.text($0, maxBytes: DecodingLimits().maxBodyBytes) })
             else { continue }
             do {
                 let meta = try ResultMeta(json: text)
-                if meta.status.isReady { ends[id] = .readable(meta) }
+                if meta.status.isReady { states[id] = .readable(meta) }
             } catch {
                 let hasEnded = ["SUCCESS", "FAILURE"].contains { text.starts(with: #"{"status": "\#($0)""#.utf8) }
-                if hasEnded { ends[id] = .unreadable("\(error)") }
+                if hasEnded { states[id] = .unreadable("\(error)") }
             }
         }
-        return ends
+        return states
     }
 }

@@ -27,13 +27,19 @@ extension Celery {
     }
 
     /// Records where a watched task is for the given time. A failure only makes beat lose track of the task.
-    package func note(_ message: TaskMessage, in place: WaitLocation, for time: Duration) async {
+    package func note(_ message: TaskMessage, in location: WaitLocation, for time: Duration) async {
         guard let results, let watcher = message.header(Self.watchedHeader) else { return }
         // Only beat deletes this long-lived record. The process engine looks at the holding queues instead.
-        if place == .holdingQueue, watcher == Self.watchedStep { return }
+        if location == .holdingQueue, watcher == Self.watchedStep { return }
         // The margin covers the way back from a delay queue.
         let seconds = max(0, time.components.seconds) + 15
-        let command = RedisCommand("SET", key: Self.placeKey(message.id, results), place.rawValue, "EX", "\(seconds)")
+        let command = RedisCommand(
+            "SET",
+            key: Self.locationKey(message.id, results),
+            location.rawValue,
+            "EX",
+            "\(seconds)"
+        )
         do {
             _ = try await results.client.send(command, timeout: .seconds(2))
         } catch {
@@ -43,13 +49,13 @@ extension Celery {
 
     package func waitLocation(of id: String) async throws -> WaitLocation? {
         guard let results else { return nil }
-        let reply = try await results.client.send(RedisCommand("GET", key: Self.placeKey(id, results)))
+        let reply = try await results.client.send(RedisCommand("GET", key: Self.locationKey(id, results)))
         return reply.text.flatMap(WaitLocation.init)
     }
 
     package func forgetWaitLocation(of id: String) async throws {
         guard let results else { return }
-        _ = try await results.client.send(RedisCommand("DEL", key: Self.placeKey(id, results)))
+        _ = try await results.client.send(RedisCommand("DEL", key: Self.locationKey(id, results)))
     }
 
     /// Ready messages and consumers; nil if the queue does not exist.
@@ -57,7 +63,7 @@ extension Celery {
         try await publisher.status(of: queue, timeout: .seconds(5))
     }
 
-    private static func placeKey(_ id: String, _ results: RedisResults) -> String {
+    private static func locationKey(_ id: String, _ results: RedisResults) -> String {
         results.commands.globalPrefix + "chard-place-" + id
     }
 }
