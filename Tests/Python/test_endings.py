@@ -28,7 +28,8 @@ class Scene:
         self.task = define(app, base=base)(lambda x: x)
         errback = define(app, "errback")(lambda task_id: None)
         self.delivery = deliver(self.task.s(1), link_error=errback.s())
-        self.id, self.message = self.delivery.id, self.delivery.message()
+        self.id = self.delivery.id
+        self.message = self.delivery.message()
 
     @property
     def result(self):

@@ -114,7 +114,8 @@ def test_a_task_can_start_a_session_and_its_app_can_reap_children(app, tmp_path)
 def test_a_killed_child_is_reported_and_the_main_process_still_serves(tmp_path):
     main = Loaded(tmp_path, "worker", mode="run")
     start_pool(main)
-    (helper, _), (_child, pid) = start_role(main, 1, Role.HELPER), start_role(main, 2, Role.TASKS)
+    helper, _ = start_role(main, 1, Role.HELPER)
+    _child, pid = start_role(main, 2, Role.TASKS)
     os.kill(pid, signal.SIGKILL)
     kind, number, kibibytes = main.notice()
     assert (kind, number) == (PEAK, 2) and 5_000 < kibibytes < 500_000

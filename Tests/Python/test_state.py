@@ -117,10 +117,8 @@ def test_partitions_are_those_of_swifts_test():
 
 
 def test_an_agent_outranks_a_session_and_a_header_an_argument(app):
-    task, router = (
-        define(app, "cart.add", bind=True)(lambda self, item, session_id=None: None),
-        PartitionRouter("cart.*"),
-    )
+    task = define(app, "cart.add", bind=True)(lambda self, item, session_id=None: None)
+    router = PartitionRouter("cart.*")
 
     def key(*args, headers=None, **kwargs):
         return router("cart.add", args, kwargs, {"headers": headers}, task)["routing_key"]

@@ -78,7 +78,8 @@ class RabbitMQ:
     def __init__(self, services: Services, kind: str | None) -> None:
         self.services = services
         self.url = services.broker
-        self.channel, self.bare = Channel(self.url), Bare(self.url)
+        self.channel = Channel(self.url)
+        self.bare = Bare(self.url)
         self.version = services.output("ctl", "version").strip()
         self.queue_settings = {"type": kind or ("quorum" if int(self.version.split(".")[0]) >= 4 else "classic")}
 
@@ -148,7 +149,8 @@ class RedisBroker:
     def __init__(self, services: Services) -> None:
         self.services = services
         self.url = services.backend
-        self.channel, self.bare = RedisChannel(self.url), RedisBare(self.url)
+        self.channel = RedisChannel(self.url)
+        self.bare = RedisBare(self.url)
         self.queue_settings: dict[str, str] = {}
         self.admin = Redis.from_url(self.url, socket_timeout=30)
 

@@ -22,7 +22,9 @@ class Example:
     """A block of code and its location."""
 
     def __init__(self, page: Path, line: int, text: str) -> None:
-        self.page, self.line, self.text = page, line, text
+        self.page = page
+        self.line = line
+        self.text = text
         self.place = f"{page.relative_to(ROOT)}:{line}"
 
 
@@ -74,9 +76,11 @@ def in_its_place(example: Example, number: int) -> str:
     text = re.sub(r"^(@testable )?import .*", "", text, flags=re.M).replace("@main ", "")
     if not imports and not text.startswith("static "):
         function = f"func example{number}(celery: Celery, context: TaskContext, task: Append) async throws"
-        before, after = f"{function} {{", "}"
+        before = f"{function} {{"
+        after = "}"
     else:
-        before, after = f"struct Example{number} {{", "}"
+        before = f"struct Example{number} {{"
+        after = "}"
     where = f'#sourceLocation(file: "{example.page}", line: {example.line})'
     return f"{imports or 'import ChardAI'}\n{before}\n{where}\n{text}\n#sourceLocation()\n{after}\n"
 
@@ -199,8 +203,10 @@ def mistake(command: dict[str, Any], words: list[str]) -> str | None:
         name = words[0] if words and words[0] in inner else command.get("defaultSubcommand")
         if name is None:
             break
-        command, words = inner[name], words[1:] if name in words[:1] else words
-    known, given = arguments(command), 0
+        command = inner[name]
+        words = words[1:] if name in words[:1] else words
+    known = arguments(command)
+    given = 0
     while words:
         name, equals, _ = words.pop(0).partition("=")
         if not name.startswith("-"):
@@ -216,7 +222,8 @@ def mistake(command: dict[str, Any], words: list[str]) -> str | None:
 
 
 def check(program: dict[str, Any], words: list[str]) -> str | None:
-    name, makefile = words[0], (ROOT / "Makefile").read_text("utf-8")
+    name = words[0]
+    makefile = (ROOT / "Makefile").read_text("utf-8")
     if name in ("chard", ".build/debug/chard"):
         leading = ("-A", "-b", "--config") if words[1:2] == ["-A"] else ("-b",)      # as in Celery, before the command
         words = words[1:]

@@ -33,7 +33,9 @@ class Reader:
     """Each method takes the page's next step, and checks that it has the expected text."""
 
     def __init__(self, page: str, folder: Path, processes: list[WorkerProcess], environment: dict[str, str]) -> None:
-        self.folder, self.processes, self.environment = folder, processes, environment
+        self.folder = folder
+        self.processes = processes
+        self.environment = environment
         self.health_port = own_port()
         text = (ROOT / "docs/start" / page).read_text("utf-8").replace("8080", str(self.health_port))
         # The packages are installed already.

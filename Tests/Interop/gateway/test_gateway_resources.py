@@ -206,7 +206,8 @@ def test_a_webhook_is_signed_and_retried(gateway, site):
 
 
 def test_every_end_is_reported(gateway, site):
-    (failing, failing_url), (revoked, revoked_url) = site.hook(), site.hook()
+    failing, failing_url = site.hook()
+    revoked, revoked_url = site.hook()
     notified(gateway, failing_url, args=[1, 2, 3])
     gateway.call("POST", f"{notified(gateway, revoked_url, countdown=600)}/cancel")
     states = [json.loads(site.received(hook)[0][1])["data"]["state"] for hook in (failing, revoked)]
@@ -223,7 +224,8 @@ def test_only_allowed_destinations_are_called(gateway, site):
             expect(gateway.call("POST", "/v1/processes", {**SALE, "webhook": url}), status)
         expect(gateway.call("POST", "/v1/processes", {**SALE, "webhook": site.hook()[1]}, BOSS), 403)
 
-        (by_name, _), (denied, _) = site.hook(), site.hook()
+        by_name, _ = site.hook()
+        denied, _ = site.hook()
         redirected = notified(gateway, site.hook((307, "", {"Location": outside}))[1])
         gone = notified(gateway, site.hook((410, ""))[1])
         listed = notified(gateway, site.named + by_name)

@@ -75,7 +75,8 @@ class OnWorkers(Runner):
         self.queues = itertools.cycle(queues)
 
     def send(self, **more):
-        (task, args, kwargs, headers), self.queue = self.last, next(self.queues)
+        task, args, kwargs, headers = self.last
+        self.queue = next(self.queues)
         if self.queue == "chard" and (held := self.folder / f"{self.ids[-1]}.held").exists():
             held.unlink()
             self.site.open(self.ids[-1])

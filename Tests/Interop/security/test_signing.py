@@ -44,7 +44,8 @@ class Site:
         self.name = f"signing-{uuid.uuid4().hex[:10]}"
         management.make_vhost(self.name)
         self.url = services.broker_at(self.name)
-        self.workers, self.bare = Workers(folder, self.url, self.backend), Bare(self.url)
+        self.workers = Workers(folder, self.url, self.backend)
+        self.bare = Bare(self.url)
 
     def start(self, **top):
         self.worker = self.workers("signed", top=top)
