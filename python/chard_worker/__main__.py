@@ -15,7 +15,8 @@ def _import_package() -> None:
     spec.loader.exec_module(package)
 
 
-def _refuse() -> None:
+def _reject_eventlet() -> None:
+    """Reports `-P eventlet` to the worker as a usage error, and exits."""
     if not __package__:
         _import_package()
     from chard_worker._protocol.loader import Loader
@@ -25,7 +26,7 @@ def _refuse() -> None:
     loader.exit()
 
 
-def _hand_over(arguments: list[str]) -> None:
+def _run_celery_command(arguments: list[str]) -> None:
     if not __package__:
         _import_package()
     from chard_worker._launcher.celery_commands import run
@@ -34,26 +35,30 @@ def _hand_over(arguments: list[str]) -> None:
 
 
 def _ignore(*_: object) -> None:
-    """Unlike `SIG_IGN`, it is not passed on to the programs that the app starts."""
+    """A signal handler that does nothing. Unlike `SIG_IGN`, it is not inherited by programs that the app starts."""
 
 
 def _reset_in_fork() -> None:
-    """`multiprocessing` ends a daemon process with SIGTERM, and waits for it."""
+    """Restores SIGTERM in a fork, because `multiprocessing` stops a daemon process with it and then waits."""
     if signal.getsignal(signal.SIGTERM) is _ignore:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 def main() -> None:
+    """Prepares the interpreter, verifies the installed Celery, and runs the mode that the first argument names."""
     mode, *arguments = sys.argv[1:]
     if debugger := os.environ.pop("_CHARD_DEBUGGER", None):
-        # From debugger.py.
+        # Restart under the debugger, with the arguments that `_launcher/debugger.py` has left in the variable.
         os.execv(sys.executable, [sys.executable, *debugger.split("\n"), os.path.abspath(__file__), mode, *arguments])
+
     # Python put this folder first. The `celery` command has neither it nor the working directory on the path.
     if not getattr(sys.flags, "safe_path", False):
         del sys.path[0]
     # A service manager signals every process of the service, and the worker decides what ends when.
-    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP) if mode != "celery" else ():
-        signal.signal(number, _ignore)
+    if mode != "celery":
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, _ignore)
+
     os.register_at_fork(after_in_child=_reset_in_fork)
     # Celery's thread-local variant of the request stack cannot be replaced; see request_stacks.py.
     os.environ.pop("USE_FAST_LOCALS", None)
@@ -64,17 +69,22 @@ def main() -> None:
             f"error: {sys.executable} cannot import Celery ({error}); "
             "activate the app's virtualenv, or name its Python with --python"
         )
+
     if mode == "celery":
-        _hand_over(arguments)
+        _run_celery_command(arguments)
     # gevent must patch the standard library before anything else imports it.
     patch = celery.maybe_patch_concurrency
-    patch(["chard", *arguments], patches={"gevent": lambda: patch(["chard", "-P", "gevent"]), "eventlet": _refuse})
+    patch(
+        ["chard", *arguments],
+        patches={"gevent": lambda: patch(["chard", "-P", "gevent"]), "eventlet": _reject_eventlet},
+    )
     if not __package__:
         _import_package()
     if "debugpy" in sys.modules and "pydevd" in sys.modules:
         from chard_worker._launcher.debugger import hide_debugpy_frames
 
         hide_debugpy_frames()
+
     from chard_worker import _patches as patches
     from chard_worker._launcher import lean_import
 
@@ -83,6 +93,7 @@ def main() -> None:
         patches.verify()
     except patches.IncompatibleLibrary as error:
         sys.exit(f"error: {error}")
+
     from chard_worker._launcher.commands import run
 
     run(mode, arguments)

@@ -38,6 +38,7 @@ _PATHS = {
 
 
 def _new_name(name: str) -> str | None:
+    """Returns the current name of a module that has moved, and None for any other module."""
     if not name.startswith(_PACKAGE):
         return None
     path = name.removeprefix(_PACKAGE)

@@ -110,18 +110,22 @@ async def last_checkpoint_async(default: object = None, *, as_type: object = Non
 
 
 def _last_checkpoint(default: object, as_type: object) -> object:
+    """Reads and restores the checkpoint, and records its type so that `checkpoint` can check later values."""
     # First, so that a type that cannot be restored fails in the first run, and not only after a crash.
     kind = as_type or stored.type_of(default)
     is_guess = not as_type and is_named_tuple(kind)
     convert = stored.tuple_restorer(kind) if is_guess else stored.restorer(kind, "the checkpoint")
 
     def restore(value: object) -> object:
-        return convert(value) if as_type or isinstance(value, list if isinstance(default, tuple) else dict) else value
+        # The type of a default applies only to a checkpoint that has its JSON form.
+        json_type = list if isinstance(default, tuple) else dict
+        return convert(value) if as_type or isinstance(value, json_type) else value
 
     job = running_job()
     if as_type or kind not in (None, tuple):
         job.restore_checkpoint = restore
         job.has_checkpoint_type = bool(as_type) or not isinstance(default, tuple)
+
     text = call(job, "last_checkpoint")
     if text is None:
         return default
@@ -184,6 +188,7 @@ def once(
     step = Step(name, work, in_doubt, lifetime, doubt_on, scope, as_type)
     if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(in_doubt):
         raise TypeError("once cannot run an async function; use `await once_async(…)`")
+
     with step.in_progress():
         try:
             while step.state != "done":

@@ -18,6 +18,8 @@ Key = str | int | Sequence[str | int]
 
 
 class _Limit(TypedDict):
+    """The required key of `Concurrency`."""
+
     limit: int
 
 
@@ -42,6 +44,8 @@ class Throttle(TypedDict, total=False):
 
 
 class _FairKey(TypedDict):
+    """The required key of `Fair`."""
+
     key: Key
 
 
@@ -63,6 +67,8 @@ class Unique(_Stage, total=False):
 
 
 class _Wait(TypedDict):
+    """The required key of `Debounce`."""
+
     wait: Duration
 
 

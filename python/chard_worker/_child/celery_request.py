@@ -18,7 +18,10 @@ def has_own_request(task: Any) -> bool:
 
 
 class RecordedRequest:
+    """A Celery `Request` whose acknowledgement and events are recorded instead of sent."""
+
     def __init__(self, task: Any, message: Message, hostname: str, is_late: bool) -> None:
+        #: What the worker should do with the message: ACKNOWLEDGE, REQUEUE or REJECT.
         self.answer = ACKNOWLEDGE
         #: The events that Celery would send, with their fields.
         self.events: dict[str, dict[str, Any]] = {}

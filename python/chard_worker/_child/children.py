@@ -28,6 +28,8 @@ _EXIT_SECONDS = 60
 
 @dataclass
 class Setup:
+    """What a process needs to know in order to run the app's tasks."""
+
     #: Celery's worker.
     worker: Any
     pool: str
@@ -38,13 +40,17 @@ class Setup:
 
 
 def die_with_parent(parent: int) -> None:
+    """Makes the kernel kill this process when its parent exits. Exits at once if the parent is already gone."""
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, int(signal.SIGKILL), 0, 0, 0)
     if os.getppid() != parent:
         os._exit(1)
 
 
 def allow_setsid() -> None:
-    """A child leads a process group, so that it can be killed with its subprocesses. `setsid` fails for a leader."""
+    """Patches `os.setsid` so that a task can still call it.
+
+    A child leads a process group, so that it can be killed with its subprocesses. `setsid` fails for a leader.
+    """
     setsid = os.setsid
 
     @functools.wraps(setsid)
@@ -62,6 +68,7 @@ def allow_setsid() -> None:
 
 
 def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
+    """Runs tasks in a newly forked child until the worker closes the socket, and then exits."""
     # The main process runs the handlers that were registered before the fork.
     atexit._clear()
     _forget_sentry_events()
@@ -71,7 +78,8 @@ def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
     except BaseException:
         traceback.print_exc(file=sys.__stderr__)
         status = 1
-    # Celery's children run no exit handlers, so these must neither delay the next child nor hang.
+
+    # Celery's children run no exit handlers, so ours must neither delay the replacement child nor hang.
     with contextlib.suppress(OSError):
         channel.post_finished()
     signal.signal(signal.SIGALRM, signal.SIG_DFL)
@@ -80,7 +88,10 @@ def run_forked(setup: Setup, role: Role, channel: Channel) -> NoReturn:
 
 
 def _forget_sentry_events() -> None:
-    """The main process sends its own. A child would wait at its exit for one that was being sent during the fork."""
+    """Drops the Sentry events inherited from the main process, which sends them itself.
+
+    Otherwise the child would wait at its exit for an event that was being sent during the fork.
+    """
     if sentry := sys.modules.get("sentry_sdk"):
         with contextlib.suppress(AttributeError):
             sender = sentry.get_client().transport._worker
@@ -88,6 +99,7 @@ def _forget_sentry_events() -> None:
 
 
 def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
+    """Initializes the child as Celery would, serves the pool for its role, and sends the shutdown signal."""
     app = setup.worker.app
     hostname = setup.worker.hostname
     if role is Role.ASYNC_TASKS:
@@ -95,9 +107,11 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
         from .._runtime import event_loop
 
         event_loop.offer()
+
     async_tasks.prepare(app)
     inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
-    # Done already. Celery's way imports cffi if it is installed, which costs each child several megabytes.
+    # `die_with_parent` has set the death signal. Celery's version imports cffi if it is installed, which costs each
+    # child several megabytes.
     set_pdeathsig = platforms.set_pdeathsig
     platforms.set_pdeathsig = lambda _: None
     prefork.process_initializer(app, hostname)
@@ -105,6 +119,7 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
     for number, handler in inherited.items():
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, handler)
+
     _reset_signals_in_forks(channel)
     executor = Executor(app, hostname)
     exit_code = 0
@@ -132,6 +147,7 @@ def _reset_signals_in_forks(channel: Channel) -> None:
 
 
 def serve_async_tasks(channel: Channel, executor: Executor, connections: int, is_child: bool = False) -> None:
+    """Runs the pool of async tasks on this thread until the worker closes the socket."""
     from .pools.event_loop import EventLoopPool
 
     pool = EventLoopPool(channel, executor, connections, is_child)

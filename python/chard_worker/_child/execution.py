@@ -51,13 +51,14 @@ from .message import Message
 
 logger = get_logger("celery.worker.request")
 # Celery's logger for "Task ... received".
-_received = get_logger("celery.worker.strategy")
-_KINDS = {states.RETRY: channel.RETRIED, states.REJECTED: channel.REJECTED, states.IGNORED: channel.IGNORED}
+_received_logger = get_logger("celery.worker.strategy")
+#: The kind of `End` for each tracer state other than a success or a failure.
+_END_KINDS = {states.RETRY: channel.RETRIED, states.REJECTED: channel.REJECTED, states.IGNORED: channel.IGNORED}
 _STORES_ANY_EXCEPTION = "BaseException" in Backend.encode_result.__code__.co_names
 
 
 class Executor:
-    """Create it once per process, after the tracers have been built."""
+    """Runs jobs for a pool. Create one per process, after the tracers have been built."""
 
     def __init__(self, app: Any, hostname: str, stop_worker: Callable[[SystemExit], None] | None = None) -> None:
         self._app = app
@@ -81,6 +82,7 @@ class Executor:
             caught_throttles.watch(task.__trace__)
 
     def run(self, job: Job) -> End:
+        """Decodes the job's message, runs its task, and returns the outcome for the worker."""
         order = job.order
         job.thread = threading.get_ident()
         message = Message(order.value(), order.body)
@@ -89,24 +91,28 @@ class Executor:
             job.task = task = self._tasks[message.headers["task"]]
         except Exception as error:
             return self._undecodable(message, error)
+
         flags = order.flags
         if flags & channel.EVENTS:
             monitor_log.attach()
         if flags & channel.IGNORE_RESULT:
             message.headers["ignore_result"] = True
+
         job.request = request = message.request(self._hostname)
         job.has_next_step = bool(request.get("chain"))
         owner.task_starts(request)
         if waits.HEADER in request:
             waits.hide(request)
+
         job.waits_in_place = bool(flags & channel.WAITS_IN_PLACE)
         job.may_hand_over = bool(flags & channel.MAY_HAND_OVER) and self._handover.allows(task)
         info = message.delivery_info
         if not info["exchange"] and info["routing_key"] not in self._queues:
-            self._know_queue(info["routing_key"])
-        if _received.isEnabledFor(logging.INFO):
+            self._register_queue(info["routing_key"])
+        if _received_logger.isEnabledFor(logging.INFO):
             # In an empty context: libraries such as structlog still have the previous task's variables in this one.
             contextvars.Context().run(_log_received, request)
+
         token = current_job.set(job)
         try:
             if info["redelivered"] and flags & channel.LATE and request.get("chord"):
@@ -121,22 +127,24 @@ class Executor:
                 self._stop_worker(error)
             return exited(error)
         except BaseException as error:
-            # Such as `asyncio.CancelledError`. Celery's pool reports these to the request, not the tracer.
+            # Celery's pool reports exceptions such as `asyncio.CancelledError` to the request, not to the tracer.
             recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
-            _notify(recorded.request.on_failure, _storable_info(error))
+            _call_hook(recorded.request.on_failure, _storable_info(error))
             return End(channel.FAILED, recorded.answer, safe_repr(error), traceback.format_exc())
         finally:
             job.has_ended = True
             current_job.reset(token)
 
     def _trace(self, job: Job, message: Message) -> End:
+        """Calls Celery's tracer, and translates what it returns into an `End`."""
         task = job.task
         request = job.request
         flags = job.order.flags
         recorded = None
         if task.name in self._own_requests:
             recorded = RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
-            _notify(recorded.request.on_accepted, os.getpid(), time.monotonic())
+            _call_hook(recorded.request.on_accepted, os.getpid(), time.monotonic())
+
         try:
             try:
                 job.is_traced = True
@@ -151,16 +159,18 @@ class Executor:
             value = ExceptionInfo()
             info = trace.TraceInfo(states.REJECTED, error)
             runtime = None
+
         if gateway_ends.is_unstored(task, request):
             gateway_ends.store(task, request, value, info)
         if info is None:
             if recorded:
-                _notify(recorded.request.on_success, (0, text, runtime))
-            shown = (text or "") if flags & channel.EVENTS else ""
-            return End(channel.SUCCEEDED, channel.ACKNOWLEDGE, shown, "", job.result, 0)
+                _call_hook(recorded.request.on_success, (0, text, runtime))
+            result_text = (text or "") if flags & channel.EVENTS else ""
+            return End(channel.SUCCEEDED, channel.ACKNOWLEDGE, result_text, "", job.result, 0)
+
         recorded = recorded or RecordedRequest(task, message, self._hostname, bool(flags & channel.LATE))
-        _notify(recorded.request.on_success, (1, value, runtime))
-        kind = _KINDS.get(info.state, channel.FAILED)
+        _call_hook(recorded.request.on_success, (1, value, runtime))
+        kind = _END_KINDS.get(info.state, channel.FAILED)
         cause = info.retval
         if kind == channel.IGNORED:
             ignored_steps.report(task, request, cause)
@@ -170,14 +180,18 @@ class Executor:
         if kind == channel.RETRIED:
             return End(kind, recorded.answer, safe_repr(cause.exc), value.traceback, delay=_seconds_until(cause.when))
         # Without late acknowledgement Celery drops a rejected message. Chard keeps it as a dead letter.
-        answer = channel.REJECT if kind == channel.REJECTED and not cause.requeue else recorded.answer
-        return End(kind, answer, safe_repr(cause), value.traceback)
+        acknowledgement = channel.REJECT if kind == channel.REJECTED and not cause.requeue else recorded.answer
+        return End(kind, acknowledgement, safe_repr(cause), value.traceback)
 
-    def _know_queue(self, name: str) -> None:
-        """A retry must not declare a queue that only queues.yaml knows: its arguments would differ."""
+    def _register_queue(self, name: str) -> None:
+        """Adds a queue to the app without declaring it.
+
+        A retry must not declare a queue that only queues.yaml knows: its arguments would differ.
+        """
         self._queues[name] = Queue(name, Exchange(name, "direct"), name, no_declare=True)
 
     def _undecodable(self, message: Message, error: Exception) -> End:
+        """Logs and stores the failure of a message that cannot be decoded, or whose task is unknown."""
         if isinstance(error, NotRegistered):
             logger.error("Task %s was registered after this child started; register it at import", error.args[0])
         else:
@@ -194,19 +208,20 @@ class Executor:
 
 
 def exited(error: BaseException) -> End:
+    """Returns the outcome of a task that raised `SystemExit` or `KeyboardInterrupt`."""
     code = getattr(error, "code", 1)
     return End(channel.EXITED, text=f"exitcode {code if isinstance(code, int) else int(code is not None)}")
 
 
 def _wait_for_steps(job: Job) -> None:
-    """For steps in threads that the task has left running. The worker would put them in doubt while they still run."""
+    """Waits for `once` steps in threads that the task left running. The worker would otherwise mark them in doubt."""
     with contextlib.suppress(SoftTimeLimitExceeded):
         while job.step_calls and not job.interruption:
             time.sleep(0.01)
 
 
-def _notify(hook: Any, *arguments: Any) -> None:
-    """The task's state is stored already, so an error in a `Request` hook changes nothing."""
+def _call_hook(hook: Any, *arguments: Any) -> None:
+    """Calls a `Request` hook and only logs its errors, because the task's state is already stored."""
     try:
         hook(*arguments)
     except Exception as error:
@@ -214,7 +229,10 @@ def _notify(hook: Any, *arguments: Any) -> None:
 
 
 def _storable_info(error: BaseException) -> Any:
-    """Older versions of Celery can store only an `Exception`, and would leave the task pending."""
+    """Returns an `ExceptionInfo` for the exception that is being handled.
+
+    Older versions of Celery can store only an `Exception`, and would leave the task pending.
+    """
     if _STORES_ANY_EXCEPTION:
         return ExceptionInfo()
     kind = type(type(error).__name__, (Exception,), {"__module__": type(error).__module__})
@@ -229,10 +247,11 @@ def _log_received(request: dict[str, Any]) -> None:
         "kwargs": request.get("kwargsrepr", ""),
         "eta": request.get("eta"),
     }
-    _received.info(trace.LOG_RECEIVED, context, extra={"data": context})
+    _received_logger.info(trace.LOG_RECEIVED, context, extra={"data": context})
 
 
 def _seconds_until(when: Any) -> int:
+    """Converts a retry's countdown or ETA to whole seconds, rounded up."""
     if isinstance(when, datetime):
         when = (when.astimezone() - datetime.now(timezone.utc)).total_seconds()
     return int(min(max(when + 1, 0), 2**31)) if isinstance(when, (int, float)) else 0

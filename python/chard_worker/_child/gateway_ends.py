@@ -12,6 +12,7 @@ _READS_HEADER = hasattr(trace, "get_actual_ignore_result")
 
 
 def is_unstored(task: Any, request: dict[str, Any]) -> bool:
+    """Returns whether the gateway sent this task and the tracer has not stored its outcome."""
     header = request.get("ignore_result") if _READS_HEADER else None
     if not (task.ignore_result if header is None else header):
         return False
@@ -22,7 +23,7 @@ def is_unstored(task: Any, request: dict[str, Any]) -> bool:
 
 
 def store(task: Any, request: dict[str, Any], value: Any, info: Any) -> None:
-    """`value` and `info` are what the tracer has returned."""
+    """Stores a success or a failure. `value` and `info` are the tracer's return values."""
     context = trace.Context(request)
     if info is None:
         task.backend.store_result(request["id"], value, states.SUCCESS, request=context)

@@ -17,13 +17,15 @@ from .._patches import shortcuts
 #: Packages whose `task_success` and `task_postrun` receivers never look at the stored result.
 _INSTRUMENTATION = ("celery.fixups.", "ddtrace.", "django_structlog.", "opentelemetry.", "sentry_sdk.")
 #: Larger results take the usual way, which reports Redis's size limit.
-_MOST_BYTES = 64 << 20
+_MAX_RESULT_BYTES = 64 << 20
 
 
 class Handover:
+    """Decides for each task whether the worker may store its result."""
+
     def __init__(self, app: Any) -> None:
         self._receivers = signals.task_success.receivers, signals.task_postrun.receivers
-        self._counts = (-1, -1)
+        self._receiver_counts = (-1, -1)
         self._receivers_allow = False
         self._tasks = (
             set() if app.conf.result_extended else {name for name, task in app.tasks.items() if _is_plain(task)}
@@ -32,9 +34,10 @@ class Handover:
         self._is_installed = False
 
     def allows(self, task: Any) -> bool:
+        """Returns whether no handler or signal receiver could read this task's result before the worker stores it."""
         success, postrun = self._receivers
-        if self._counts != (len(success), len(postrun)):
-            self._counts = len(success), len(postrun)
+        if self._receiver_counts != (len(success), len(postrun)):
+            self._receiver_counts = len(success), len(postrun)
             self._receivers_allow = all(_is_instrumentation(receiver) for _, receiver in success + postrun)
         if not self._is_installed:
             self._is_installed = True
@@ -43,6 +46,7 @@ class Handover:
 
 
 def _is_plain(task: Any) -> bool:
+    """Returns whether the task uses the app's backend, without success handlers or `track_started`."""
     has_handlers = task_has_custom(task, "on_success") or task_has_custom(task, "after_return")
     return not (has_handlers or task.track_started or task.backend is not task.app.backend)
 
@@ -53,6 +57,7 @@ def _is_instrumentation(receiver: Any) -> bool:
 
 
 def _intercept(backend_class: Any) -> None:
+    """Patches `mark_as_done` to put the encoded result on the job instead of writing it to the backend."""
     original = backend_class.mark_as_done
 
     def mark_as_done(
@@ -74,7 +79,7 @@ def _intercept(backend_class: Any) -> None:
             and not (request.chord or request.ignore_result or request.is_eager)
         ):
             text = shortcuts.dumps(self.prepare_value(result))
-            if len(text) < _MOST_BYTES:
+            if len(text) < _MAX_RESULT_BYTES:
                 job.result = text
                 if request._children:
                     children = shortcuts.dumps(self.current_task_children(request)).decode()

@@ -12,6 +12,7 @@ _REPLACED = ("Replaced by new task",)
 
 
 def report(task: Any, request: dict[str, Any], cause: Any) -> None:
+    """Stores a failure if the ignored task is a step of a durable process and has not replaced itself."""
     if getattr(cause, "args", ()) != _REPLACED and is_step(request):
         error = Ignore("the step was ignored, so it has no result")
         task.backend.mark_as_failure(request["id"], error, request=Context(request))

@@ -11,6 +11,8 @@ from .._patches import shortcuts
 
 
 class Message:
+    """A stand-in for `kombu.Message`, built from the fields and the body that the worker sends."""
+
     delivery_tag = None
     #: `[args, kwargs, embed]`, after `unpack`.
     payload: Any = ((), {}, {})
@@ -21,6 +23,7 @@ class Message:
             exchange, routing_key = map(str, route)
         if "x-death" in headers:
             _remove_delay_headers(headers)
+
         self.headers: dict[str, Any] = headers
         self.properties: dict[str, Any] = properties
         self.body = body
@@ -38,7 +41,7 @@ class Message:
             properties["application_headers"] = headers
 
     def decode(self, accept: set[str]) -> Any:
-        """The body, read by the app's serializers. kombu refuses content types that are not in `accept`."""
+        """Decompresses and deserializes the body. kombu rejects content types that are not in `accept`."""
         body: Any = self.body
         if method := self.headers.get("compression"):
             body = compression.decompress(body, method)
@@ -64,7 +67,7 @@ class Message:
         self.payload = args, kwargs, embed or {}
 
     def request(self, hostname: str) -> dict[str, Any]:
-        """What becomes `task.request`."""
+        """Returns the fields of `task.request`."""
         args, kwargs, embed = self.payload
         properties = self.properties
         return {
@@ -82,7 +85,10 @@ class Message:
 
 
 def _add_redis_properties(properties: dict[str, Any], exchange: str, routing_key: str, redelivered: bool) -> None:
-    """kombu's Redis transport has the route among the properties, and the content type beside them."""
+    """Gives the properties the shape of kombu's Redis transport.
+
+    kombu's Redis transport has the route among the properties, and the content type beside them.
+    """
     properties.pop("content_type", None)
     properties.pop("content_encoding", None)
     properties["body_encoding"] = "base64"
@@ -92,10 +98,13 @@ def _add_redis_properties(properties: dict[str, Any], exchange: str, routing_key
 
 
 def _remove_delay_headers(headers: dict[str, Any]) -> None:
-    """Chard delays a message by letting it expire, which the broker records. Apps count these records as failures."""
+    """Removes RabbitMQ's `x-death` headers if only Chard's own queues caused them.
+
+    Chard delays a message by letting it expire, which the broker records. Apps count these records as failures.
+    """
     deaths = headers["x-death"]
     if isinstance(deaths, list) and all(
-        str(one.get("queue")).startswith("chard.") for one in deaths if type(one) is dict
+        str(death.get("queue")).startswith("chard.") for death in deaths if type(death) is dict
     ):
         for name in [name for name in headers if name.startswith(("x-death", "x-first-death-", "x-last-death-"))]:
             del headers[name]

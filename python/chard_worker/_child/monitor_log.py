@@ -13,14 +13,21 @@ from typing import NamedTuple
 from .._common.job import current_job
 from .._protocol.channel import EVENTS
 
-_LEVELS = (logging.CRITICAL, "critical"), (logging.ERROR, "error"), (logging.WARNING, "warning"), (logging.INFO, "info")
-#: The monitor has the task's states already.
-_CELERY = ("celery.app.trace", "celery.worker")
-#: The worker cuts lines shorter than this.
-_MOST_CHARACTERS = 4000
+_LEVELS = (
+    (logging.CRITICAL, "critical"),
+    (logging.ERROR, "error"),
+    (logging.WARNING, "warning"),
+    (logging.INFO, "info"),
+)
+#: These loggers report task states, which the monitor already has.
+_CELERY_LOGGERS = ("celery.app.trace", "celery.worker")
+#: The worker truncates lines to less than this length anyway.
+_MAX_CHARACTERS = 4000
 
 
 class _Line(NamedTuple):
+    """The text that one of the app's handlers wrote for a log record."""
+
     record: logging.LogRecord
     text: str
     #: Whether a formatter has changed the message, for example to mask a value.
@@ -32,11 +39,11 @@ _written: ContextVar[_Line | None] = ContextVar("chard_log_line", default=None)
 
 def _is_shown(record: logging.LogRecord) -> bool:
     job = current_job.get()
-    return job is not None and bool(job.order.flags & EVENTS) and not str(record.name).startswith(_CELERY)
+    return job is not None and bool(job.order.flags & EVENTS) and not str(record.name).startswith(_CELERY_LOGGERS)
 
 
 class _Copier:
-    """Takes the place of a handler's `format`."""
+    """Replaces a handler's `format` method, and saves the formatted text for `_Sender`."""
 
     def __init__(self, format: Callable[[logging.LogRecord], str]) -> None:
         self._format = format
@@ -44,7 +51,7 @@ class _Copier:
     def __call__(self, record: logging.LogRecord) -> str:
         text = self._format(record)
         earlier = _written.get()
-        # Of several handlers, the one that masks counts.
+        # If several handlers format a record, keep the text of the one that changed it, since it may mask a secret.
         is_settled = earlier is not None and earlier.record is record and earlier.is_changed
         if isinstance(text, str) and not is_settled and _is_shown(record):
             message = getattr(record, "message", None)
@@ -56,7 +63,7 @@ class _Copier:
 
 
 class _Sender(logging.Handler):
-    """Comes after the app's handlers."""
+    """The last handler of a logger. It sends the text that `_Copier` saved to the worker."""
 
     def handle(self, record: logging.LogRecord) -> bool:
         line = _written.get()
@@ -66,7 +73,7 @@ class _Sender(logging.Handler):
         _written.set(None)
         if line.record is record:
             level = next((name for least, name in _LEVELS if record.levelno >= least), "debug")
-            text = line.text[:_MOST_CHARACTERS].encode(errors="replace").decode()
+            text = line.text[:_MAX_CHARACTERS].encode(errors="replace").decode()
             job.pool.post(job, {"name": "log", "level": level, "text": text})
         return True
 
@@ -75,24 +82,27 @@ _sender = _Sender()
 
 
 def _writes_what_it_formats(handler: logging.Handler) -> bool:
-    """Another class of handler or stream may still mask the text."""
+    """Returns whether the handler and its stream are standard ones. Others may mask the formatted text."""
     stream = getattr(handler, "stream", None)
-    is_plain = stream is None or isinstance(stream, io.TextIOWrapper) and type(stream).write is io.TextIOWrapper.write
+    is_plain = stream is None or (isinstance(stream, io.TextIOWrapper) and type(stream).write is io.TextIOWrapper.write)
     return is_plain and getattr(handler.emit, "__module__", "") in ("logging", "logging.handlers")
 
 
 def attach() -> None:
-    """Call it before each task, because the app may have replaced its handlers."""
+    """Starts copying the log. Call it before each task, because the app may have replaced its handlers."""
     # Celery's task logger does not propagate to the root logger, unless the app has set up logging itself.
     for logger in logging.getLogger(), logging.getLogger("celery.task"):
         handlers = logger.handlers
-        if not handlers or handlers[-1] is _sender or logger.parent is not None and logger.propagate:
+        propagates = logger.parent is not None and logger.propagate
+        if not handlers or handlers[-1] is _sender or propagates:
             continue
-        own = [handler for handler in handlers if handler is not _sender]
+        app_handlers = [handler for handler in handlers if handler is not _sender]
         # A queue's listener applies its own formatters later.
-        copied = [one for one in own if _writes_what_it_formats(one) and not hasattr(one, "enqueue")]
+        copied = [
+            handler for handler in app_handlers if _writes_what_it_formats(handler) and not hasattr(handler, "enqueue")
+        ]
         for handler in copied:
             if not isinstance(handler.format, _Copier):
                 vars(handler)["format"] = _Copier(handler.format)
         if copied:
-            logger.handlers = [*own, _sender]
+            logger.handlers = [*app_handlers, _sender]

@@ -31,15 +31,15 @@ logger = get_logger("chard.broker")
 #: A plugin's exchange, such as x-delayed-message, reports every message as unroutable.
 _ROUTING_TYPES = ("direct", "topic", "fanout", "headers")
 #: The transport options that decide where a message goes.
-_PLACES = ("global_keyprefix", "virtual_host", "master_name", "sep", "priority_steps")
-_CONTINUING = {("celery.app.task", "replace"), ("celery.app.trace", "_dispatch_callbacks_and_chain")}
+_ADDRESS_OPTIONS = ("global_keyprefix", "virtual_host", "master_name", "sep", "priority_steps")
+_CONTINUING_FUNCTIONS = {("celery.app.task", "replace"), ("celery.app.trace", "_dispatch_callbacks_and_chain")}
 
 
 def install(app: Any) -> None:
-    """Call it in the process that runs the tasks."""
+    """Patches kombu's `Producer.publish`. Call it in the process that runs the tasks."""
     original = Producer.publish
     pid = os.getpid()
-    own_broker = functools.cache(lambda: _place(app.connection_for_read()))
+    own_broker = functools.cache(lambda: _broker_address(app.connection_for_read()))
 
     @functools.wraps(original)
     def publish(producer: Any, *args: Any, **options: Any) -> Any:
@@ -48,24 +48,29 @@ def install(app: Any) -> None:
         # A process that the task has forked shares its socket to the worker.
         if job is None or not headers or "task" not in headers or job.has_ended or os.getpid() != pid:
             return original(producer, *args, **options)
+
         connection = producer.connection
         driver = connection.transport.driver_type if connection else None
         is_redis = driver == "redis"
         if driver not in ("redis", "amqp") or not _continues_task(job, headers):
             return original(producer, *args, **options)
-        if _place(connection) == own_broker() and _may_call(job, headers):
+        if _broker_address(connection) == own_broker() and _may_call(job, headers):
             recorder = _Recorder(producer, is_redis)
             original(recorder, *args, **{**options, "retry": False})
             with contextlib.suppress(_Undeclarable):
                 return _send(job, recorder, options.get("exchange"))
         if is_redis:
             return original(producer, *args, **options)
-        confirms = {**connection.transport_options, "confirm_publish": True}
-        confirming = Connection(**{**connection.info(), "transport_options": confirms})
-        with pools.producers[confirming].acquire(block=True) as other:
-            return original(other, *args, **options)
+        with pools.producers[_with_confirms(connection)].acquire(block=True) as confirming_producer:
+            return original(confirming_producer, *args, **options)
 
     Producer.publish = publish
+
+
+def _with_confirms(connection: Any) -> Any:
+    """Returns a connection to the same broker that waits for publisher confirms."""
+    transport_options = {**connection.transport_options, "confirm_publish": True}
+    return Connection(**{**connection.info(), "transport_options": transport_options})
 
 
 class _Undeclarable(Exception):
@@ -104,9 +109,10 @@ class _Recorder(Producer):  # type: ignore[misc]
 
 
 def _continues_task(job: Job, headers: dict[str, Any]) -> bool:
+    """Returns whether the message is the job's retry or replacement, or a next step of its workflow."""
     request = job.request
     in_workflow = job.has_next_step or any(request.get(link) for link in ("chain", "chord", "callbacks", "errbacks"))
-    return headers.get("id") == request["id"] or in_workflow and _is_sent_by_celery()
+    return headers.get("id") == request["id"] or (in_workflow and _is_sent_by_celery())
 
 
 def _is_sent_by_celery() -> bool:
@@ -116,7 +122,7 @@ def _is_sent_by_celery() -> bool:
     while frame:
         module = frame.f_globals.get("__name__", "")
         function = frame.f_code.co_name
-        if module.startswith("celery.backends.") or (module, function) in _CONTINUING:
+        if module.startswith("celery.backends.") or (module, function) in _CONTINUING_FUNCTIONS:
             return True
         if module == "celery.app.trace" and (callee == "celery.canvas" or function == "trace_task"):
             return callee == "celery.canvas"
@@ -125,15 +131,19 @@ def _is_sent_by_celery() -> bool:
     return False
 
 
-def _place(connection: Any) -> tuple[object, ...]:
-    """The same for all connections that reach the same queues."""
+def _broker_address(connection: Any) -> tuple[object, ...]:
+    """Returns a value that is equal for all connections that reach the same queues."""
     info = connection.info()
     servers = sorted(connection.alt) or (info["hostname"], info["port"], info["virtual_host"])
-    return info["transport"], servers, [connection.transport_options.get(name) for name in _PLACES]
+    return info["transport"], servers, [connection.transport_options.get(name) for name in _ADDRESS_OPTIONS]
 
 
 def _may_call(job: Job, headers: dict[str, Any]) -> bool:
-    """False outside the tracer, in a thread that may outlive it, and in a signal handler during another call."""
+    """Returns whether the current code may use the job's socket to the worker.
+
+    It may not outside the tracer, in a thread that can outlive the tracer, or in a signal handler that has interrupted
+    another call.
+    """
     thread = threading.get_ident()
     if not job.is_traced or getattr(job.pool, "caller", None) == thread:
         return False
@@ -147,19 +157,24 @@ def _may_call(job: Job, headers: dict[str, Any]) -> bool:
 
 
 def _send(job: Job, message: _Recorder, exchange: Any) -> None:
-    (name, key), headers = message.route, message.headers
-    queues = job.task.app.amqp.queues.values() if name else ()
-    # A retry names only its exchange and routing key.
-    bound = [(queue, one) for queue in queues for one in _exchanges_of(queue) if one.name == name]
-    named = [one for one in (exchange, *(one for queue in message.declared for one in _exchanges_of(queue))) if one]
-    known = [one for one in (*named, *(one for _, one in bound)) if isinstance(one, Exchange) and one.name == name]
-    kind = known[0].type if known else None
+    """Has the worker publish a recorded message. If it is unroutable, declares the app's bindings and tries again."""
+    exchange_name, routing_key = message.route
+    headers = message.headers
+
+    # A retry names only its exchange and routing key, so look the exchange up in the app's queues too.
+    queues = job.task.app.amqp.queues.values() if exchange_name else ()
+    bound = [(queue, other) for queue in queues for other in _exchanges_of(queue) if other.name == exchange_name]
+    declared_exchanges = [other for queue in message.declared for other in _exchanges_of(queue)]
+    candidates = [exchange, *declared_exchanges, *(other for _, other in bound)]
+    matching = [other for other in candidates if other and isinstance(other, Exchange) and other.name == exchange_name]
+    exchange_type = matching[0].type if matching else None
 
     def publish(entities: list[Any]) -> bool:
         try:
             described = json.dumps(declarations.describe(entities))
         except ValueError:
             raise _Undeclarable from None
+
         fields = {"task": headers["task"], "task_id": str(headers.get("id"))}
         retries = headers.get("retries")
         reply = job.pool.call(
@@ -169,9 +184,9 @@ def _send(job: Job, message: _Recorder, exchange: Any) -> None:
                 "name": "publish",
                 **fields,
                 "retries": retries if isinstance(retries, int) else 0,
-                "exchange": name,
-                "routing_key": key,
-                "mandatory": message.is_redis or not name or kind in _ROUTING_TYPES,
+                "exchange": exchange_name,
+                "routing_key": routing_key,
+                "mandatory": message.is_redis or not exchange_name or exchange_type in _ROUTING_TYPES,
                 "declarations": described,
                 "is_json": message.is_redis,
                 "attachments": (message.properties, message.body),
@@ -184,16 +199,23 @@ def _send(job: Job, message: _Recorder, exchange: Any) -> None:
 
     if publish(message.declared):
         return
-    if name and publish([*message.declared, *known[:1], *(queue for queue, _ in bound if not queue.auto_delete)]):
+    if exchange_name and publish(
+        [*message.declared, *matching[:1], *(queue for queue, _ in bound if not queue.auto_delete)]
+    ):
         return
-    problem = f"no queue is bound to the exchange {name!r} with the routing key {key!r}"
+
+    problem = f"no queue is bound to the exchange {exchange_name!r} with the routing key {routing_key!r}"
     is_retry = headers.get("id") == job.request["id"]
-    has_queue = any(one.name == name for queue in message.declared for one in _exchanges_of(queue))
+    has_queue = any(other.name == exchange_name for queue in message.declared for other in _exchanges_of(queue))
     # Celery drops all of these. A topic may have no subscriber on purpose.
-    if is_retry or has_queue or kind in (None, "direct"):
+    if is_retry or has_queue or exchange_type in (None, "direct"):
         raise OperationalError(f"cannot send {headers['task']}: {problem}; check the route, or start its worker")
     logger.warning("Task %s[%s] was dropped: %s", headers["task"], headers.get("id"), problem)
 
 
 def _exchanges_of(entity: Any) -> list[Any]:
-    return [one.exchange for one in (entity, *entity.bindings) if one.exchange] if isinstance(entity, Queue) else []
+    return (
+        [source.exchange for source in (entity, *entity.bindings) if source.exchange]
+        if isinstance(entity, Queue)
+        else []
+    )

@@ -28,7 +28,7 @@ from .._common.job import Job
 from .._protocol.channel import Channel, End, Role
 
 #: The first of the real-time signals for `faulthandler`. A process may have a pool for each role.
-_DUMP = 42
+_FIRST_DUMP_SIGNAL = 42
 _MAX_FRAMES = 300
 _MARKS = 1024
 _JOB = struct.Struct(">I")
@@ -36,6 +36,8 @@ _Run = Callable[[Job], End]
 
 
 class Pool(Protocol):
+    """What the stack reporter needs from a pool."""
+
     #: Whether jobs run on the thread that serves the pool, and so have no handle.
     is_exclusive: bool
 
@@ -50,7 +52,7 @@ def serve(channel: Channel, role: Role, pool: Pool) -> None:
     start, new_lock, get_ident = map(_unpatched, ("start_new_thread", "allocate_lock", "get_ident"))
     runner = get_ident()
     own_id = _thread.get_native_id()
-    dump = _DUMP + role
+    dump = _FIRST_DUMP_SIGNAL + role
     # Weak, because Python closes the app's files at exit only if it can collect them.
     reference = weakref.ref(pool)
     started = new_lock()
@@ -62,7 +64,7 @@ def serve(channel: Channel, role: Role, pool: Pool) -> None:
         # Another library may have replaced threads with green ones.
         if thread_ids != [own_id]:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, {dump})
-            _answer_all(descriptor, reference, runner)
+            _serve_requests(descriptor, reference, runner)
 
     # The new thread inherits the mask, so it never takes a signal that is meant to interrupt a task.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
@@ -74,6 +76,7 @@ def serve(channel: Channel, role: Role, pool: Pool) -> None:
         return
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+
     started.acquire()
     if thread_ids != [own_id]:
         faulthandler.register(dump, descriptor)
@@ -93,7 +96,7 @@ def _marked(mark: int) -> Callable[[_Run, Job], End]:
 
 
 def _take_descriptor(channel: Channel) -> int | None:
-    """The worker has sent it before it ordered this role."""
+    """Receives the reporter's socket, which the worker sends before it starts this role."""
     # The plain method, because gevent's would wait.
     connection = getattr(channel.socket, "_sock", channel.socket)
     flags = socket.MSG_DONTWAIT | socket.MSG_CMSG_CLOEXEC
@@ -104,30 +107,33 @@ def _take_descriptor(channel: Channel) -> int | None:
 
 
 def _unpatched(name: str) -> Any:
+    """Returns a function of `_thread` as it was before gevent patched it."""
     monkey = sys.modules.get("gevent.monkey")
     return monkey.get_original("_thread", name) if monkey else getattr(_thread, name)
 
 
-def _answer_all(descriptor: int, pool: Callable[[], Pool | None], runner: int) -> None:
+def _serve_requests(descriptor: int, pool: Callable[[], Pool | None], runner: int) -> None:
+    """Replies to each job number with that job's stack, until the worker closes the socket."""
     with contextlib.suppress(OSError):
-        while questions := os.read(descriptor, 1024 * _JOB.size):
-            numbers = {number for (number,) in _JOB.iter_unpack(questions)}
+        while requests := os.read(descriptor, 1024 * _JOB.size):
+            numbers = {number for (number,) in _JOB.iter_unpack(requests)}
             _send(descriptor, *({"job": number, **_describe(pool(), number, runner)} for number in numbers))
 
 
 def _send(descriptor: int, *replies: dict[str, Any]) -> None:
-    """All at once, because the thread must wait for the GIL after each write."""
+    """Writes all replies together, because the thread must wait for the GIL after each write."""
     data = "".join(json.dumps(reply) + "\n" for reply in replies).encode()
     while data:
         data = data[os.write(descriptor, data) :]
 
 
 def _describe(pool: Pool | None, number: int, runner: int) -> dict[str, Any]:
+    """Returns the stack of a job, or an empty dict if the job has ended or its stack cannot be read."""
     if pool is None or (job := pool.running(number)) is None:
         return {}
     handle = _handle(job)
     is_on_loop = False
-    # The task goes on meanwhile, and so do the objects that are read here.
+    # The task keeps running, so the objects that are read here may change at any time.
     with contextlib.suppress(Exception):
         if hasattr(handle, "get_coro"):
             awaited = list(itertools.islice(_awaited(handle), _MAX_FRAMES))
@@ -141,14 +147,15 @@ def _describe(pool: Pool | None, number: int, runner: int) -> dict[str, Any]:
             frames = _callers(_current_frame(handle or runner))
         else:
             return {}
-        places = [[frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name] for frame in frames]
+        locations = [[frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name] for frame in frames]
         if pool.running(number) is job and _handle(job) is handle:
-            return {"frames": places, "on_loop": is_on_loop}
+            return {"frames": locations, "on_loop": is_on_loop}
     return {}
 
 
 def _handle(job: Job) -> Any:
-    return job.run and job.run.task or job.handle
+    """Returns the asyncio task, the greenlet or the thread ID that runs the job."""
+    return (job.run and job.run.task) or job.handle
 
 
 def _current_frame(thread: int) -> FrameType | None:
@@ -164,7 +171,7 @@ def _current_frame(thread: int) -> FrameType | None:
 
 
 def _callers(frame: FrameType | None) -> list[FrameType]:
-    """The innermost is last."""
+    """Returns the frame and its callers, outermost first."""
     frames: list[FrameType] = []
     while frame and len(frames) < _MAX_FRAMES:
         frames.append(frame)
@@ -177,26 +184,35 @@ def _awaited(task: Any) -> Iterator[tuple[FrameType, bool]]:
     seen = set()
     while task is not None and task not in seen:
         seen.add(task)
-        link = task.get_coro()
+        awaitable = task.get_coro()
         candidates = []
-        while link is not None:
-            if type(link).__name__ in ("async_generator_asend", "async_generator_athrow", "coroutine_wrapper"):
+        while awaitable is not None:
+            if type(awaitable).__name__ in ("async_generator_asend", "async_generator_athrow", "coroutine_wrapper"):
                 # These have no attribute for what they wrap.
-                link = gc.get_referents(link)[0]
-            kind = _KINDS.get(type(link))
-            if kind is None or (frame := getattr(link, f"{kind}_frame")) is None:
+                awaitable = gc.get_referents(awaitable)[0]
+            prefix = _ATTRIBUTE_PREFIXES.get(type(awaitable))
+            if prefix is None or (frame := getattr(awaitable, f"{prefix}_frame")) is None:
                 break
             # An async generator counts as running while it awaits.
-            is_running = getattr(link, f"{kind}_running") and (kind != "ag" or link.ag_await is None)
+            is_running = getattr(awaitable, f"{prefix}_running") and (prefix != "ag" or awaitable.ag_await is None)
             yield frame, is_running
             if not is_running and frame.f_code.co_name == "wait_for" and sys.version_info < (3, 12):
                 # It waits for a plain future, and only a local variable refers to its task.
-                candidates = gc.get_referents(link, frame)
-            link = None if is_running else link.gi_yieldfrom if kind == "gi" else getattr(link, f"{kind}_await")
+                candidates = gc.get_referents(awaitable, frame)
+            if is_running:
+                break
+            awaitable = awaitable.gi_yieldfrom if prefix == "gi" else getattr(awaitable, f"{prefix}_await")
         waiter = task._fut_waiter
         # Of the tasks in a `gather`, the first that has not finished.
         candidates += getattr(waiter, "_children", [waiter])
-        task = next((one for one in candidates if hasattr(type(one), "get_coro") and not one.done()), None)
+        task = next(
+            (candidate for candidate in candidates if hasattr(type(candidate), "get_coro") and not candidate.done()),
+            None,
+        )
 
 
-_KINDS: dict[type, str] = {types.CoroutineType: "cr", types.GeneratorType: "gi", types.AsyncGeneratorType: "ag"}
+_ATTRIBUTE_PREFIXES: dict[type, str] = {
+    types.CoroutineType: "cr",
+    types.GeneratorType: "gi",
+    types.AsyncGeneratorType: "ag",
+}

@@ -8,14 +8,14 @@ from time import monotonic, thread_time_ns
 
 #: Microseconds of CPU time; then the resident bytes, their growth and their peak, which is 0 if it is unknown.
 _CPU = struct.Struct(">q")
-_ALL = struct.Struct(">qqqq")
-_PAGE = getpagesize()
+_CPU_AND_MEMORY = struct.Struct(">qqqq")
+_PAGE_SIZE = getpagesize()
 #: Seconds for which the previous task's last reading serves as this task's first.
-_FRESH = 0.01
+_REUSE_READING_SECONDS = 0.01
 #: A shorter run has not waited for a subprocess or freed much memory.
-_BRIEF = 0.0003
+_BRIEF_RUN_SECONDS = 0.0003
 #: Seconds after which the memory is read again, even without page faults.
-_STALE = 0.1
+_STALE_MEMORY_SECONDS = 0.1
 #: The kernel's counters of resident pages are approximate.
 _TOLERANCE = 1 << 20
 #: Receiving a larger message changes the memory noticeably.
@@ -23,7 +23,7 @@ _LARGE_MESSAGE = 1 << 16
 
 
 class ThreadMeter:
-    """For a thread that runs one task at a time, beside other threads. Memory belongs to all of them."""
+    """Measures the CPU time of a task on its thread. Memory is not measured, because all threads share it."""
 
     _began = 0
 
@@ -35,12 +35,15 @@ class ThreadMeter:
 
 
 class ProcessMeter:
-    """For a process that runs one task at a time. Short tasks that follow each other cost one system call each."""
+    """Measures CPU time and memory in a process that runs one task at a time.
+
+    Short tasks that follow each other cost one system call each.
+    """
 
     def __init__(self) -> None:
         self._statm: int | None = None
         #: When the CPU time and the memory were last read.
-        self._time = self._memory_time = -_STALE
+        self._time = self._memory_time = -_STALE_MEMORY_SECONDS
         self._began = 0.0
         self._own_cpu = self._children_cpu = 0.0
         self._faults = 0
@@ -50,7 +53,7 @@ class ProcessMeter:
 
     def start(self, message_size: int) -> None:
         self._began = now = monotonic()
-        if now - self._time > _FRESH or message_size > _LARGE_MESSAGE:
+        if now - self._time > _REUSE_READING_SECONDS or message_size > _LARGE_MESSAGE:
             self._read(now, is_brief=False)
         if self._high_mark > self._resident + _TOLERANCE and self._can_reset:
             self._reset_high_mark()
@@ -62,31 +65,33 @@ class ProcessMeter:
         anonymous = self._anonymous
         high_mark = self._high_mark
         now = monotonic()
-        self._read(now, now - self._began < _BRIEF)
+        self._read(now, now - self._began < _BRIEF_RUN_SECONDS)
         microseconds = int((self._own_cpu + self._children_cpu - cpu) * 1e6)
         if not resident or not self._resident:
             return _CPU.pack(microseconds)
+
         growth = self._anonymous - anonymous
         if growth > 0:
             growth -= min(growth, result_size)
+
         peak = self._resident if self._resident > resident else resident
         if self._high_mark > high_mark:
             peak = max(peak, self._high_mark)
         elif high_mark > peak + _TOLERANCE:
             # An earlier peak hides this task's.
             peak = 0
-        return _ALL.pack(microseconds, self._resident, growth, peak)
+        return _CPU_AND_MEMORY.pack(microseconds, self._resident, growth, peak)
 
     def _read(self, now: float, is_brief: bool) -> None:
         usage = getrusage(RUSAGE_SELF)
         self._time = now
-        self._own_cpu = usage[0] + usage[1]
-        self._high_mark = usage[2] << 10
-        faults = usage[6] + usage[7]
+        self._own_cpu = usage.ru_utime + usage.ru_stime
+        self._high_mark = usage.ru_maxrss << 10
+        faults = usage.ru_minflt + usage.ru_majflt
         if not is_brief:
             children = getrusage(RUSAGE_CHILDREN)
-            self._children_cpu = children[0] + children[1]
-        if not is_brief or faults != self._faults or now - self._memory_time > _STALE:
+            self._children_cpu = children.ru_utime + children.ru_stime
+        if not is_brief or faults != self._faults or now - self._memory_time > _STALE_MEMORY_SECONDS:
             self._faults = faults
             self._memory_time = now
             self._read_memory()
@@ -97,8 +102,8 @@ class ProcessMeter:
                 self._statm = os.open("/proc/self/statm", os.O_RDONLY)
             _, resident, from_files, _ = os.pread(self._statm, 128, 0).split(b" ", 3)
             # Pages of libraries and mapped files come and go, and are not a leak.
-            self._resident = int(resident) * _PAGE
-            self._anonymous = (int(resident) - int(from_files)) * _PAGE
+            self._resident = int(resident) * _PAGE_SIZE
+            self._anonymous = (int(resident) - int(from_files)) * _PAGE_SIZE
         except (OSError, ValueError):
             self._resident = 0
 

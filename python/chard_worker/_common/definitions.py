@@ -10,7 +10,11 @@ Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 @functools.lru_cache(256)
 def definition_of(code: CodeType, file: str) -> Definition | None:
-    """It has the line numbers of the file. Pass `code.co_filename`, because equal code may be in several files."""
+    """Parses a function's source, keeping the line numbers of its file. Returns None if there is no source.
+
+    Pass `code.co_filename` as `file`. It is part of the cache key, because equal code objects can come from different
+    files.
+    """
     try:
         lines, start = inspect.getsourcelines(code)
         source = "".join(lines)

@@ -36,6 +36,8 @@ class Pool(Protocol):
 
 
 class Job:
+    """The state of one delivery of a task, shared by the pool, the tracer's patches and the task's features."""
+
     #: The Celery task, and the request that its tracer gets.
     task: Any = None
     request: dict[str, Any]
@@ -86,7 +88,10 @@ current_job: ContextVar[Job | None] = ContextVar("chard_job", default=None)
 
 @contextlib.contextmanager
 def without_time_limits() -> Iterator[None]:
-    """The current task waits because of other tasks, as it would for a slot."""
+    """Pauses the current task's time limits for the duration of the block.
+
+    The current task waits because of other tasks, as it would for a slot.
+    """
     if job := current_job.get():
         job.pool.send(job, {"name": "connection_awaited"})
     try:

@@ -13,7 +13,10 @@ _threads: "weakref.WeakSet[threading.Thread]" = weakref.WeakSet()
 
 
 def for_threads(module: str, name: str) -> Any:
-    """A class that these threads can use. gevent's classes work only if it has patched the threads too."""
+    """Returns `module.name` in a version that works on these threads.
+
+    gevent's patched classes work only if it has patched the threads too.
+    """
     monkey = sys.modules.get("gevent.monkey")
     if monkey and not monkey.is_module_patched("threading"):
         return monkey.get_original(module, name)
@@ -21,6 +24,7 @@ def for_threads(module: str, name: str) -> Any:
 
 
 def are_green() -> bool:
+    """Returns whether gevent has replaced threads with greenlets."""
     monkey = sys.modules.get("gevent.monkey")
     return bool(monkey and monkey.is_module_patched("threading"))
 

@@ -22,7 +22,10 @@ _TRUSTED = ("celery.", "chard_worker.")
 
 
 def of_task(task: Any) -> list[Parameter]:
-    """A default of `...` stands for a value that a decorator may supply."""
+    """Returns the parameters that a message's arguments are bound to, after all decorators.
+
+    A default of `...` stands for a value that a decorator may supply.
+    """
     try:
         parameters = _of_callable(getattr(task, "_orig_run", task.run))
         for base in task.__class__.__mro__:
@@ -35,24 +38,28 @@ def of_task(task: Any) -> list[Parameter]:
 
 
 def positional(parameters: list[Parameter]) -> list[Parameter]:
-    return [one for one in parameters if one.kind <= one.POSITIONAL_OR_KEYWORD]
+    return [parameter for parameter in parameters if parameter.kind <= parameter.POSITIONAL_OR_KEYWORD]
 
 
 def _of_callable(function: Any) -> list[Parameter]:
+    """Returns the parameters of a callable, following its chain of `__wrapped__`."""
     if type(function) is MethodType:
         parameters = _of_callable(function.__func__)
         return parameters[1:] if positional(parameters) else parameters
+
     wrapped = getattr(function, "__wrapped__", None)
     if wrapped is None:
         return _declared(function)
+
     # `functools.wraps` copies this attribute, so only a new one describes the wrapper.
     signature = getattr(function, "__signature__", None)
     if signature is not None and signature is not getattr(wrapped, "__signature__", None):
         return list(signature.parameters.values())
     if type(function) is not FunctionType:
-        return _joined([], _forwarding_of_object(function, wrapped), _of_callable(wrapped))
+        return _merge_wrapper([], _forwarding_of_object(function, wrapped), _of_callable(wrapped))
     if str(function.__globals__.get("__name__")).startswith(_TRUSTED):
         return _of_callable(wrapped)
+
     code = function.__code__
     cells = function.__closure__
     bare = FunctionType(code, {}, None, function.__defaults__, cells)
@@ -60,15 +67,17 @@ def _of_callable(function: Any) -> list[Parameter]:
     own = _declared(bare)
     if not code.co_flags & inspect.CO_VARARGS:
         return own
+
     names = set()
     for name, cell in zip(code.co_freevars, cells or (), strict=True):
         with contextlib.suppress(ValueError):  # The variable has no value.
             if cell.cell_contents is wrapped:
                 names.add(name)
-    return _joined(own, forwarding_of(code, frozenset(names)), _of_callable(wrapped))
+    return _merge_wrapper(own, forwarding_of(code, frozenset(names)), _of_callable(wrapped))
 
 
 def _forwarding_of_object(wrapper: Any, wrapped: Any) -> Forwarding | None:
+    """Reads how a wrapper that is an object, such as one of wrapt's, passes its arguments on."""
     if code := getattr(getattr(wrapper, "_self_wrapper", None), "__code__", None):
         # wrapt calls it with the function, the instance, `args` and `kwargs`.
         names = code.co_varnames[: code.co_argcount][-4:]
@@ -81,37 +90,48 @@ def _forwarding_of_object(wrapper: Any, wrapped: Any) -> Forwarding | None:
 
 
 def _behind_call(call: Any, inner: list[Parameter]) -> list[Parameter]:
-    """A task class's own `__call__` must leave the positions as they are."""
+    """Applies a task class's own `__call__` to the parameters. They are unknown if it moves any position."""
     own = _of_callable(call)
     forwarding = forwarding_of(inspect.unwrap(call).__code__, TASK)
     if len(positional(own)) != 1 or not forwarding or forwarding.leading:
         return _UNKNOWN
-    return _joined(own[1:], forwarding, inner)
+    return _merge_wrapper(own[1:], forwarding, inner)
 
 
-def _joined(own: list[Parameter], forwarding: Forwarding | None, inner: list[Parameter]) -> list[Parameter]:
+def _merge_wrapper(own: list[Parameter], forwarding: Forwarding | None, inner: list[Parameter]) -> list[Parameter]:
+    """Combines a wrapper's own parameters with those of the inner function that it passes on."""
     if forwarding is None:
         return own or _UNKNOWN
     leading = len(positional(own)) if forwarding.leading is None else forwarding.leading
     passed = inner[min(leading, len(positional(inner))) :]
     if not forwarding.is_exact:
-        passed = _loosened(passed, forwarding.keywords)
-    parameters = [*positional(own), *passed, *(one for one in own if one.kind == one.KEYWORD_ONLY)]
-    is_distinct = len({one.name for one in parameters}) == len(parameters)
-    return sorted(parameters, key=lambda one: one.kind) if is_distinct else own or _UNKNOWN
+        passed = _make_optional(passed, forwarding.keywords)
+    parameters = [
+        *positional(own),
+        *passed,
+        *(parameter for parameter in own if parameter.kind == parameter.KEYWORD_ONLY),
+    ]
+    is_distinct = len({parameter.name for parameter in parameters}) == len(parameters)
+    if not is_distinct:
+        return own or _UNKNOWN
+    return sorted(parameters, key=lambda parameter: parameter.kind)
 
 
-def _loosened(parameters: list[Parameter], supplied: frozenset[str]) -> list[Parameter]:
-    """The wrapper may supply an omitted argument, or take a keyword of its own."""
+def _make_optional(parameters: list[Parameter], supplied: frozenset[str]) -> list[Parameter]:
+    """Gives the parameters defaults, and adds `**kwargs`.
+
+    The wrapper may supply an omitted argument, or take a keyword of its own.
+    """
     loosened = [
-        one.replace(default=...)
-        if one.kind != one.VAR_POSITIONAL and (one.default is one.empty or one.name in supplied)
-        else one
-        for one in parameters
-        if one.kind != one.VAR_KEYWORD
+        parameter.replace(default=...)
+        if parameter.kind != parameter.VAR_POSITIONAL
+        and (parameter.default is parameter.empty or parameter.name in supplied)
+        else parameter
+        for parameter in parameters
+        if parameter.kind != parameter.VAR_KEYWORD
     ]
     name = "kwargs"
-    while any(one.name == name for one in loosened):
+    while any(parameter.name == name for parameter in loosened):
         name += "_"
     return [*loosened, Parameter(name, Parameter.VAR_KEYWORD)]
 

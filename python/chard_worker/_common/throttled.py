@@ -8,8 +8,8 @@ from typing import Any
 
 from celery.exceptions import Retry
 
-_LONGEST = 31 * 86_400.0
-#: Those that the running task has created, for `_patches/caught_throttles.py`.
+_MAX_SECONDS = 31 * 86_400.0
+#: The `Throttled` exceptions that the running task has created, for `_patches/caught_throttles.py`.
 created: "ContextVar[list[Throttled] | None]" = ContextVar("chard_throttled", default=None)
 
 
@@ -26,7 +26,7 @@ class Throttled(Retry):  # type: ignore[misc]
 
     def __init__(self, delay: float | timedelta | str) -> None:
         self.seconds = max(_seconds(delay), 0.0)
-        if self.seconds > _LONGEST:
+        if self.seconds > _MAX_SECONDS:
             raise ValueError(f"Throttled waits for at most 31 days, not {delay!r:.60}; from a timestamp, subtract now")
         super().__init__(when=self.seconds)
         self.args = (self.seconds,)
@@ -41,6 +41,7 @@ class Throttled(Retry):  # type: ignore[misc]
 
 
 def _seconds(delay: object) -> float:
+    """Converts a timedelta, a number, or a `Retry-After` value (seconds or an HTTP date) to seconds."""
     if isinstance(delay, timedelta):
         return delay.total_seconds()
     if isinstance(delay, int | float | str) and not isinstance(delay, bool):

@@ -25,7 +25,7 @@ _THREADS = 4
 
 
 def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: bool = True) -> None:
-    """Returns when the sender closes the socket."""
+    """Serves requests to build messages and read results, until the sender closes the socket."""
     # A task would otherwise run in this process.
     app.conf.task_always_eager = False
     results = Results(app)
@@ -39,6 +39,7 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: b
     }
     if replies:
         operations["replies"] = (ThreadPoolExecutor(1), replies.take)
+
     connection.report({"tasks": sorted(app.tasks), "has_routes": bool(app.conf.task_routes), **results.describe()})
     requests = connection.socket.makefile("rb")
     # As in a worker. Otherwise Celery subscribes to each result, and nothing here would read those messages.
@@ -46,16 +47,17 @@ def serve(app: Any, connection: Loader, is_gateway: bool = True, uses_threads: b
         while len(head := requests.read(_LENGTH.size)) == _LENGTH.size:
             number, name, seconds, arguments = json.loads(requests.read(*_LENGTH.unpack(head)))
             threads, operation = operations[name]
-            answer = partial(_answer, connection, number, time.monotonic() + seconds, operation, arguments)
+            respond = partial(_run_and_reply, connection, number, time.monotonic() + seconds, operation, arguments)
             if uses_threads:
-                threads.submit(answer)
+                threads.submit(respond)
             else:
-                answer()
+                respond()
 
 
-def _answer(
+def _run_and_reply(
     connection: Loader, number: int, deadline: float, operation: Callable[..., Any], arguments: dict[str, Any]
 ) -> None:
+    """Runs one operation, unless its deadline has passed, and sends its value or its error."""
     reply: dict[str, Any]
     try:
         if time.monotonic() > deadline:

@@ -10,11 +10,13 @@ from kombu import Exchange, Queue
 from .._common import redis_transport
 from . import results
 
-_BATCH = 100
-_WAIT = 0.5
+_BATCH_SIZE = 100
+_WAIT_SECONDS = 0.5
 
 
 class Replies:
+    """Consumes the gateway's reply queue in batches, and acknowledges each batch once the gateway has stored it."""
+
     def __init__(self, app: Any) -> None:
         self._app = app
         #: All replicas share it, so a result outlives the replica that sent its task.
@@ -24,7 +26,7 @@ class Replies:
         self._batch = 0
 
     def take(self, stored: int | None) -> dict[str, Any]:
-        """The next states. Those of the last call come again, unless `stored` is the number of its batch."""
+        """Returns the next batch of states. The previous batch is repeated unless `stored` is its number."""
         try:
             return self._take(stored)
         except BaseException:
@@ -45,8 +47,8 @@ class Replies:
                 message.ack(multiple=True)
             self._arrived = []
         with contextlib.suppress(TimeoutError):
-            while len(self._arrived) < _BATCH:
-                self._connection.drain_events(timeout=0.001 if self._arrived else _WAIT)
+            while len(self._arrived) < _BATCH_SIZE:
+                self._connection.drain_events(timeout=0.001 if self._arrived else _WAIT_SECONDS)
         self._connection.heartbeat_check()
         self._batch += 1
         return {"batch": self._batch, "states": [self._state(message) for message in self._arrived]}
@@ -54,7 +56,7 @@ class Replies:
     def _connect(self) -> None:
         self._connection = self._app.connection_for_read(heartbeat=30)
         self._connection.ensure_connection(max_retries=0)
-        consumer = self._connection.Consumer([self.queue], prefetch_count=_BATCH, accept=self._app.backend.accept)
+        consumer = self._connection.Consumer([self.queue], prefetch_count=_BATCH_SIZE, accept=self._app.backend.accept)
         consumer.on_message = lambda message: self._arrived.append(message)
         consumer.consume()
 

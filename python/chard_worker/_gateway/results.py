@@ -18,12 +18,19 @@ UNREADABLE = (ContentDisallowed, DecodeError, SerializerNotInstalled)
 
 
 class Results:
+    """Reads and revokes tasks in the app's result backend, or in a task's own backend."""
+
     def __init__(self, app: Any) -> None:
         self._app = app
         self._readers = threading.local()
         backend = class_and_url(app)[0]
         ancestors = getattr(backend, "__mro__", ())
-        self.kind = "none" if DisabledBackend in ancestors else "replies" if RPCBackend in ancestors else "backend"
+        if DisabledBackend in ancestors:
+            self.kind = "none"
+        elif RPCBackend in ancestors:
+            self.kind = "replies"
+        else:
+            self.kind = "backend"
         self._own_backends = {name for name, task in app.tasks.items() if _has_own_backend(task)}
 
     def describe(self) -> dict[str, Any]:
@@ -31,7 +38,7 @@ class Results:
         return {
             "results": self.kind,
             "own_backends": sorted(self._own_backends),
-            "result_lifetime": min((one for one in lifetimes if one and one > 0), default=None),
+            "result_lifetime": min((seconds for seconds in lifetimes if seconds and seconds > 0), default=None),
         }
 
     def states(self, tasks: list[tuple[str, str]]) -> list[str | None]:
@@ -43,9 +50,10 @@ class Results:
         return str(text) if text else None
 
     def mark_revoked(self, task: str, task_id: str, even_if_started: bool) -> None:
+        """Stores REVOKED for a waiting task, and with `even_if_started` for any task that has not ended."""
         state = self._reader(task).get_task_meta(task_id, cache=False)["status"]
         is_waiting = state in (states.PENDING, states.RECEIVED, states.RETRY, states.REJECTED)
-        if is_waiting or even_if_started and state not in states.READY_STATES:
+        if is_waiting or (even_if_started and state not in states.READY_STATES):
             self._backend(task).mark_as_revoked(task_id, reason="revoked")
 
     def _state(self, task: str, task_id: str) -> str | None:
@@ -71,29 +79,35 @@ class Results:
 
 
 def document(backend: Any, task_id: str, meta: dict[str, Any]) -> str:
+    """Returns a task's state as JSON. A result that JSON cannot hold is replaced with the reason."""
     result = meta.get("result")
     done = meta.get("date_done")
     if isinstance(result, BaseException):
         result = backend.prepare_exception(result, "json")
     if isinstance(done, datetime):
         done = times.aware(done).isoformat()
+
     stored = {"status": meta["status"], "result": result, "date_done": done, "task_id": task_id}
     try:
         return str(json.dumps(stored))
     except (TypeError, ValueError, RecursionError) as error:
         if meta["status"] in states.EXCEPTION_STATES and isinstance(result, dict):
-            arguments = [str(one) for one in result.get("exc_message") or ()]
+            arguments = [str(argument) for argument in result.get("exc_message") or ()]
             return str(json.dumps(stored | {"result": result | {"exc_message": arguments}}))
         return str(json.dumps(stored | {"result": None, "chard_not_json": str(error)}))
 
 
 def unreadable(task_id: str, error: Exception) -> str:
+    """Returns the JSON state of a task whose stored result the app cannot decode."""
     reason = f"the app cannot read the task's state: {type(error).__name__}; check its result_accept_content"
     record = {"exc_type": "UnreadableResult", "exc_module": "chard", "exc_message": [reason]}
     return str(json.dumps({"status": "UNREADABLE", "result": record, "task_id": task_id}))
 
 
 def _has_own_backend(task: Any) -> bool:
-    """Reading `task.backend` would create the app's backend."""
+    """Returns whether the task overrides the app's backend.
+
+    Reading `task.backend` would create the app's backend.
+    """
     declared = next(vars(kind)["backend"] for kind in type(task).__mro__ if "backend" in vars(kind))
     return task._backend is not None or declared is not vars(Task)["backend"]

@@ -21,6 +21,7 @@ logger = get_logger("chard.gateway")
 _expected: ContextVar[tuple[str, dict[str, Any]] | None] = ContextVar("chard_gateway_task", default=None)
 #: No further call of a request is begun after this time.
 _REQUEST_SECONDS = 1.0
+#: The sender's options that an overridden `apply_async` may not change.
 _BINDING_OPTIONS = (
     *("task_id", "ignore_result", "reply_to", "root_id", "parent_id"),
     *("link", "link_error", "chain", "chord", "group_id", "group_index"),
@@ -36,6 +37,8 @@ class Refused(Exception):
 
 
 class Builder:
+    """Calls the app's `apply_async`, and returns the messages that it would have published."""
+
     def __init__(self, app: Any, reply_queue: Queue | None) -> None:
         self._app = app
         self._reply_queue = reply_queue
@@ -96,9 +99,11 @@ class Builder:
         return _record(self._app.tasks[task].apply_async, task, args, kwargs, options)
 
     def _insist(self, task: str, args: list[Any], kwargs: dict[str, Any], options: dict[str, Any]) -> list[Row]:
-        if (known := self._app.tasks.get(task)) is None:
+        """Builds the message with `apply_async`, and falls back to `send_task` if that raises an error."""
+        if (registered := self._app.tasks.get(task)) is None:
             # It may be a Swift task, which cannot read the app's serializer.
             return self._apply(task, args, kwargs, {"serializer": "json", **options})
+
         # An eager `apply_async` would run the task in a worker's main process.
         if not self._app.conf.task_always_eager:
             try:
@@ -107,12 +112,16 @@ class Builder:
                 if outages.is_unavailable(error):
                     raise
                 logger.debug("Sending %s without its apply_async, which raised %s", task, type(error).__name__)
-        own = {key: value for key, value in known._get_exec_options().items() if value is not None}
-        send = partial(self._app.send_task, task, task_type=known)
-        return _record(send, task, args, kwargs, {"ignore_result": known.ignore_result, **own, **options})
+
+        task_options = {key: value for key, value in registered._get_exec_options().items() if value is not None}
+        send = partial(self._app.send_task, task, task_type=registered)
+        return _record(send, task, args, kwargs, {"ignore_result": registered.ignore_result, **task_options, **options})
 
     def _send_expected(self, name: str, *args: Any, **options: Any) -> Any:
-        """An overridden `apply_async` may drop or replace options, but the sender depends on these."""
+        """Replaces `app.send_task`, and restores the sender's options for the expected task.
+
+        An overridden `apply_async` may drop or replace options, but the sender depends on these.
+        """
         if (expected := _expected.get()) and expected[0] == name:
             _expected.set(None)
             own = expected[1]
@@ -121,6 +130,7 @@ class Builder:
         return self._send_task(name, *args, **options)
 
     def _options(self, given: dict[str, Any], own_queue: str | None) -> dict[str, Any]:
+        """Converts the sender's JSON options to those of `apply_async`."""
         # The arguments of callbacks may have typed values too.
         options: dict[str, Any] = json.loads(json.dumps(given))
         for name in ("eta", "expires"):

@@ -20,6 +20,7 @@ _USAGE_ERROR = 64
 
 
 def run(arguments: list[str]) -> NoReturn:
+    """Runs Celery's command line in this process, and exits with its status."""
     program = os.environ.pop("_CHARD_PROGRAM", "chard")
     unknown = os.environ.pop("_CHARD_UNKNOWN_COMMAND", None)
     line = CommandLine.split(arguments)
@@ -28,6 +29,7 @@ def run(arguments: list[str]) -> NoReturn:
     elif line.command not in celery_command.commands and not line.command.startswith("-"):
         print(f"error: {unknown}", file=sys.stderr)
         sys.exit(_USAGE_ERROR)
+
     try:
         if line.command == "multi":
             patches.verify(MULTI)
@@ -35,6 +37,7 @@ def run(arguments: list[str]) -> NoReturn:
         secret_files.read()
     except (Unsupported, patches.IncompatibleLibrary) as error:
         sys.exit(f"error: {error}")
+
     environment.install()
     tls.install()
     signing.follow_celery()
@@ -44,6 +47,8 @@ def run(arguments: list[str]) -> NoReturn:
 
 
 def _preparing_app(load: Callable[..., Any], command: str) -> Callable[..., None]:
+    """Wraps the callback that loads the app, to set up signing and the app's control commands afterwards."""
+
     def load_and_prepare(**options: Any) -> None:
         load(**options)
         if command == "multi":

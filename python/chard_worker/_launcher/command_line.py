@@ -26,6 +26,8 @@ _DEFAULT_APP = ["-A", "celery:current_app"]
 
 @dataclass
 class CommandLine:
+    """A command line, split at the name of the command."""
+
     #: For Celery, before the command.
     globals: list[str]
     command: str
@@ -33,13 +35,14 @@ class CommandLine:
 
     @classmethod
     def parse(cls, arguments: list[str]) -> "CommandLine":
+        """Splits the arguments, and moves global options that follow the command in front of it."""
         line = cls.split(arguments)
         line.globals += line.take(_MOVABLE)
         return line
 
     @classmethod
     def split(cls, arguments: list[str]) -> "CommandLine":
-        """Leaves the words after the command where they are."""
+        """Splits the arguments at the command, and leaves the words after it where they are."""
         arguments = arguments[2:] if arguments[:2] == _DEFAULT_APP else arguments
         position = 0
         while width := _width(arguments[position:], _GLOBAL):
@@ -53,13 +56,17 @@ class CommandLine:
         kept: list[str] = []
         rest = self.rest
         while rest and rest[0] != "--":
-            width = _width(rest, options)
-            (taken if width else kept).extend(rest[: width or 1])
-            rest = rest[width or 1 :]
+            if width := _width(rest, options):
+                taken += rest[:width]
+                rest = rest[width:]
+            else:
+                kept.append(rest[0])
+                rest = rest[1:]
         self.rest = kept + rest
         return taken
 
     def take_value(self, option: str) -> str | None:
+        """Removes an option from the rest, and returns its last value."""
         taken = self.take({option: True})
         return taken[-1].removeprefix(option + "=") if taken else None
 

@@ -44,18 +44,20 @@ class _Finished(BaseException):
 
 
 def run(mode: str, arguments: list[str]) -> NoReturn:
+    """Loads the app, does what `mode` asks for, reports any failure to the worker, and exits."""
     loader = Loader()
     line = CommandLine.parse(arguments)
     if line.command == "beat" and line.rest[:1] == ["run"]:
         del line.rest[0]
-    is_daemon = line.command == "worker" or line.command == "beat" and all(word[:1] == "-" for word in line.rest[:1])
-    is_daemon = is_daemon and mode != "send"
+
+    is_daemon = _is_daemon_command(line) and mode != "send"
     serves = mode in ("run", "reload")
     # After a failed import, the worker waits for this process, so the app's threads must not keep it alive.
     fail = reloading.abort if mode == "reload" else exit_program
     if not is_daemon:
         # Standard output belongs to the command, not to what the app prints.
         os.dup2(2, 1)
+
     try:
         secret_files.read()
         celery_worker.disable()
@@ -69,7 +71,7 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             _load_daemon(line, loader, serves)
         elif mode in ("gateway", "send"):
             patches.verify(patches.GATEWAY)
-            # Not before: importing it patches Celery's producer.
+            # Imported late, because importing it patches Celery's producer.
             from .. import _gateway as gateway
 
             _load(line, lambda app: gateway.serve(app, loader, is_gateway=mode == "gateway"))
@@ -88,11 +90,8 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
         loader.report({"usage_error": error.format_message()})
     except SystemExit as end:
         if not loader.has_reported:
-            # With the status of `sys.exit` in the app, or of its failed import.
-            if not isinstance(end.__context__, click.ClickException):
-                loader.report({"exits": True})
-            if isinstance(end.code, str):
-                print(end.code, file=sys.stderr)
+            # Exit with the status of the app's `sys.exit`, or of its failed import.
+            _report_early_exit(end, loader)
             fail(end.code if isinstance(end.code, int) else int(end.code is not None))
         if line.command == "worker" and serves:
             # An ordinary exit joins the app's threads, runs its exit handlers and flushes its files.
@@ -102,29 +101,47 @@ def run(mode: str, arguments: list[str]) -> NoReturn:
             raise
         traceback.print_exc()
         fail(1)
+
     if mode == "run":
         exit_program(0)
     # A thread that builds messages may hang, and a temporary file that the settings name must stay.
     loader.exit()
 
 
+def _is_daemon_command(line: CommandLine) -> bool:
+    """Returns whether the command is `worker`, or `beat` without a subcommand."""
+    has_subcommand = bool(line.rest) and not line.rest[0].startswith("-")
+    return line.command == "worker" or (line.command == "beat" and not has_subcommand)
+
+
+def _report_early_exit(end: SystemExit, loader: Loader) -> None:
+    """Reports that the app exited before it was described, and prints the message of `sys.exit`."""
+    if not isinstance(end.__context__, click.ClickException):
+        loader.report({"exits": True})
+    if isinstance(end.code, str):
+        print(end.code, file=sys.stderr)
+
+
 def _run_client(app: Any, line: CommandLine, loader: Loader, mode: str) -> None:
+    """Describes the app for a command other than `worker` and `beat`."""
     described = _describe_client(app, line, for_file=mode == "export")
     if mode != "run" or "for_celery" in described:
         return loader.report(described)
     # Chard's own commands may import the app again, and it may listen on a port.
-    _accompany(app, described, loader, stays=line.command in celery_command.commands)
+    _report_and_build_messages(app, described, loader, stays=line.command in celery_command.commands)
 
 
-def _accompany(app: Any, described: dict[str, Any], loader: Loader, stays: bool) -> NoReturn:
+def _report_and_build_messages(app: Any, described: dict[str, Any], loader: Loader, stays: bool) -> NoReturn:
     """Reports the manifest. If the app `stays` until the command ends, as under Celery, it can build messages."""
     if not stays:
         loader.report(described)
         # An ordinary exit would delete temporary files that the settings may name, such as a certificate.
         loader.exit()
+
     loader.report(described | {"stays": True})
     if (order := loader.receive()) is None:
         raise _Finished
+
     patches.verify(patches.GATEWAY)
     from .. import _gateway as gateway
 
@@ -145,6 +162,8 @@ def _describe_client(app: Any, line: CommandLine, for_file: bool) -> dict[str, A
 
 
 def _load(line: CommandLine, use: Callable[[Any], None]) -> None:
+    """Imports and finalizes the app through Celery's command line, and then calls `use` with it."""
+
     def describe() -> None:
         app = click.get_current_context().obj.app
         app.loader.import_default_modules()
@@ -156,6 +175,8 @@ def _load(line: CommandLine, use: Callable[[Any], None]) -> None:
 
 
 def _install_detach(arguments: list[str], loader: Loader) -> None:
+    """Replaces Celery's `--detach` with a report of the command that starts the daemon."""
+
     def report(*_: Any, **__: Any) -> NoReturn:
         command, notes = detach.plan(arguments)
         loader.report({"protocol": manifest.PROTOCOL, "replacement": command, "notes": notes})
@@ -165,13 +186,14 @@ def _install_detach(arguments: list[str], loader: Loader) -> None:
 
 
 def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
-    own = line.take(_CHARD_OPTIONS)
+    """Runs Celery's `worker` or `beat` command, with Chard in place of its start."""
+    chard_options = line.take(_CHARD_OPTIONS)
     async_concurrency = line.take_value("--async-concurrency")
     reloads = line.command == "worker" and bool(line.take({"--reload": False}))
 
     def describe(worker: Any) -> tuple[dict[str, Any], Setup]:
         try:
-            described, setup = manifest.of_worker(worker, own, async_concurrency)
+            described, setup = manifest.of_worker(worker, chard_options, async_concurrency)
             if reloads:
                 described["arguments"].append("--reload")
                 described["sources"] = sources.roots()
@@ -189,18 +211,21 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
             loader.report({**describe(worker)[0], "pool": None})
 
     def run_beat(beat: Any) -> None:
-        described = manifest.of_beat(beat, line, own)
+        described = manifest.of_beat(beat, line, chard_options)
         if "replacement" in described:
             return loader.report(described)
         # Only the entries of queues.yaml need the app for their messages. Otherwise beat saves its memory.
-        _accompany(beat.app, described, loader, stays=manifest.has_own_settings(own) or has_background_work())
+        _report_and_build_messages(
+            beat.app, described, loader, stays=manifest.has_own_settings(chard_options) or has_background_work()
+        )
 
     if serves and line.command == "worker":
         _join_terminal()
         worker_state.install()
         allow_setsid()
     if redis_transport.lacks_library():
-        _refuse_redis_connections()
+        _reject_redis_connections()
+
     container.install()
     Worker.start = start_worker
     Beat.run = run_beat
@@ -209,8 +234,11 @@ def _load_daemon(line: CommandLine, loader: Loader, serves: bool) -> None:
     _run_celery([*line.globals, line.command, *defaults, *line.rest])
 
 
-def _refuse_redis_connections() -> None:
-    """Without redis-py, importing kombu's transport fails with an `AttributeError` that does not name the cause."""
+def _reject_redis_connections() -> None:
+    """Makes a connection to a Redis broker fail with advice to install redis-py.
+
+    Without redis-py, importing kombu's transport fails with an `AttributeError` that does not name the cause.
+    """
     connect = Celery._connection
 
     @functools.wraps(connect)
@@ -223,14 +251,20 @@ def _refuse_redis_connections() -> None:
 
 
 def _join_terminal() -> None:
-    """Only the worker's process group may read its terminal, as a debugger does."""
+    """Moves this process into the worker's process group, if it has a terminal.
+
+    Only the worker's process group may read its terminal, as a debugger does.
+    """
     if os.isatty(0):
         with contextlib.suppress(OSError):
             os.setpgid(0, os.getpgid(os.getppid()))
 
 
 def _pod_options() -> list[str]:
-    """In Kubernetes, the default node name includes the namespace. A later --hostname overrides it."""
+    """Returns the default `--hostname` for a worker in a pod.
+
+    In Kubernetes, the default node name includes the namespace. A later --hostname overrides it.
+    """
     if not os.environ.get("KUBERNETES_SERVICE_HOST") or os.environ.get("CELERY_WORKER_HOSTNAME"):
         return []
     file = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
@@ -239,12 +273,16 @@ def _pod_options() -> list[str]:
 
 
 def _drop_privileges(uid: str | None = None, gid: str | None = None) -> None:
-    """After a reload the process has that user already, and may no longer set its groups."""
+    """Switches to `--uid` and `--gid`, unless the process already runs as them.
+
+    After a reload the process has that user already, and may no longer set its groups.
+    """
     if (uid and parse_uid(uid) != os.getuid()) or (gid and parse_gid(gid) != os.getgid()):
         maybe_drop_privileges(uid=uid, gid=gid)
 
 
 def _run_celery(arguments: list[str]) -> None:
+    """Runs Celery's command line in this process. It always ends by raising an exception."""
     # Apps look at the command line, for example to find out whether they run in a worker.
     sys.argv[:] = ["celery", *arguments]
     try:

@@ -24,6 +24,7 @@ def main(umask: str, logfile: str, *command: str) -> None:
 
 
 def _leave_terminal(logfile: str) -> None:
+    """Forks twice to leave the session, and redirects the standard streams."""
     null = os.open(os.devnull, os.O_RDWR)
     # Otherwise nothing would show why a start has failed.
     errors = os.open(logfile, os.O_WRONLY | os.O_APPEND) if logfile else null

@@ -24,7 +24,10 @@ def is_detached() -> bool:
 
 
 def discard_errors() -> None:
-    """Call it after the start. Python's standard error would not follow a rotation of the log file."""
+    """Redirects a daemon's standard error to /dev/null.
+
+    Call it after the start. Python's standard error would not follow a rotation of the log file.
+    """
     if _STATE == "real":
         with open(os.devnull, "w") as null:
             os.dup2(null.fileno(), 2)
@@ -37,18 +40,21 @@ def plan(arguments: list[str]) -> tuple[list[str], list[str]]:
     node = options["hostname"] if context.command.name == "worker" else "celery"
     logfile, pidfile = (_path(options[name], node) for name in ("logfile", "pidfile"))
     python = options["executable"] or sys.executable
-    if not (found := shutil.which(python)):
+    if not (python_path := shutil.which(python)):
         raise click.UsageError(f"--executable must name a Python interpreter, but {python} is not an executable file")
+
     umask = _umask(options["umask"])
-    command = [_PROGRAM, *_without_detach(arguments, context, os.path.abspath(found))]
+    command = [_PROGRAM, *_without_detach(arguments, context, os.path.abspath(python_path))]
     if umask is not None:
         os.umask(umask)
-    _become(options["uid"], options["gid"])
+
+    _switch_user(options["uid"], options["gid"])
     if pidfile and Pidfile(pidfile).is_locked() and not Pidfile(pidfile).remove_if_stale():
         # Celery finds this only after it has exited with 0, so scripts may start a running daemon again.
         status = EX_CANTCREAT if os.environ.get("C_FAKEFORK") else 0
         note = f"not started: the pid file {pidfile} belongs to the running process {Pidfile(pidfile).read_pid()}"
         return [sys.executable, "-c", f"raise SystemExit({status})"], [note]
+
     _check_files(logfile, pidfile)
     script = str(Path(__file__).with_name("daemon.py"))
     return [sys.executable, "-S", script, "" if umask is None else str(umask), logfile, *command], []
@@ -68,6 +74,7 @@ def _umask(value: str | int | None) -> int | None:
 
 
 def _without_detach(arguments: list[str], context: click.Context, python: str) -> list[str]:
+    """Returns the arguments without `-D` and `--detach`, and with the interpreter as `--python`."""
     end = arguments.index("--") if "--" in arguments else len(arguments)
     # Short flags may be combined, as in -ED.
     words = [re.sub(r"^(-[BE]*)D(?=.)|^(-[BE]+)D$", r"\1\2", word) for word in arguments[:end]]
@@ -77,8 +84,11 @@ def _without_detach(arguments: list[str], context: click.Context, python: str) -
     return [*words, f"--python={python}", *arguments[end:]]
 
 
-def _become(uid: str | None, gid: str | None) -> None:
-    """Only for the checks, and so that the user owns the log file. The daemon changes its user itself."""
+def _switch_user(uid: str | None, gid: str | None) -> None:
+    """Switches to `--uid` and `--gid`.
+
+    Only for the checks, and so that the user owns the log file. The daemon changes its user itself.
+    """
     if not uid and not gid:
         return
     try:

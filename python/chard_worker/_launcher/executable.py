@@ -24,6 +24,7 @@ docs/operate/docker.md has a Dockerfile for your app.
 
 
 def main() -> None:
+    """Replaces this process with the bundled executable, or with the system's."""
     executable = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "bin", "chard")
     if not os.path.exists(executable):
         executable = _system_executable() or sys.exit(_advice(sys.argv[1:]))
@@ -33,6 +34,7 @@ def main() -> None:
         from .debugger import run_under_debugger
 
         sys.exit(run_under_debugger([executable, *sys.argv[1:]]))
+
     # Python ignores these signals at startup, and an ignored signal stays ignored after exec.
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
@@ -56,6 +58,7 @@ def _system_executable() -> str | None:
 
 
 def _advice(words: list[str]) -> str:
+    """Returns the error message for an installation that has no executable."""
     from .command_line import CommandLine
 
     command = CommandLine.parse([word.replace("--app", "-A") for word in words]).command

@@ -12,7 +12,10 @@ from typing import Any
 
 
 def import_amqp_command() -> None:
-    """Call it before anything imports `celery.bin.celery`. A later import of either library gets the real module."""
+    """Imports `celery.bin.amqp` with stand-ins for both libraries.
+
+    Call it before anything imports `celery.bin.celery`. A later import of either library gets the real module.
+    """
     repl = types.ModuleType("click_repl")
     vars(repl)["register_repl"] = lambda group: None
     # Importing a name that maps to None raises `ImportError`.

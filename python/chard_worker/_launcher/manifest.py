@@ -37,16 +37,17 @@ _FIRST_DIRECTORY = os.getcwd()
 
 
 def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
+    """Returns the manifest for a command other than `worker` and `beat`."""
     _sign_by_variables(app)
     translation = translate(app, for_file=for_file)
-    manifest = _common(app, translation, [line.command, *line.rest] if line.command else [])
+    manifest = _common_fields(app, translation, [line.command, *line.rest] if line.command else [])
     if line.command == "check":
         option_rules.check_values(translation.tasks)
         _check_backend_class(app)
-    if line.command == "check" or line.command == "call" and translation.shares_backend:
+    if line.command == "check" or (line.command == "call" and translation.shares_backend):
         # A sender needs the tasks' options and parameters to recognize duplicates, and `check` to validate them.
         manifest["tasks"] = {
-            name: task_manifest.describe(app.tasks[name], one, False) for name, one in translation.tasks.items()
+            name: task_manifest.describe(app.tasks[name], options, False) for name, options in translation.tasks.items()
         }
     if line.command == "process" and {"publish", "test"} & set(line.rest):
         from ..processes import builder_export
@@ -56,13 +57,14 @@ def of_app(app: Any, line: CommandLine, for_file: bool) -> dict[str, Any]:
 
 
 def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None) -> tuple[dict[str, Any], Setup]:
+    """Checks that Chard can run this worker, and returns its manifest and the setup for its children."""
     app = worker.app
     pool = compatibility.pool_name(worker)
     compatibility.check(worker)
     monkey_patching.follow(worker, pool)
     _sign_by_variables(app)
     signals.celeryd_after_setup.send(sender=worker.hostname, instance=worker, conf=app.conf)
-    # First: translating the routes adds their queues to the app's.
+    # Read the options first, because translating the routes adds their queues to the app's.
     options = WorkerOptions(worker, pool)
     translation = translate(app)
     option_rules.check_values(translation.tasks)
@@ -72,16 +74,17 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
     beat_reasons = _reasons_for_celery_beat(translation, worker.scheduler, own_options) if worker.beat else []
     if beat_reasons:
         notes.append(f"-B runs Celery's own beat: {'; '.join(beat_reasons)}")
+
     arguments = ["worker", *options.arguments(), *own_options, *(["-B"] if worker.beat and not beat_reasons else [])]
     asynchronous = _async_tasks(app, pool, notes)
     async_concurrency = async_concurrency or app.conf.get("chard_async_concurrency")
-    connections = _count("chard_async_connections", app.conf.get("chard_async_connections"), _DEFAULT_ASYNC_CONNECTIONS)
+    connections = _checked_count(
+        "chard_async_connections", app.conf.get("chard_async_connections"), _DEFAULT_ASYNC_CONNECTIONS
+    )
     loops = min(options.concurrency, container.cores()) if pool == "prefork" else 1
-    count = sum(not name.startswith("celery.") for name in app.tasks)
-    manifest = _common(app, translation, arguments) | _daemon_options(worker.hostname)
+    manifest = _common_fields(app, translation, arguments) | _daemon_options(worker.hostname)
     manifest |= {
-        "summary": f"app {app.main or '__main__'}: {count} {'task' if count == 1 else 'tasks'}, "
-        f"Celery {celery.__version__}, {sys.executable}, concurrency {options.concurrency} ({pool})",
+        "summary": _summary(app, options.concurrency, pool),
         "pool": pool,
         "container": container.describe(app),
         "code": code_version.describe(app),
@@ -91,7 +94,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
         },
         "signals": [name for name in _SIGNALS if getattr(signals, name).receivers],
         "commands": own_commands(),
-        "async_concurrency": _count("--async-concurrency", async_concurrency, _DEFAULT_ASYNC_CONCURRENCY),
+        "async_concurrency": _checked_count("--async-concurrency", async_concurrency, _DEFAULT_ASYNC_CONCURRENCY),
         "steps_follow_backend": "chard_worker.features" in sys.modules and not app.conf.get("chard_result_backend"),
         "disable_prefetch": bool(app.conf.get("worker_disable_prefetch")),
     }
@@ -101,6 +104,7 @@ def of_worker(worker: Any, own_options: list[str], async_concurrency: str | None
 
 
 def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, Any]:
+    """Returns the manifest for `beat`. It names a replacement command if the app needs Celery's own beat."""
     beat.app.loader.init_worker()
     beat.app.finalize(auto=True)
     by_variables = _sign_by_variables(beat.app)
@@ -117,30 +121,45 @@ def of_beat(beat: Any, line: CommandLine, own_options: list[str]) -> dict[str, A
                 "chard_worker.signing.setup(app) in the app"
             )
         return {
-            **_common(beat.app, translation, ["beat", *own_options]),
+            **_common_fields(beat.app, translation, ["beat", *own_options]),
             **_running_celery_beat(reasons),
             "replacement": [*environment.celery_command(beat.app), *line.globals, "beat", *line.rest],
             "notes": [f"running Celery's own beat, without the entries of queues.yaml: {'; '.join(reasons)}"],
         }
+
     arguments = ["beat", *own_options]
     if beat.max_interval:
         arguments.append(f"--max-interval={beat.max_interval}")
     if beat.loglevel != logging.WARNING:
         arguments.append(f"--loglevel={logging.getLevelName(beat.loglevel)}")
+
+    translation.notes += _unused_beat_options(beat)
+    return _common_fields(beat.app, translation, arguments) | _daemon_options("celery")
+
+
+def _unused_beat_options(beat: Any) -> list[str]:
+    """Returns a note for each option of `celery beat` that Chard's beat does not use."""
+    notes = []
     if beat.schedule != "celerybeat-schedule":
-        translation.notes.append(
-            "the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis"
-        )
+        notes.append("the schedule file (--schedule) is not used: Chard's beat keeps the last runs in Redis")
     if getattr(beat, "remote_control", None) or getattr(beat, "hostname", None):
-        translation.notes.append(
+        notes.append(
             "Chard's beat does not answer remote control (--enable-remote-control, --hostname); use its health port"
         )
-    translation.notes += unused_daemon_options()
-    return _common(beat.app, translation, arguments) | _daemon_options("celery")
+    return notes + unused_daemon_options()
+
+
+def _summary(app: Any, concurrency: int, pool: str) -> str:
+    """Returns one line that describes the app and its pool."""
+    count = sum(not name.startswith("celery.") for name in app.tasks)
+    return (
+        f"app {app.main or '__main__'}: {count} {'task' if count == 1 else 'tasks'}, "
+        f"Celery {celery.__version__}, {sys.executable}, concurrency {concurrency} ({pool})"
+    )
 
 
 def _check_backend_class(app: Any) -> None:
-    """A worker cannot start without it. The error's text may contain the URL."""
+    """Raises `Unsupported` if the backend's class cannot be imported. The cause is hidden: it may contain the URL."""
     try:
         class_and_url(app)
     except Exception as error:
@@ -157,7 +176,8 @@ def _sign_by_variables(app: Any) -> bool:
         raise Unsupported(f"applying the CHARD_SIGNING_ variables to the app: {error}") from None
 
 
-def _common(app: Any, translation: Translation, arguments: list[str]) -> dict[str, Any]:
+def _common_fields(app: Any, translation: Translation, arguments: list[str]) -> dict[str, Any]:
+    """Returns the fields that every manifest has."""
     return {
         "protocol": PROTOCOL,
         "arguments": arguments,
@@ -186,6 +206,7 @@ def _daemon_options(hostname: str) -> dict[str, Any]:
 
 
 def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_options: list[str]) -> list[str]:
+    """Returns why Chard's beat cannot run this app's schedule, or an empty list if it can."""
     reasons = list(translation.beat_notes)
     if not reasons and scheduler not in (None, "celery.beat:PersistentScheduler", "celery.beat.PersistentScheduler"):
         reasons.append(f"the scheduler is {scheduler}")
@@ -196,11 +217,15 @@ def _reasons_for_celery_beat(translation: Translation, scheduler: Any, own_optio
 
 
 def _running_celery_beat(reasons: list[str]) -> dict[str, Any]:
-    """Chard records this for the monitor and the commands, which do not see beat's command line."""
+    """Returns the fields that say that Celery's own beat runs, and why.
+
+    Chard records this for the monitor and the commands, which do not see beat's command line.
+    """
     return {"runs_celery_beat": True, "celery_beat_reason": reasons[0]}
 
 
 def has_own_settings(own_options: list[str]) -> bool:
+    """Returns whether Chard has settings besides the app's: options, queues.yaml or CHARD_CONFIG."""
     return bool(own_options or os.path.exists("queues.yaml") or os.environ.get("CHARD_CONFIG"))
 
 
@@ -220,7 +245,7 @@ def _async_tasks(app: Any, pool: str, notes: list[str]) -> list[str]:
     return names
 
 
-def _count(name: str, value: Any, default: int) -> int:
+def _checked_count(name: str, value: Any, default: int) -> int:
     if value is None:
         return default
     if not str(value).isdecimal() or not 1 <= int(value) <= 60_000:

@@ -18,7 +18,7 @@ def follow(worker: Any, pool: str) -> None:
     """Makes the main loop yield to greenlets. Raises `Unsupported` if they would never run."""
     if _is_patched("select"):
         eventio._selectf = select.select
-    needs_greenlets = pool == "gevent" or pool == "threads" and _is_patched("threading")
+    needs_greenlets = pool == "gevent" or (pool == "threads" and _is_patched("threading"))
     if needs_greenlets and (worker.use_eventloop or not _is_patched("socket", "select")):
         raise Unsupported(
             f"the {pool} pool could not run any task, because gevent's patches were applied too late or not at all; "

@@ -9,7 +9,10 @@ _CELERY = "-m celery "
 
 
 def install(program: str, variables: dict[str, str]) -> None:
-    """`variables` is the environment for the workers, as it was before the app's import."""
+    """Replaces the `Node` class of `celery multi` with one that starts `program`.
+
+    `variables` is the environment for the workers, as it was before the app's import.
+    """
 
     class Node(multi.Node):  # type: ignore[misc]
         argv: tuple[str, ...]

@@ -9,6 +9,7 @@ URL_VARIABLES = {"broker": "CELERY_BROKER_URL", "result_backend": "CELERY_RESULT
 
 
 def read() -> None:
+    """Sets each URL variable from the file that its `_FILE` variable names."""
     for name in URL_VARIABLES.values():
         if not (path := os.environ.get(f"{name}_FILE")):
             continue

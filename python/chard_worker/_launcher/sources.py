@@ -11,7 +11,7 @@ def roots() -> list[str]:
     paths = sysconfig.get_paths()
     libraries = [paths[name] for name in ("stdlib", "platstdlib", "purelib", "platlib")]
     libraries.append(os.path.dirname(os.path.dirname(__file__)))
-    found = set()
+    app_roots = set()
     for name, module in sys.modules.copy().items():
         # Reading an attribute of a lazy module would import it.
         path = vars(module).get("__file__") if type(module) is types.ModuleType else None
@@ -21,11 +21,12 @@ def roots() -> list[str]:
         if {"site-packages", "dist-packages"} & {*path.split(os.sep)}:
             continue
         if not any(path.startswith(folder + os.sep) for folder in libraries):
-            found.add(_top_level(name, path))
-    return sorted(found)
+            app_roots.add(_top_level(name, path))
+    return sorted(app_roots)
 
 
 def _top_level(name: str, path: str) -> str:
+    """Returns the folder of a module's top-level package, or the module's own file if there is none."""
     parts = path.split(os.sep)
     package = name.partition(".")[0]
     depth = name.count(".") + (parts[-1] == "__init__.py")

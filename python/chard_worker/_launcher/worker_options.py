@@ -12,7 +12,7 @@ from .._settings import consumed_queues
 from . import detach
 
 #: Chard has these under the same name.
-_SAME = (
+_SAME_NAMED_OPTIONS = (
     "hostname",
     "prefetch_multiplier",
     "task_events",
@@ -29,13 +29,17 @@ _SAME = (
 
 
 def unused_daemon_options() -> list[str]:
+    """Returns a note for each given option that needs `--detach`."""
     given = click.get_current_context().params
     names = [] if detach.is_detached() else [name for name in ("umask", "executable") if given[name] is not None]
     return [f"--{name} has no effect without --detach, as in Celery" for name in names]
 
 
 class WorkerOptions:
-    """Options on the command line outrank queues.yaml. Their defaults become settings of the app, below that file."""
+    """The options of `celery worker`, as arguments, settings and notes for Chard.
+
+    Options on the command line outrank queues.yaml. Their defaults become settings of the app, below that file.
+    """
 
     def __init__(self, worker: Any, pool: str) -> None:
         context = click.get_current_context()
@@ -57,17 +61,22 @@ class WorkerOptions:
         }
 
     def _level(self) -> str:
-        """Celery's default is WARNING. Chard's `notice` adds the few lines about startup and shutdown."""
+        """Returns Chard's name for the log level.
+
+        Celery's default is WARNING. Chard's `notice` adds the few lines about startup and shutdown.
+        """
         names = {logging.DEBUG: "debug", logging.INFO: "info", logging.ERROR: "error", logging.CRITICAL: "critical"}
         return names.get(self._worker.loglevel, "notice")
 
     def arguments(self) -> Iterator[str]:
+        """Yields Chard's argument for each option that was given on the command line."""
         given = self._given
         worker = self._worker
-        for name in _SAME:
+        for name in _SAME_NAMED_OPTIONS:
             # Zero turns an option off, except for the multiplier, where Celery takes the app's setting instead.
             if value := given.get(name):
                 yield f"--{name.replace('_', '-')}" + ("" if value is True else f"={value}")
+
         if "concurrency" in given or self._pool == "solo":
             yield f"--concurrency={self.concurrency}"
         if worker.autoscale and self._pool != "solo":

@@ -19,6 +19,7 @@ _ADVICE = "remove it, or keep this worker on `celery worker`"
 
 
 def pool_name(worker: Any) -> str:
+    """Returns the pool's name as in `-P`. Raises `Unsupported` for a pool that Chard does not have."""
     package, _, module = worker.pool_cls.__module__.rpartition(".")
     if package != "celery.concurrency" or module not in _POOLS:
         raise Unsupported(
@@ -28,7 +29,10 @@ def pool_name(worker: Any) -> str:
 
 
 def name_steps_in_errors(worker: Any) -> None:
-    """Whether a bootstep uses something that Chard lacks shows only when it runs."""
+    """Adds the bootstep's name to an `Unsupported` error that its start raises.
+
+    Whether a bootstep uses something that Chard lacks shows only when it runs.
+    """
     for step in *worker.steps, *worker.consumer.steps:
         if not is_celerys(step):
             step.start = _naming(step, step.start)
@@ -68,6 +72,7 @@ def _problems(worker: Any) -> Iterator[str]:
 
 
 def notes(worker: Any, pool: str) -> Iterator[str]:
+    """Yields warnings about differences from Celery that do not stop the worker."""
     yield from _enforced_limits(worker, pool)
     yield from _async_receivers()
     # Hooks that are never called, although the rest of their class works.
@@ -78,7 +83,10 @@ def notes(worker: Any, pool: str) -> Iterator[str]:
 
 
 def _async_receivers() -> Iterator[str]:
-    """Celery drops a receiver's coroutine. Python warns only when the signal is sent, and apps may filter that."""
+    """Yields a note for each signal receiver that is `async def`.
+
+    Celery drops a receiver's coroutine. Python warns only when the signal is sent, and apps may filter that.
+    """
     for name, signal in vars(signals).items():
         for _, connected in getattr(signal, "receivers", None) or ():
             receiver = connected() if isinstance(connected, weakref.ref) else connected
@@ -90,7 +98,10 @@ def _async_receivers() -> Iterator[str]:
 
 
 def _enforced_limits(worker: Any, pool: str) -> Iterator[str]:
-    """An app may have time limits that its tasks have always exceeded, because they never applied."""
+    """Yields a note for each kind of time limit that Chard enforces and Celery's pool ignores.
+
+    An app may have time limits that its tasks have always exceeded, because they never applied.
+    """
     ignored = {"prefork": (), "gevent": ("soft_time_limit",)}.get(pool, ("soft_time_limit", "time_limit"))
     for limit in ignored:
         tasks = sorted(name for name, task in worker.app.tasks.items() if getattr(task, limit))

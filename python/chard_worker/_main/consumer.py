@@ -24,7 +24,10 @@ logger = get_logger("celery.worker.consumer.consumer")
 
 
 class ConsumerSteps:
-    """The consumer has a broker connection and an event dispatcher of its own only if the app uses them."""
+    """Replaces the built-in steps of Celery's consumer, and runs the app's steps between them.
+
+    The consumer has a broker connection and an event dispatcher of its own only if the app uses them.
+    """
 
     def __init__(self, worker: Any, loop: MainLoop, check_shutdown: Callable[[], None]) -> None:
         self._worker = worker
@@ -46,6 +49,7 @@ class ConsumerSteps:
         self._step_timers: set[Any] = set()
 
     def install(self, runs_tasks: bool, report_late_tasks: Callable[[], None]) -> None:
+        """Replaces the consumer's built-in steps and the attributes that need a broker."""
         consumer = self._consumer
         consumer.update_strategies = report_late_tasks
         for step in filter(is_celerys, consumer.steps):
@@ -62,12 +66,14 @@ class ConsumerSteps:
                 replace_step(step, self._run_loop)
             elif name != "Agent":
                 replace_step(step)
+
         for name in ("connection", "event_dispatcher"):
             vars(consumer).pop(name, None)
         opened = {"connection": self._open_connection, "event_dispatcher": self._open_dispatcher}
         add_properties(consumer, **{name: _Lazy(name, make) for name, make in opened.items()})
         for name in ("qos", "strategies", "on_task_message", "on_task_request", "gossip"):
             setattr(consumer, name, Unavailable(f"consumer.{name}"))
+
         consumer.start = self._start
         consumer.blueprint.on_close = None
         consumer.add_task_queue = _add_queue
@@ -83,6 +89,7 @@ class ConsumerSteps:
         self._has_lost_connection = True
 
     def _start(self) -> None:
+        """Replaces `Consumer.start`: starts the steps, and restarts them after each lost connection."""
         consumer = self._consumer
         while True:
             self._check_shutdown()
@@ -102,7 +109,7 @@ class ConsumerSteps:
             self._close_connection()
 
     def _pause(self) -> None:
-        """If the broker is gone, the worker reports that meanwhile."""
+        """Waits a second before a restart. If the broker is unavailable, the worker reports that meanwhile."""
         end = time.monotonic() + 1
         self._loop.wait(lambda: time.monotonic() >= end)
 
@@ -118,10 +125,12 @@ class ConsumerSteps:
         self._has_lost_connection = False
 
     def _run_loop(self) -> None:
+        """Sends `worker_ready`, lets the worker consume, and runs the event loop until the connection is lost."""
         consumer = self._consumer
         if self._worker.hub:
             self._worker.register_with_event_loop(self._hub)
             consumer.register_with_event_loop(self._hub)
+
         self._step_timers = self._timers() - self._older_timers
         # Only the first time. Celery's callback would also log "ready.", before the worker consumes.
         if callback := consumer.init_callback:
@@ -131,6 +140,7 @@ class ConsumerSteps:
             else:
                 callback(consumer)
             reloading.remember_startup_threads()
+
         consumer.update_strategies()
         self._check_shutdown()
         worker_calls.ask("ready", is_instrumented=is_instrumented())
@@ -173,6 +183,7 @@ class ConsumerSteps:
         return connection
 
     def _register_redis(self, connection: Any) -> None:
+        """Adds a Redis connection to the event loop, and records what `_close_redis` must remove."""
         hub = self._hub
         ticks = set(hub.on_tick)
         timers = {scheduled.entry for scheduled in hub.timer.queue}
@@ -229,14 +240,14 @@ class _TaskConsumer(Unavailable):
 
     @property
     def queues(self) -> list[Any]:
-        known = vars(self)["_app"].amqp.queues
+        app_queues = vars(self)["_app"].amqp.queues
         return [
-            known.get(one["name"]) or Queue(one["name"], one["exchange"]["name"], one["routing_key"])
-            for one in worker_calls.command("active_queues") or []
+            app_queues.get(entry["name"]) or Queue(entry["name"], entry["exchange"]["name"], entry["routing_key"])
+            for entry in worker_calls.command("active_queues") or []
         ]
 
     def consuming_from(self, queue: Any) -> bool:
-        return getattr(queue, "name", queue) in {one.name for one in self.queues}
+        return getattr(queue, "name", queue) in {active.name for active in self.queues}
 
 
 def _add_queue(

@@ -18,16 +18,20 @@ def own_commands() -> list[str]:
 
 
 class Control:
+    """Handles the worker's requests that concern control commands."""
+
     def __init__(self, worker: Any, accept: set[str]) -> None:
         self._worker = worker
         # The worker accepts commands in JSON whatever the app does, because Chard's own tools send those.
         self._accept = accept | {"application/json"}
 
     def decode_command(self, message: Message) -> End:
+        """Returns a command as JSON, for a serializer that the worker cannot read."""
         command = json.dumps(message.decode(self._accept), default_kwargs={"default": _as_json})
         return End(SUCCEEDED, result=command.encode())
 
     def run_command(self, message: Message, signed: bool = False) -> None:
+        """Runs a command with its Python handler, and publishes the reply."""
         self._dispatch(message, Panel.data, signed)
 
     def reply(self, message: Message, answer: Any, signed: bool = False) -> None:

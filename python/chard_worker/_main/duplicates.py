@@ -17,6 +17,8 @@ from .endings import stores_states
 
 
 class Duplicates:
+    """Handles the worker's requests to read a task's arguments, and to pass a result on to a duplicate."""
+
     def __init__(self, app: Any, accept: set[str]) -> None:
         self._app = app
         self._accept = accept
@@ -39,6 +41,7 @@ class Duplicates:
         return End(SUCCEEDED, result=json.dumps(meta["status"] if meta else None).encode())
 
     def copy_result(self, task: str, source: str, target: str) -> None:
+        """Stores the result of task `source` under `target`, or revokes `target` if there is no result."""
         backend = self._app.tasks[task].backend
         if meta := self._final_meta(task, source):
             backend.store_result(target, meta["result"], meta["status"], traceback=meta.get("traceback"))
@@ -52,6 +55,7 @@ class Duplicates:
 
 
 def _plain(value: Any) -> Any:
+    """Converts an argument to JSON values. An object without a JSON form becomes a digest."""
     if value is None or isinstance(value, (bool, int, float, str)):
         return value
     if isinstance(value, (list, tuple)):
@@ -61,6 +65,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, (set, frozenset)):
         # Not a list, which an argument could equal.
         return _digest("set", json.dumps(sorted(json.dumps(_plain(item)) for item in value)).encode())
+
     # The worker gets these as in a JSON message, and compares them by their meaning.
     if isinstance(value, UUID):
         return {"__type__": "uuid", "__value__": {"hex": value.hex}}
@@ -68,6 +73,7 @@ def _plain(value: Any) -> Any:
         return {"__type__": "decimal", "__value__": str(value)}
     if isinstance(value, bytes):
         return {"__type__": "base64", "__value__": b64encode(value).decode()}
+
     # A subclass may have more digits than the worker reads.
     if type(value) in (datetime, date, time):
         return {"__type__": type(value).__name__, "__value__": value.isoformat()}

@@ -33,6 +33,11 @@ _TIMEOUT_RUNS_HANDLERS = "on_failure" in Request.on_timeout.__code__.co_names
 
 
 class Endings:
+    """Handles the worker's requests to end a task as Celery's main process would.
+
+    Each public method is a request, which `Helper` looks up by name.
+    """
+
     def __init__(self, worker: Any, accept: set[str]) -> None:
         self._worker = worker
         self._app = worker.app
@@ -47,6 +52,7 @@ class Endings:
         get_logger("celery.worker.consumer.consumer").error("%s", line)
 
     def received(self, message: Message) -> None:
+        """Sends the signal `task_received`."""
         # The task of a message that cannot be decoded never starts.
         if self._unpack(message):
             signals.task_received.send(sender=self._worker.consumer, request=self._recorded(message, False).request)
@@ -55,6 +61,7 @@ class Endings:
         self._request(message).request.on_timeout(True, limit)
 
     def hard_limit(self, message: Message, limit: float, late: bool, stack: str = "") -> End:
+        """Ends a task that was killed at its hard time limit. `stack` shows where it was."""
         recorded = self._request(message, late)
         request = recorded.request
         error = TimeLimitExceeded(limit)
@@ -62,7 +69,7 @@ class Endings:
         with _running(request, acks_late=late):
             if pool_name(self._worker) == "prefork" and request.id not in self._unstored:
                 # Celery's prefork pool logs this in `on_failure`, which would also run the errbacks a second time.
-                logger.error("Task handler raised error: %r", error, exc_info=_info(error).exc_info)
+                logger.error("Task handler raised error: %r", error, exc_info=_exception_info(error).exc_info)
             with _storing_traceback(request, text), _logging_limit_once(request.id, self._unstored):
                 request.on_timeout(False, limit)
             if stack:
@@ -74,13 +81,14 @@ class Endings:
         return End(channel.FAILED, recorded.answer, safe_repr(error), text)
 
     def lost(self, message: Message, exception: dict[str, Any], late: bool, requeues: bool, began: float) -> End:
+        """Ends a task whose process died, or requeues it. An outcome that the task has already stored is kept."""
         recorded = self._request(message, late)
         request = recorded.request
         error = _exception(exception)
         # Without children, Celery's whole worker is lost, so the broker delivers its unacknowledged messages again.
         requeues = requeues or pool_name(self._worker) != "prefork"
         with _running(request, acks_late=late, reject_on_worker_lost=requeues):
-            request.on_failure(_info(error))
+            request.on_failure(_exception_info(error))
             if "task-succeeded" in recorded.events and _ended_before(request, began):
                 # Celery has taken the result of an earlier message with this ID for this one's.
                 if late and requeues:
@@ -98,6 +106,7 @@ class Endings:
         return End(channel.FAILED, recorded.answer, safe_repr(error))
 
     def failed(self, message: Message, exception: dict[str, Any], late: bool = False) -> End:
+        """Stores a failure that the worker has decided on, and runs the task's handlers."""
         request = self._request(message).request
         error = _exception(exception)
         with _running(request):
@@ -112,7 +121,8 @@ class Endings:
         return End(channel.FAILED, text=safe_repr(error))
 
     def revoked(self, message: Message, reason: str, signal: int | None = None, late: bool = False) -> End:
-        signum = next((known for known in Signals if known == signal), signal)
+        """Ends a revoked or expired task, and the rest of its chain."""
+        signum = next((member for member in Signals if member == signal), signal)
         request = self._request(message).request
         request._announce_revoked(reason, signal is not None, signum, reason == "expired")
         chords.revoke_chain(request.task.backend, request._context, reason, request.store_errors)
@@ -121,6 +131,7 @@ class Endings:
         return End(channel.REVOKED, text=reason)
 
     def mark_revoked(self, ids: list[str]) -> None:
+        """Stores REVOKED for those of the tasks that have not started."""
         backend = self._app.backend
         if not stores_states(backend):
             return
@@ -129,14 +140,16 @@ class Endings:
                 backend.mark_as_revoked(task_id, reason="revoked")
 
     def unknown(self, message: Message, exception: dict[str, Any], task_id: str, stores: bool) -> None:
-        self._refuse(message, exception, task_id, stores)
+        """Ends a message for a task that the app does not have, and sends `task_unknown`."""
+        self._reject(message, exception, task_id, stores)
         name = message.headers.get("task")
         # Celery stores `NotRegistered`, but sends the error of its lookup.
         error = KeyError(name)
         signals.task_unknown.send(sender=self._worker.consumer, message=message, exc=error, name=name, id=task_id)
 
     def invalid(self, message: Message, exception: dict[str, Any] | None, task_id: str | None, stores: bool) -> None:
-        error = self._refuse(message, exception, task_id, stores) if exception else None
+        """Ends a malformed message, and sends `task_rejected` where Celery would."""
+        error = self._reject(message, exception, task_id, stores) if exception else None
         # Celery sends no signal for a broken body, and no exception for a message that is not a task.
         if isinstance(error, DecodeError):
             return
@@ -151,7 +164,7 @@ class Endings:
         inline_calls.complete(self._app.tasks[task](*args, **kwargs))
         return End(channel.SUCCEEDED, result=b"null")
 
-    def _refuse(self, message: Message, exception: dict[str, Any], task_id: str | None, stores: bool) -> BaseException:
+    def _reject(self, message: Message, exception: dict[str, Any], task_id: str | None, stores: bool) -> BaseException:
         error = _exception(exception)
         self._unpack(message)
         if stores:
@@ -181,6 +194,7 @@ def stores_states(backend: Any) -> bool:
 
 
 def _ended_before(request: Any, time: float) -> bool:
+    """Returns whether the task's stored result is older than the Unix time `time`."""
     done = request.task.backend.get_task_meta(request.id, cache=False).get("date_done")
     if not isinstance(done, str | datetime):
         return False
@@ -205,7 +219,10 @@ def _running(request: Any, **options: bool) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _logging_limit_once(task_id: str, unstored: set[str]) -> Iterator[None]:
-    """Celery logs a time limit before it stores it, which the worker repeats while the backend is unavailable."""
+    """Hides the repeated log lines of one hard time limit.
+
+    Celery logs a time limit before it stores it, which the worker repeats while the backend is unavailable.
+    """
 
     def is_other(record: logging.LogRecord) -> bool:
         return not (str(record.msg).startswith("Hard time limit") and task_id in record.getMessage())
@@ -222,7 +239,7 @@ def _logging_limit_once(task_id: str, unstored: set[str]) -> Iterator[None]:
 
 @contextlib.contextmanager
 def _storing_traceback(request: Any, text: str) -> Iterator[None]:
-    """Celery's `Request` stores a time limit without a traceback."""
+    """Adds `text` as the traceback of the stored failure. Celery's `Request` stores a time limit without one."""
     backend = request.task.backend
     mark = backend.mark_as_failure
     own = vars(backend).get("mark_as_failure")
@@ -242,8 +259,9 @@ def _storing_traceback(request: Any, text: str) -> Iterator[None]:
 
 
 def _run_handlers(request: Any, error: BaseException, sends_signal: bool) -> None:
+    """Calls `on_failure` and `after_return`, and with `sends_signal` sends `task_failure` between them."""
     task = request.task
-    info = _info(error)
+    info = _exception_info(error)
     task.on_failure(error, request.id, request.args, request.kwargs, info)
     if sends_signal:
         signals.task_failure.send(
@@ -260,14 +278,14 @@ def _run_handlers(request: Any, error: BaseException, sends_signal: bool) -> Non
 
 
 def _exception(record: dict[str, Any]) -> BaseException:
-    """One of the exceptions that the worker itself names."""
-    error: BaseException = getattr(importlib.import_module(record["exc_module"]), record["exc_type"])(
-        *record["exc_message"]
-    )
+    """Builds an exception from the module, class name and arguments that the worker has sent."""
+    error_class = getattr(importlib.import_module(record["exc_module"]), record["exc_type"])
+    error: BaseException = error_class(*record["exc_message"])
     return error
 
 
-def _info(error: BaseException) -> Any:
+def _exception_info(error: BaseException) -> Any:
+    """Raises and catches the error, because `ExceptionInfo` reads the current exception."""
     try:
         raise error
     except BaseException:

@@ -23,7 +23,7 @@ from .main_loop import MainLoop
 
 
 class Forks:
-    """Create it when the pool starts."""
+    """Forks a child for each order of the worker, and reports its exit. Create it when the pool starts."""
 
     def __init__(self, setup: Setup, loader: Loader, loop: MainLoop, leave_main: Callable[[], None]) -> None:
         self._setup = setup
@@ -51,7 +51,7 @@ class Forks:
         os.close(descriptor)
 
     def _fork(self, role: Role, index: int, descriptor: int) -> Any:
-        """Through billiard, which resets the connection pools of Celery and kombu, and names the process for logs."""
+        """Forks a child through billiard, which resets the pools of Celery and kombu and names the process for logs."""
         parent = os.getpid()
 
         def become_child() -> None:
@@ -80,12 +80,14 @@ class Forks:
             process.start()
         finally:
             billiard.process._children |= siblings
-        # Here too, because the worker stops guarding a group that it finds empty.
+
+        # Set the group in the parent too, because the worker stops guarding a group that it finds empty.
         with contextlib.suppress(OSError):
             os.setpgid(process.pid, process.pid)
         return process
 
     def _reap(self) -> None:
+        """Reports the status of each child that has exited, and its peak memory if it failed."""
         for number, process in list(self._processes.items()):
             popen = process._popen
             try:

@@ -22,14 +22,17 @@ from .endings import Endings
 from .reloading import Reloading
 
 logger = get_logger("celery.worker")
-#: An error inside one of these backend methods may pass, and comes before any handler of the app has run.
+#: An error inside one of these backend methods may be temporary, and comes before any handler of the app.
 _BACKEND_CALLS = {"store_result", "get_task_meta"}
-#: These never pass.
+#: Repeating a request cannot fix these errors.
 _PERMANENT_ERRORS = (ContentDisallowed, EncodeError, SerializerNotInstalled)
 
 
 class Helper:
-    """A request's name is a method of one of the parts. It gets the message, if there is one, and the arguments."""
+    """Dispatches each request to the method of the same name, on this object or on one of its parts.
+
+    The method gets the request's message, if there is one, followed by its arguments.
+    """
 
     def __init__(self, worker: Any) -> None:
         accept = prepare_accept_content(worker.app.conf.accept_content) | signing.opened_types()
@@ -38,7 +41,7 @@ class Helper:
         self._parts = self, *parts
 
     def serve_one(self, channel: Channel) -> bool:
-        """Returns false when the worker has closed the socket."""
+        """Serves one request. Returns False when the worker has closed the socket."""
         if (order := channel.receive()) is None:
             return False
         # `WorkerShutdown` passes through and stops the worker.
@@ -59,12 +62,13 @@ class Helper:
     @cached_property
     def _builder(self) -> Any:
         patches.verify(patches.GATEWAY)
-        # Not before: importing it patches Celery's producer.
+        # Imported late, because importing it patches Celery's producer.
         from .._gateway.sending import Builder
 
         return Builder(self._app, None)
 
     def _handle(self, order: Order) -> End:
+        """Runs a request. An error of the result backend is reported as UNSTORED, so that the worker can repeat it."""
         name, arguments, fields = order.value()
         method = next(getattr(part, name) for part in self._parts if hasattr(part, name))
         try:

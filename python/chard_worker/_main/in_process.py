@@ -21,7 +21,10 @@ from .main_loop import MainLoop
 
 
 class InProcess:
-    """Create it when the pool starts. A role ends with the process, because its tasks may run until then."""
+    """Starts the worker's roles inside the main process, where `Forks` would start a child.
+
+    Create it when the pool starts. A role ends with the process, because its tasks may run until then.
+    """
 
     def __init__(self, setup: Setup, loader: Loader, loop: MainLoop) -> None:
         self._setup = setup
@@ -66,6 +69,7 @@ class InProcess:
         self._loop.watch(channel.socket.fileno(), run)
 
     def _serve(self, number: int, role: Role, channel: Channel) -> None:
+        """Runs the pool for a role on this thread or greenlet, and reports a crash as the role's exit."""
         try:
             if role is Role.ASYNC_TASKS:
                 children.serve_async_tasks(channel, self._executor, self._setup.async_connections)
@@ -88,6 +92,7 @@ def _serve_tasks(pool: SharedPool, channel: Channel) -> None:
 
 
 def build_tracers(worker: Any) -> None:
+    """Builds or rebuilds Celery's tracer for each of the app's tasks."""
     app = worker.app
     for name, task in app.tasks.items():
         task.__trace__ = trace.build_tracer(name, task, app.loader, worker.hostname, app=app)

@@ -11,16 +11,19 @@ import stat
 
 def open_sockets() -> dict[int, int]:
     """The descriptors of this process's sockets, with their inodes."""
-    found = {}
+    sockets = {}
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         with contextlib.suppress(OSError):
             if stat.S_ISSOCK((status := os.fstat(descriptor)).st_mode):
-                found[descriptor] = status.st_ino
-    return found
+                sockets[descriptor] = status.st_ino
+    return sockets
 
 
 def disconnect(keep: set[int]) -> None:
-    """In the child. A client then finds its connection closed by the server, and can open its own."""
+    """Replaces each connection whose inode is not in `keep` with a closed one. Call it in the child.
+
+    A client then sees its connection as closed by the server, and opens its own.
+    """
     timeout = _socket.getdefaulttimeout()
     # With a default timeout, wrapping a socket would make it non-blocking in the main process too.
     _socket.setdefaulttimeout(None)
@@ -34,7 +37,10 @@ def disconnect(keep: set[int]) -> None:
 
 
 def _is_connection(descriptor: int) -> bool:
-    """Listening sockets, datagram sockets and socket pairs may be meant for sharing."""
+    """Returns whether the socket is a stream with a named peer.
+
+    Listening sockets, datagram sockets and socket pairs may be meant for sharing.
+    """
     with contextlib.suppress(OSError):
         wrapped = _socket.socket(fileno=descriptor)
         try:

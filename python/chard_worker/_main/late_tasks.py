@@ -9,14 +9,19 @@ from .in_process import build_tracers
 
 
 class LateTasks:
+    """Tracks which of the app's tasks the worker has been given."""
+
     def __init__(self, worker: Any) -> None:
         self._worker = worker
-        self._known = set(worker.app.tasks)
+        self._reported = set(worker.app.tasks)
 
     def report(self) -> None:
-        """As under Celery, a child of the prefork pool knows only those that were registered before it started."""
-        if names := sorted(set(self._worker.app.tasks) - self._known):
-            self._known.update(names)
+        """Sends the worker the tasks that are new since the last report.
+
+        As under Celery, a child of the prefork pool knows only those that were registered before it started.
+        """
+        if names := sorted(set(self._worker.app.tasks) - self._reported):
+            self._reported.update(names)
             build_tracers(self._worker)
             app = self._worker.app
             options = translate(app).tasks

@@ -6,15 +6,17 @@ import select
 from collections.abc import Callable
 from typing import Any
 
-_LONGEST_WAIT = 1.0
+_MAX_WAIT_SECONDS = 1.0
 
 
 class MainLoop:
+    """Calls a function whenever one of the watched descriptors is readable."""
+
     def __init__(self) -> None:
         self._readers: dict[int, Callable[[], None]] = {}
         self._hub: Any = None
-        self._wakeup = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-        self.watch(self._wakeup[0], self._drain)
+        self._wakeup_reader, self._wakeup_writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        self.watch(self._wakeup_reader, self._drain)
         #: Called after each turn.
         self.on_turn: Callable[[], None] = lambda: None
 
@@ -31,7 +33,7 @@ class MainLoop:
     def wake(self) -> None:
         """Ends the current turn. Signal handlers and other threads may call it."""
         with contextlib.suppress(BlockingIOError):
-            os.write(self._wakeup[1], b"\0")
+            os.write(self._wakeup_writer, b"\0")
 
     def wait(self, is_done: Callable[[], bool], fire_timers: Callable[[], float] | None = None) -> None:
         """Serves the sockets only. Celery's event loop does not run during startup and shutdown either."""
@@ -39,7 +41,7 @@ class MainLoop:
             poll = select.poll()
             for descriptor in self._readers:
                 poll.register(descriptor, select.POLLIN)
-            seconds = min(fire_timers(), _LONGEST_WAIT) if fire_timers else _LONGEST_WAIT
+            seconds = min(fire_timers(), _MAX_WAIT_SECONDS) if fire_timers else _MAX_WAIT_SECONDS
             for descriptor, _ in poll.poll(max(1, int(seconds * 1000))):
                 if reader := self._readers.get(descriptor):
                     reader()
@@ -63,9 +65,9 @@ class MainLoop:
 
     def close_in_child(self) -> None:
         """Closes what a forked child has inherited."""
-        for descriptor in self._wakeup:
-            os.close(descriptor)
+        os.close(self._wakeup_reader)
+        os.close(self._wakeup_writer)
 
     def _drain(self) -> None:
         with contextlib.suppress(BlockingIOError):
-            os.read(self._wakeup[0], 4096)
+            os.read(self._wakeup_reader, 4096)

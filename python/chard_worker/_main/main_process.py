@@ -39,6 +39,8 @@ logger = get_logger("celery.worker")
 
 
 class MainProcess:
+    """Drives Celery's worker object from its start to its shutdown, following the Swift worker's orders."""
+
     def __init__(self, worker: Any, connection: Loader) -> None:
         self._worker = worker
         self._loader = connection
@@ -54,7 +56,10 @@ class MainProcess:
         self._consumer = ConsumerSteps(worker, self._loop, self._check_shutdown)
 
     def run(self, describe: Callable[[], tuple[dict[str, Any], Setup]]) -> None:
-        """Returns after `worker_shutdown`. Python then joins the app's threads and runs its exit handlers."""
+        """Runs Celery's worker. `describe` returns the manifest and the setup, once the worker has been built.
+
+        Returns after `worker_shutdown`. Python then joins the app's threads and runs its exit handlers.
+        """
         worker = self._worker
         worker.blueprint.on_start = lambda: self._start(*describe())
         worker.stop = self._announcing(worker.stop, is_cold=False)
@@ -65,6 +70,7 @@ class MainProcess:
             self._finish()
 
     def _start(self, manifest: dict[str, Any], setup: Setup) -> None:
+        """Replaces the pool and the consumer, reports the manifest, and waits for the order to start."""
         worker = self._worker
         self._setup = setup
         stand_ins.replace_pool(worker, setup.runs_beat, start=self._start_pool, stop=self._stop_pool)
@@ -77,8 +83,9 @@ class MainProcess:
         install_rdb_handler()
         if not worker._custom_logging and worker.redirect_stdouts:
             worker.app.log.redirect_stdouts(worker.redirect_stdouts_level)
+
         self._loader.report(manifest)
-        self._loop.watch(self._loader.socket.fileno(), self._obey)
+        self._loop.watch(self._loader.socket.fileno(), self._handle_order)
         self._wait_for(loader.START)
         worker_state.connect(worker.app)
         self._signals.fetch_notices()
@@ -87,7 +94,7 @@ class MainProcess:
     def _start_pool(self) -> None:
         assert self._setup is not None
         if self._setup.pool == "prefork":
-            self._pool = Forks(self._setup, self._loader, self._loop, self._leave)
+            self._pool = Forks(self._setup, self._loader, self._loop, self._reset_in_child)
         else:
             self._pool = InProcess(self._setup, self._loader, self._loop)
         self._wait_for(loader.POOL_STARTED)
@@ -99,7 +106,7 @@ class MainProcess:
     def _finish(self) -> None:
         """Serves requests until the worker closes the socket. After a reload, old children may still be running."""
         if self._loader.has_reported:
-            self._announce(is_cold=False)
+            self._announce_shutdown(is_cold=False)
             worker_calls.ask("stopped")
             self._wait_while_stopping(lambda: False)
         # At exit, Python closes the app's files only if it can collect them.
@@ -110,14 +117,16 @@ class MainProcess:
         gc.unfreeze()
 
     def _announcing(self, method: Callable[..., None], is_cold: bool) -> Callable[..., None]:
+        """Wraps `stop` or `terminate`, so that the worker is notified first."""
+
         @functools.wraps(method)
         def stop(*args: Any, **kwargs: Any) -> None:
-            self._announce(is_cold)
+            self._announce_shutdown(is_cold)
             method(*args, **kwargs)
 
         return stop
 
-    def _announce(self, is_cold: bool) -> None:
+    def _announce_shutdown(self, is_cold: bool) -> None:
         self._is_stopping = True
         worker_calls.ask("stopping", cold=is_cold)
 
@@ -134,19 +143,23 @@ class MainProcess:
             try:
                 self._loop.wait(lambda: self._is_closed or is_done(), fire_timers)
             except WorkerTerminate:
-                self._announce(is_cold=True)
+                self._announce_shutdown(is_cold=True)
             except SystemExit:
                 pass  # A handler asks for the shutdown that is in progress.
 
     # The worker's orders
 
-    def _obey(self) -> None:
+    def _handle_order(self) -> None:
+        """Reads one order from the worker, and carries it out or records that it has arrived."""
         order = self._loader.receive()
         if order is None:
             self._is_closed = True
             self._loop.unwatch(self._loader.socket.fileno())
         elif order.kind == loader.FORK and order.descriptors:
-            self._start_role(order.number, Role(order.argument & 0xFF), order.argument >> 8, order.descriptors[0])
+            # The lowest byte is the role, and the rest is the child's index in the pool.
+            role = Role(order.argument & 0xFF)
+            index = order.argument >> 8
+            self._start_role(order.number, role, index, order.descriptors[0])
         elif order.kind == loader.FORK:
             logger.error("Could not start a child: the main process has too many open files")
             self._loader.report_exit(order.number, 1)
@@ -158,6 +171,7 @@ class MainProcess:
             self._received.add(order.kind)
 
     def _start_role(self, number: int, role: Role, index: int, descriptor: int) -> None:
+        """Connects a new socket to its user: the calls to the worker, the helper, or the pool."""
         if role is Role.CALLS:
             self._loader.report_fork(number, os.getpid())
             worker_calls.open(descriptor)
@@ -175,6 +189,7 @@ class MainProcess:
         self._loader.report_exit(number, 0)
 
     def _serve_requests(self, number: int, channel: Channel) -> None:
+        """Starts serving the helper's requests: on the main loop, or on a thread in the solo pool."""
         helper = Helper(self._worker)
         descriptor = channel.socket.fileno()
         self._requests = channel
@@ -205,8 +220,8 @@ class MainProcess:
             worker_state.begin_shutdown(end)
             self._loop.wake()
 
-    def _leave(self) -> None:
-        """In a forked child."""
+    def _reset_in_child(self) -> None:
+        """Removes the main process's signal handlers and sockets from a forked child."""
         # A service manager signals every process of the service, and the worker decides what ends when.
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             signal.signal(number, lambda *_: None)

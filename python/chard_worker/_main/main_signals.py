@@ -18,6 +18,8 @@ _FORWARDED = signal.SIGTERM, signal.SIGINT, signal.SIGQUIT, signal.SIGHUP
 
 
 class MainSignals:
+    """Forwards signals to the worker, and applies the worker's decisions as Celery's handlers would."""
+
     def __init__(self, worker: Any, loop: MainLoop) -> None:
         self._worker = worker
         self._loop = loop
@@ -33,6 +35,7 @@ class MainSignals:
         os.register_at_fork(after_in_child=_reset_in_fork)
 
     def fetch_notices(self, frame: FrameType | None = None) -> None:
+        """Fetches and carries out the worker's pending requests to stop or to dump the stacks."""
         self._depth += 1
         try:
             notices = worker_calls.ask("notices") or []

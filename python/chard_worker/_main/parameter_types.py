@@ -26,6 +26,7 @@ def type_of(parameter: Parameter) -> str | None:
 
 
 def _of_object(annotation: Any) -> set[str]:
+    """Returns the names of the types in an annotation, one for each member of a union."""
     # `isinstance` and `==` would make a lazy proxy load its object.
     if type(annotation) is str:
         return _of_source(ast.parse(annotation.strip(), mode="eval").body)
@@ -37,7 +38,7 @@ def _of_object(annotation: Any) -> set[str]:
         origin = typing.get_origin(annotation)
         arguments = typing.get_args(annotation)
         if origin is typing.Union or origin is types.UnionType:
-            return {kind for one in arguments for kind in _of_object(one)}
+            return {kind for member in arguments for kind in _of_object(member)}
         if origin is typing.Annotated:
             return _of_object(arguments[0])
         annotation = origin
@@ -45,6 +46,7 @@ def _of_object(annotation: Any) -> set[str]:
 
 
 def _of_source(node: ast.expr) -> set[str]:
+    """Like `_of_object`, for the syntax tree of an annotation that is a string."""
     if isinstance(node, ast.Constant):
         return _of_object(node.value)
     if isinstance(node, ast.BinOp) and isinstance(node.op, ast.BitOr):
@@ -55,7 +57,7 @@ def _of_source(node: ast.expr) -> set[str]:
     arguments = node.slice.elts if isinstance(node.slice, ast.Tuple) else [node.slice]
     if name not in ("Annotated", "Optional", "Union"):
         return {_NAMES.get(name, _OTHER)}
-    kinds = {kind for one in arguments[: 1 if name == "Annotated" else None] for kind in _of_source(one)}
+    kinds = {kind for member in arguments[: 1 if name == "Annotated" else None] for kind in _of_source(member)}
     return kinds | {_NONE} if name == "Optional" else kinds
 
 

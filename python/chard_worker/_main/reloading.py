@@ -27,7 +27,7 @@ from .._protocol.loader import Loader
 #: What these receive concerns the whole worker. A child's signals keep their order in any reload.
 _SIGNALS = ("celeryd_init", "worker_init", "celeryd_after_setup", "worker_ready", "worker_shutdown")
 #: The receivers, threads and exit handlers of these packages concern only their own process.
-_HARMLESS = {
+_HARMLESS_PACKAGES = {
     *("celery", "kombu", "billiard", "chard_worker", "logging", "multiprocessing", "weakref"),
     *("certifi", "colorama", "opentelemetry", "sentry_sdk"),
 }
@@ -50,8 +50,8 @@ def install(loader: Loader, is_second_copy: bool) -> None:
         watching.enter_context(_watching_deletion(module, name))
 
     def inspect_import(worker: Any) -> None:
-        _held_by_import.extend([*_resources(), *_threads(), *_subprocesses()])
-        if is_second_copy and (reason := next(iter([*_held_by_import, *_hooks(worker.app)]), None)):
+        _held_by_import.extend([*_resource_obstacles(), *_thread_obstacles(), *_subprocess_obstacles()])
+        if is_second_copy and (reason := next(iter([*_held_by_import, *_hook_obstacles(worker.app)]), None)):
             loader.report({"restart": reason})
             abort(0)
 
@@ -73,7 +73,10 @@ def install(loader: Loader, is_second_copy: bool) -> None:
 
 @contextlib.contextmanager
 def _watching_deletion(module: Any, name: str) -> Iterator[None]:
-    """An import that clears a folder would clear it again under the running tasks."""
+    """Records an obstacle if the import calls this function, which deletes files.
+
+    An import that clears a folder would clear it again under the running tasks.
+    """
     delete = getattr(module, name)
     is_importing = True
 
@@ -101,15 +104,20 @@ def remember_startup_threads() -> None:
 
 
 class Reloading:
-    """Answers the worker in the main process of the old code."""
+    """Handles the worker's requests about a reload, in the main process of the old code."""
 
     def __init__(self, worker: Any) -> None:
         self._worker = worker
 
     def inspect_for_reload(self) -> End:
-        of_app = [*_held_by_import, *_hooks(self._worker.app), *_resources(), *_threads()] if _is_installed else []
-        obstacles = [*of_app, *self._files()]
-        lasting = [one for one in _startup_threads if one.is_alive() and not one.daemon]
+        """Reports the first obstacle to running a second copy of the app, if there is one."""
+        of_app = (
+            [*_held_by_import, *_hook_obstacles(self._worker.app), *_resource_obstacles(), *_thread_obstacles()]
+            if _is_installed
+            else []
+        )
+        obstacles = [*of_app, *self._file_obstacles()]
+        lasting = [thread for thread in _startup_threads if thread.is_alive() and not thread.daemon]
         reply = {
             "obstacle": obstacles[0] if obstacles else None,
             "allows_second_import": not _held_by_import,
@@ -117,7 +125,7 @@ class Reloading:
         }
         return End(SUCCEEDED, result=json.dumps(reply).encode())
 
-    def _files(self) -> Iterator[str]:
+    def _file_obstacles(self) -> Iterator[str]:
         if self._worker.statedb:
             yield "the worker uses --statedb"
         if getattr(self._worker.beat, "pid", None):
@@ -125,10 +133,10 @@ class Reloading:
 
 
 def _is_harmless(code: Any) -> bool:
-    return str(getattr(code, "__module__", "")).partition(".")[0] in _HARMLESS
+    return str(getattr(code, "__module__", "")).partition(".")[0] in _HARMLESS_PACKAGES
 
 
-def _hooks(app: Any) -> Iterator[str]:
+def _hook_obstacles(app: Any) -> Iterator[str]:
     for name in _SIGNALS:
         for _, receiver in getattr(signals, name).receivers:
             receiver = receiver() if isinstance(receiver, weakref.ref) else receiver
@@ -144,34 +152,37 @@ def _hooks(app: Any) -> Iterator[str]:
 
 
 def _exit_handlers() -> list[Any]:
-    """`atexit` cannot list its handlers, but it compares each with the one to remove."""
-    found: list[Any] = []
+    """Returns the functions that are registered with `atexit`.
+
+    `atexit` cannot list its handlers, but it compares each with the one to remove.
+    """
+    handlers: list[Any] = []
 
     class Collector:
         def __call__(self) -> None: ...
 
         def __eq__(self, handler: object) -> bool:
-            found.append(handler)
+            handlers.append(handler)
             return False
 
     atexit.unregister(Collector())
-    return found
+    return handlers
 
 
-def _threads() -> Iterator[str]:
+def _thread_obstacles() -> Iterator[str]:
     for thread in threading.enumerate():
         target = getattr(thread, "_target", None)
         if thread is not threading.main_thread() and not _is_harmless(target or type(thread)):
             yield f"the app has the thread {thread.name}"
 
 
-def _subprocesses() -> Iterator[str]:
+def _subprocess_obstacles() -> Iterator[str]:
     with contextlib.suppress(OSError):
         if any(file.read_text() for file in Path("/proc/self/task").glob("*/children")):
             yield "importing the app starts a process"
 
 
-def _resources() -> Iterator[str]:
+def _resource_obstacles() -> Iterator[str]:
     for descriptor in map(int, os.listdir("/proc/self/fd")):
         with contextlib.suppress(OSError):
             path = os.readlink(f"/proc/self/fd/{descriptor}")
@@ -184,6 +195,7 @@ def _resources() -> Iterator[str]:
 
 
 def _listens(descriptor: int) -> bool:
+    """Returns whether the socket accepts connections, or is a bound datagram socket."""
     was_blocking = os.get_blocking(descriptor)
     wrapped = _socket.socket(fileno=descriptor)
     try:

@@ -31,15 +31,18 @@ from .._protocol.worker_calls import worker_calls
 from .._settings import Unsupported
 
 #: A request that the app still holds stays the same object.
-_known: "weakref.WeakValueDictionary[tuple[str, int], Any]" = weakref.WeakValueDictionary()
+_live_requests: "weakref.WeakValueDictionary[tuple[str, int], Any]" = weakref.WeakValueDictionary()
 _app: Any = current_app
 
 
 def install() -> None:
-    """Call it before the app is imported, which may import these objects by name."""
+    """Replaces the objects of `celery.worker.state` with views of the worker's state.
+
+    Call it before the app is imported, which may import these objects by name.
+    """
     state.active_requests = _View(lambda: set(_active()))
     state.reserved_requests = _View(lambda: {*_waiting(), *_active()})
-    state.requests = _View(lambda: {one.id: one for one in (*_scheduled(), *_waiting(), *_active())})
+    state.requests = _View(lambda: {request.id: request for request in (*_scheduled(), *_waiting(), *_active())})
     if hasattr(state, "scheduled_requests"):
         state.scheduled_requests = _View(lambda: set(_scheduled()))
     state.total_count = _View(_totals)
@@ -62,6 +65,8 @@ def begin_shutdown(end: SystemExit) -> None:
 
 
 class _StateModule(ModuleType):
+    """Notifies the worker when the app sets `should_stop` or `should_terminate`."""
+
     def __setattr__(self, name: str, value: Any) -> None:
         super().__setattr__(name, value)
         if name in ("should_stop", "should_terminate") and value is not None and value is not False:
@@ -69,7 +74,7 @@ class _StateModule(ModuleType):
 
 
 class _View(Proxy):  # type: ignore[misc]
-    """Stands for a fresh copy at each use."""
+    """A proxy that fetches a fresh copy of its value at each use."""
 
     def __json__(self) -> Any:
         return self._get_current_object()
@@ -104,20 +109,21 @@ def _requests(entries: list[dict[str, Any]]) -> list[Any]:
 
 
 def _request(entry: dict[str, Any]) -> Any:
+    """Returns Celery's `Request` for one of the worker's entries, reusing the object if the app still holds it."""
     info = entry["info"]
     message = Message(json.loads(entry["fields"]), base64.b64decode(entry["body"]))
     key = info["id"], message.headers.get("retries") or 0
-    if (request := _known.get(key)) is None:
+    if (request := _live_requests.get(key)) is None:
         if isinstance(info["args"], list):
             message.payload = info["args"], info["kwargs"], {}
         # A request whose body is broken is listed without arguments.
         with contextlib.suppress(Exception):
             message.unpack(prepare_accept_content(_app.conf.accept_content) | signing.opened_types())
         task = _app.tasks[info["type"]]
-        _known[key] = request = symbol_by_name(task.Request)(
+        _live_requests[key] = request = symbol_by_name(task.Request)(
             message,
-            on_ack=_refuse_answer,
-            on_reject=_refuse_answer,
+            on_ack=_reject_acknowledgement,
+            on_reject=_reject_acknowledgement,
             hostname=info["hostname"],
             app=_app,
             task=task,
@@ -126,6 +132,7 @@ def _request(entry: dict[str, Any]) -> Any:
             decoded=True,
         )
         request.terminate = lambda pool, signal=None: terminate(info["id"], signal)
+
     request.time_start = info["time_start"]
     request.worker_pid = info["worker_pid"]
     request.acknowledged = info["acknowledged"]
@@ -136,12 +143,12 @@ def terminate(task_id: str, signal: int | str | None) -> None:
     worker_calls.command("terminate", task_id=task_id, signal=signal or SIGTERM)
 
 
-def _refuse_answer(*_: Any) -> None:
+def _reject_acknowledgement(*_: Any) -> None:
     raise Unsupported("Request.acknowledge and Request.reject are not available: Chard answers the broker itself")
 
 
 def _send_ids(name: str, items: Iterable[str]) -> None:
-    """In parts, because a signal handler's call could split one that needs several writes."""
+    """Sends the IDs in small calls, because a signal handler's call could split one that needs several writes."""
     ids = [str(item) for item in items]
     for start in range(0, len(ids), 500):
         worker_calls.ask(name, ids=ids[start : start + 500])
@@ -151,6 +158,7 @@ class _Revoked(LimitedSet):  # type: ignore[misc]
     """The worker's revoked task IDs. Without a worker to call, it is an ordinary set."""
 
     def flush(self) -> None:
+        """Sends the worker the IDs that were added before it could be called."""
         self.update(list(super().__iter__()))
         super().clear()
 

@@ -42,7 +42,9 @@ class IncompatibleLibrary(ImproperlyConfigured):  # type: ignore[misc]
 def verify(entries: Iterable[Entry] = WORKER) -> None:
     """Raises `IncompatibleLibrary`. Call it before the code that uses these entries is imported or installed."""
     celery = _minor_version("celery")
-    changes = [(one, change) for one in entries if one.since <= celery < one.before and (change := one.change())]
+    changes = [
+        (entry, change) for entry in entries if entry.since <= celery < entry.before and (change := entry.change())
+    ]
     if not changes:
         return
     libraries = sorted({entry.library for entry, _ in changes})

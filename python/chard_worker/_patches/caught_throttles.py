@@ -20,7 +20,10 @@ from .._common.throttled import Throttled, created
 
 
 def install() -> None:
-    """Tracers that exist already need `watch`."""
+    """Watches all tracers that are built from now on.
+
+    Tracers that exist already need `watch`.
+    """
     original = trace.build_tracer
 
     @functools.wraps(original)
@@ -46,19 +49,21 @@ def watch(tracer: Any) -> None:
 
 
 def _watched(body: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps a task's body, so that it raises a caught `Throttled` in place of its result or its error."""
+
     def run(*args: Any, **kwargs: Any) -> Any:
         token = created.set([])
         try:
             result = body(*args, **kwargs)
         except Exception as error:
             # A retry has been sent already, or is itself a `Throttled`.
-            if not isinstance(error, Retry) and (throttled := _caught()):
+            if not isinstance(error, Retry) and (throttled := _unhandled_throttle()):
                 raise throttled from None
             # The task's traceback stays as it is under Celery.
             BaseException.with_traceback(error, error.__traceback__ and error.__traceback__.tb_next)
             raise
         else:
-            if throttled := _caught():
+            if throttled := _unhandled_throttle():
                 raise throttled
             return result
         finally:
@@ -68,9 +73,11 @@ def _watched(body: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _unless_throttled(method: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps `retry` or `replace`, so that a caught `Throttled` takes its place."""
+
     @functools.wraps(method)
     def call(*args: Any, **options: Any) -> Any:
-        if not (throttled := _caught()):
+        if not (throttled := _unhandled_throttle()):
             return method(*args, **options)
         if options.get("throw", True):
             raise throttled
@@ -79,23 +86,24 @@ def _unless_throttled(method: Callable[..., Any]) -> Callable[..., Any]:
     return call
 
 
-def _caught() -> Throttled | None:
-    """The one with the longest delay, among those that the running task has raised and not handled by name."""
+def _unhandled_throttle() -> Throttled | None:
+    """Returns the `Throttled` with the longest delay that the running task has raised and not handled by name."""
     if not (errors := created.get()):
         return None
-    raised = [one for one in errors if one.__traceback__ and not _is_handled_by_name(one)]
-    return max(raised, key=lambda one: one.seconds, default=None)
+    raised = [error for error in errors if error.__traceback__ and not _is_handled_by_name(error)]
+    return max(raised, key=lambda error: error.seconds, default=None)
 
 
 def _is_handled_by_name(error: Throttled) -> bool:
-    place = error.__traceback__
-    if place is None:
+    """Returns whether the code that caught the exception names its class."""
+    traceback = error.__traceback__
+    if traceback is None:
         return False
-    frame = place.tb_frame
+    frame = traceback.tb_frame
     definition = definition_of(frame.f_code, frame.f_code.co_filename)
-    for handler in _handlers_around(place.tb_lineno, definition) if definition else ():
+    for handler in _handlers_around(traceback.tb_lineno, definition) if definition else ():
         called = [node.func for node in ast.walk(handler) if isinstance(node, ast.Call)]
-        if any(_names(error, node, frame) for node in ast.walk(handler) if node not in called):
+        if any(_refers_to_class(error, node, frame) for node in ast.walk(handler) if node not in called):
             return True
     return False
 
@@ -115,10 +123,16 @@ def _handlers_around(line: int, definition: ast.AST) -> Iterator[ast.AST]:
                 yield clause
 
 
-def _names(error: Throttled, node: ast.AST, frame: FrameType) -> bool:
+def _refers_to_class(error: Throttled, node: ast.AST, frame: FrameType) -> bool:
     """Whether the node is the error's class, or a global alias or tuple that has it."""
-    name = node.attr if isinstance(node, ast.Attribute) else node.id if isinstance(node, ast.Name) else ""
+    if isinstance(node, ast.Attribute):
+        name = node.attr
+    elif isinstance(node, ast.Name):
+        name = node.id
+    else:
+        name = ""
+
     value = frame.f_globals.get(name)
     values = value if type(value) is tuple else (value,)
-    classes = [one for one in type(error).__mro__ if issubclass(one, Throttled)]
-    return any(one.__name__ == name or any(one is other for other in values) for one in classes)
+    classes = [base for base in type(error).__mro__ if issubclass(base, Throttled)]
+    return any(base.__name__ == name or any(base is other for other in values) for base in classes)

@@ -44,7 +44,7 @@ def _is_plain_stack(kind: Any) -> bool:
 
 
 def _has_steps(names: str) -> tuple[str, Callable[[Any], bool]]:
-    return f"has the steps {names}", lambda steps: set(names.split()) <= {one.rpartition(":")[2] for one in steps}
+    return f"has the steps {names}", lambda steps: set(names.split()) <= {step.rpartition(":")[2] for step in steps}
 
 
 def _formats_received(text: str) -> str:
@@ -230,7 +230,7 @@ _MESSAGES = (
     Entry(
         "kombu.serialization:registry._encoders",
         "recognize a custom JSON serializer",
-        shape=("maps names to codecs", lambda codecs: all(hasattr(one, "encoder") for one in codecs.values())),
+        shape=("maps names to codecs", lambda codecs: all(hasattr(codec, "encoder") for codec in codecs.values())),
     ),
     Entry("kombu:Producer.publish", _PUBLISH, "self body", keywords="headers retry exchange", uses="_publish"),
     Entry("kombu:Producer._publish", _PUBLISH, uses="channel prepare_message maybe_declare basic_publish"),

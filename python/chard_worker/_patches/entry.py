@@ -9,7 +9,10 @@ from typing import Any, NamedTuple
 
 
 class Entry(NamedTuple):
-    """Lists of names are separated by spaces."""
+    """One name that Chard relies on in a library, and what Chard expects of it.
+
+    Lists of names are separated by spaces.
+    """
 
     #: `module:attribute.attribute`. After `/` comes a function that is defined inside that one.
     path: str
@@ -51,22 +54,26 @@ class Entry(NamedTuple):
             return f"cannot be imported: {error}"
         except AttributeError:
             return "is missing"
+
         if self.shape and not _holds(self.shape[1], value):
             return f"no longer {self.shape[0]}"
         if not (self.parameters or self.uses or self.frame or inner):
             return None
+
         function = inspect.unwrap(getattr(value, "fget", value))
         if not callable(function):
             return "is no longer a function"
+
         # Instrumentation that hides the original function leaves nothing to compare.
         if getattr(function, "__globals__", {}).get("__name__", "").partition(".")[0] != self.library:
             return None
         if not inner:
             return self._change_in_code(function.__code__) or self._new_requirement(function)
-        code = next((one for one in _nested(function.__code__) if one.co_name == inner), None)
+        code = next((nested for nested in _nested(function.__code__) if nested.co_name == inner), None)
         return self._change_in_code(code) if code else "is missing"
 
     def _change_in_code(self, code: CodeType) -> str | None:
+        """Compares a function's parameters, the names that it uses and its own name with this entry."""
         expected = self.parameters.split()
         actual = _parameters(code)
         leading = actual if self.exact else actual[: len(expected)]
@@ -74,9 +81,12 @@ class Entry(NamedTuple):
             return f"takes ({', '.join(actual)}) instead of ({', '.join(expected)})"
         if missing := [name for name in self.keywords.split() if name not in actual]:
             return f"has no parameter {', '.join(missing)}"
+
         # A frame's name counts only for the calls that this code makes itself.
         codes = [code] if self.frame else [code, *_nested(code)]
-        used = {name for one in codes for name in (*one.co_names, *one.co_varnames, *one.co_freevars, *_strings(one))}
+        used = {
+            name for part in codes for name in (*part.co_names, *part.co_varnames, *part.co_freevars, *_strings(part))
+        }
         if missing := [name for name in self.uses.split() if name not in used]:
             return f"no longer uses {', '.join(missing)}"
         if self.frame and code.co_name != self.name.rpartition(".")[2]:
@@ -84,6 +94,7 @@ class Entry(NamedTuple):
         return None
 
     def _new_requirement(self, function: Any) -> str | None:
+        """Describes the required parameters that Chard does not pass, if there are any."""
         if not self.parameters:
             return None
         code = function.__code__
@@ -103,14 +114,17 @@ def _holds(test: Callable[[Any], object], value: Any) -> bool:
 
 
 def _parameters(code: CodeType) -> list[str]:
-    """Not `inspect.signature`, which evaluates annotations on Python 3.14."""
+    """Returns the names of the parameters, without `*args` and `**kwargs`.
+
+    Not `inspect.signature`, which evaluates annotations on Python 3.14.
+    """
     return list(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])
 
 
 def _strings(code: CodeType) -> Iterator[str]:
-    """The constant keys of a dictionary are one tuple."""
+    """Yields the string constants of the code, including those in tuples, such as the keys of a dict literal."""
     for constant in code.co_consts:
-        yield from (one for one in (constant if isinstance(constant, tuple) else [constant]) if isinstance(one, str))
+        yield from (item for item in (constant if isinstance(constant, tuple) else [constant]) if isinstance(item, str))
 
 
 def _nested(code: CodeType) -> Iterator[CodeType]:

@@ -29,7 +29,7 @@ def variable(name: str) -> str | None:
 
 @functools.cache
 def _content(path: str) -> str:
-    """Read once, because the process may lose its permission when it changes its user."""
+    """Reads a file only once, because the process may lose its permission when it changes its user."""
     with open(path, encoding="utf-8-sig") as file:
         return file.read()
 
@@ -47,12 +47,14 @@ def key_prefix(app: Celery) -> str:
 
 
 def virtual_host(configured: str | None, name: str) -> str:
+    """Returns the virtual host for the environment `name`. Applying it twice changes nothing."""
     if not configured or configured == "/":
         return name
     return configured if configured == name or configured.endswith(f".{name}") else f"{configured}.{name}"
 
 
 def redis_prefix(configured: str, name: str) -> str:
+    """Returns the key prefix for the environment `name`. Applying it twice changes nothing."""
     return configured if configured.startswith(f"{name}:") else f"{name}:{configured}"
 
 

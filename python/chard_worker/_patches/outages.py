@@ -21,8 +21,8 @@ from . import chord_parts, chords, frozen_chords
 
 #: The states that Celery stores itself. A task that stores its own gets the error, as under Celery.
 _STATES = states.READY_STATES | {states.STARTED, states.RETRY}
-#: By name, because each client library has classes of its own.
-_UNAVAILABLE = {
+#: The errors of an outage. They are matched by name, because each client library has classes of its own.
+_OUTAGE_ERRORS = {
     "ClusterDownError",
     "ConnectionError",
     "ConnectionFailure",
@@ -34,12 +34,13 @@ _UNAVAILABLE = {
 }
 _REDIS_REPLIES = ("MISCONF", "NOREPLICAS", "OOM ", "BUSY ")
 #: A database raises these during an outage, but also for a statement that will never work.
-_DOUBTFUL = {"InterfaceError", "OperationalError"}
-#: Seconds for which a doubtful error is retried although the backend can be read.
-_DOUBT_LIMIT = 60
+_AMBIGUOUS_ERRORS = {"InterfaceError", "OperationalError"}
+#: Seconds for which an ambiguous error is retried although the backend can be read.
+_AMBIGUOUS_RETRY_SECONDS = 60
 
 
 def install(app: Any) -> None:
+    """Makes the backends of the app's tasks retry their writes during an outage."""
     kinds = {type(task.backend) for task in app.tasks.values()}
     redis = sys.modules.get("celery.backends.redis")
     # First, so that a count can be repeated.
@@ -56,21 +57,23 @@ def is_unavailable(error: BaseException | None) -> bool:
     """Whether the error will pass when the backend is back, or when an operator has fixed it."""
     # Not `__context__`, which may be the exception of the task.
     while error is not None:
-        if _names(error) & _UNAVAILABLE or isinstance(error, socket.gaierror):
+        if _class_names(error) & _OUTAGE_ERRORS or isinstance(error, socket.gaierror):
             return True
         if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EHOSTUNREACH, errno.ENETUNREACH):
             return True
-        if "ResponseError" in _names(error) and any(reply in str(error) for reply in _REDIS_REPLIES):
+        if "ResponseError" in _class_names(error) and any(reply in str(error) for reply in _REDIS_REPLIES):
             return True
         error = error.__cause__
     return False
 
 
-def _names(error: BaseException) -> set[str]:
+def _class_names(error: BaseException) -> set[str]:
     return {kind.__name__ for kind in type(error).__mro__}
 
 
 def _store_result(original: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps a backend's `store_result`, so that it waits out an outage for the states that Celery stores."""
+
     @functools.wraps(original)
     def store_result(backend: Any, task_id: str, result: Any, state: str, *args: Any, **kwargs: Any) -> Any:
         def store() -> Any:
@@ -88,6 +91,8 @@ def _store_result(original: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps the Redis backend's `on_chord_part_return`, so that it waits out an outage."""
+
     @functools.wraps(original)
     def on_chord_part_return(backend: Any, request: Any, *args: Any, **kwargs: Any) -> Any:
         frozen_chords.install(backend)
@@ -106,26 +111,30 @@ def _count_part(original: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _until_stored(backend: Any, attempt: Callable[[], Any], repeat: Callable[[], Any]) -> Any:
+    """Calls `attempt`, and then `repeat` with backoff for as long as the backend is unavailable.
+
+    The worker is notified of the outage and of its end. Outside a job, errors are raised at once.
+    """
     job = current_job.get()
-    pause = 0.0
-    doubted = 0.0
+    delay = 0.0
+    ambiguous_seconds = 0.0
     try:
         while True:
             try:
-                return repeat() if pause else attempt()
+                return repeat() if delay else attempt()
             except Exception as error:
                 if job is None:
                     raise
                 if not is_unavailable(error):
-                    if not _names(error) & _DOUBTFUL or doubted > _DOUBT_LIMIT:
+                    if not _class_names(error) & _AMBIGUOUS_ERRORS or ambiguous_seconds > _AMBIGUOUS_RETRY_SECONDS:
                         raise
                     django_connections.close_old()
-                    doubted = doubted + pause if _is_readable(backend, job.request["id"]) else 0
+                    ambiguous_seconds = ambiguous_seconds + delay if _is_readable(backend, job.request["id"]) else 0
                 job.pool.send(job, {"name": "backend_unavailable", "text": safe_repr(error)})
-            pause = min(max(2 * pause, 0.1), 2)
-            time.sleep(pause)
+            delay = min(max(2 * delay, 0.1), 2)
+            time.sleep(delay)
     finally:
-        if job and pause:
+        if job and delay:
             job.pool.send(job, {"name": "backend_available"})
 
 

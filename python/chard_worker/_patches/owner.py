@@ -43,8 +43,8 @@ def of(request: Any) -> dict[str, Any]:
     """The owner's headers, and `INHERITED`. `request` is Celery's `Context` or a dict."""
     # Older versions of Celery keep custom headers only as attributes, and `apply` only in `headers`.
     headers = given if isinstance(given := request.get("headers"), dict) else {}
-    found = {name: headers.get(name, request.get(name)) for name in (TENANT, CLIENT, INHERITED)}
-    owner = {name: value for name, value in found.items() if value is not None}
+    values = {name: headers.get(name, request.get(name)) for name in (TENANT, CLIENT, INHERITED)}
+    owner = {name: value for name, value in values.items() if value is not None}
     return owner if owner.keys() - {INHERITED} else {}
 
 
@@ -56,7 +56,10 @@ def former(owner: Mapping[str, Any]) -> dict[str, Any] | None:
 
 
 def inherit(parent: Any, headers: dict[str, Any]) -> None:
-    """A header that the sender has set stays as it is, even if it is None."""
+    """Copies the parent request's tenant and client into the headers of a new message.
+
+    A header that the sender has set stays as it is, even if it is None.
+    """
     owner = of(parent)
     # The sender may have copied its own headers, and changed one.
     kept = [name for name in _inherited(headers) if name in owner and headers.get(name) == owner[name]]
@@ -68,7 +71,10 @@ def inherit(parent: Any, headers: dict[str, Any]) -> None:
 
 
 def task_starts(request: Any) -> None:
-    """Connects as late as possible, so that the app's own receivers set their headers first."""
+    """Connects the publishing receiver when the first task with an owner starts.
+
+    It connects as late as possible, so that the app's own receivers set their headers first.
+    """
     global _is_connected
     if not _is_connected and of(request):
         signals.before_task_publish.connect(_before_publish)
@@ -77,7 +83,7 @@ def task_starts(request: Any) -> None:
 
 @contextlib.contextmanager
 def ending(headers: Mapping[str, Any]) -> Iterator[None]:
-    """Around the errbacks of a task that has no job in this process."""
+    """Passes the owner in `headers` on to the errbacks of a task that has no job in this process."""
     task_starts(headers)
     token = _ended.set(headers)
     try:

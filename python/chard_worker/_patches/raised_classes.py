@@ -16,8 +16,13 @@ _ERRBACK = "chard.process.failed"
 
 
 def is_step(request: Any) -> bool:
-    """`request` is Celery's `Context` or a dict."""
-    return any(isinstance(one, dict) and one.get("task") == _ERRBACK for one in request.get("errbacks") or ())
+    """Returns whether the task is a step of a durable process.
+
+    `request` is Celery's `Context` or a dict.
+    """
+    return any(
+        isinstance(errback, dict) and errback.get("task") == _ERRBACK for errback in request.get("errbacks") or ()
+    )
 
 
 @functools.cache
@@ -30,14 +35,14 @@ def install() -> None:
         job = current_job.get()
         if job and isinstance(stored, dict) and is_step(job.request if job.context is None else job.context):
             kinds = type(_raised(exc)).__mro__[:-1]
-            stored["exc_classes"] = [f"{one.__module__}.{one.__qualname__}" for one in kinds]
+            stored["exc_classes"] = [f"{kind.__module__}.{kind.__qualname__}" for kind in kinds]
         return stored
 
     Backend.prepare_exception = prepare_exception
 
 
 def _raised(stored: Any) -> Any:
-    """The tracer has already replaced an exception that cannot be pickled."""
+    """Returns the task's original exception from the tracer's frame. The tracer replaces one that cannot be pickled."""
     frame = sys._getframe()
     while frame.f_back:
         frame = frame.f_back

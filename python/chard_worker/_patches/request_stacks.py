@@ -12,7 +12,10 @@ from celery.utils.threads import _LocalStack
 
 
 def install(app: Any) -> Callable[[], None]:
-    """Call it before the tracers are built. Returns a function that undoes it."""
+    """Converts Celery's stacks to context variables.
+
+    Call it before the tracers are built. Returns a function that undoes it.
+    """
     changed = []
     functions = (_state.push_current_task, _state.pop_current_task)
     for stack in (_state._task_stack, *(task.request_stack for task in (Task, *app.tasks.values()))):
@@ -21,6 +24,7 @@ def install(app: Any) -> Callable[[], None]:
             stack.__class__ = _ContextStack
             stack._items = ContextVar("celery_stack", default=())
             changed.append(stack)
+
     _state.push_current_task = _state._task_stack.push
     _state.pop_current_task = _state._task_stack.pop
 

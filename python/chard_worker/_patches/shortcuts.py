@@ -20,6 +20,7 @@ _CHUNK = 32_768
 
 
 def install() -> None:
+    """Replaces the tracer's `saferepr` and the request's search for custom headers."""
     _speed_up_custom_headers()
     original = trace.saferepr
 
@@ -33,7 +34,7 @@ def install() -> None:
 
 
 def _speed_up_custom_headers() -> None:
-    """Celery builds the set of its own keys again for each request."""
+    """Computes the set of Celery's own request keys once. Celery builds it again for each request."""
     original = getattr(Context, "_get_custom_headers", None)
     if original is None:
         return
@@ -81,7 +82,10 @@ def dumps(value: Any) -> bytes:
 
 
 def _needs_no_escapes(text: str) -> bool:
-    """True of base64, for example. These searches take a fraction of the time that the encoder needs."""
+    """Returns whether the text can go into a JSON string as it is.
+
+    True of base64, for example. These searches take a fraction of the time that the encoder needs.
+    """
     chunks = (text[start : start + _CHUNK] for start in range(0, len(text), _CHUNK))
     return text.isascii() and not any(character in chunk for chunk in chunks for character in _ESCAPED)
 

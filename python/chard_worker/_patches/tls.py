@@ -16,41 +16,47 @@ from celery import Celery
 from .._common import redis_transport
 
 _VARIABLE = "CHARD_APP_TLS"
-_given: dict[str, Any] = {}
+_settings: dict[str, Any] = {}
 
 
 def install() -> None:
-    """Call it before the app is imported, because an import may already send tasks."""
-    _given.update(json.loads(os.environ.pop(_VARIABLE, "{}")))
-    if "broker" in _given or "login_method" in _given:
+    """Reads the settings from the worker's variable, and patches the connections that they apply to.
+
+    Call it before the app is imported, because an import may already send tasks.
+    """
+    _settings.update(json.loads(os.environ.pop(_VARIABLE, "{}")))
+    if "broker" in _settings or "login_method" in _settings:
         _install_for_broker()
-    if "result_backend" in _given:
+    if "result_backend" in _settings:
         _install_for_redis()
 
 
 def applies_to(app: Celery) -> bool:
     """Whether the app depends on this module to connect to its broker."""
-    return "broker" in _given and not app.conf.broker_use_ssl and _has_tls_scheme_only(app.conf.broker_write_url)
+    return "broker" in _settings and not app.conf.broker_use_ssl and _has_tls_scheme_only(app.conf.broker_write_url)
 
 
 def _has_tls_scheme_only(url: object) -> bool:
-    return str(url).startswith("amqps") or str(url).startswith("rediss") and "ssl_" not in str(url)
+    return str(url).startswith("amqps") or (str(url).startswith("rediss") and "ssl_" not in str(url))
 
 
 def login_method(own: object) -> object:
-    return _given["login_method"].upper() if "login_method" in _given else own
+    """Returns the login method of queues.yaml, or else the app's own."""
+    return _settings["login_method"].upper() if "login_method" in _settings else own
 
 
 def broker_options(own: object, host: str) -> object:
     """py-amqp's `ssl` argument for a connection that uses TLS."""
-    block = _given.get("broker")
+    block = _settings.get("broker")
     if block is None or not isinstance(own, Mapping | bool | int | str):
         return own
+
     options = dict(own) if isinstance(own, Mapping) else {}
     # py-amqp cannot combine a `context` with a client certificate.
     context = options.pop("context", None)
     if isinstance(context, Mapping) and context.get("cafile"):
         options["ca_certs"] = context["cafile"]
+
     options |= _files(block, "")
     options["cert_reqs"] = ssl.CERT_REQUIRED if block["verify"] else ssl.CERT_NONE
     if block["verify_hostname"]:
@@ -65,7 +71,7 @@ def broker_options(own: object, host: str) -> object:
 
 def redis_broker_options(own: Mapping[str, Any]) -> dict[str, Any]:
     """redis-py's `ssl_` arguments for a connection to the broker that uses TLS."""
-    return {**own, **(_redis_options(_given["broker"]) if "broker" in _given else {})}
+    return {**own, **(_redis_options(_settings["broker"]) if "broker" in _settings else {})}
 
 
 def sentinel_options(own: Mapping[str, Any] | None) -> Mapping[str, Any] | None:
@@ -89,6 +95,7 @@ def _files(block: Mapping[str, Any], prefix: str) -> dict[str, Any]:
 
 
 def _install_for_broker() -> None:
+    """Patches Celery, so that each broker connection that uses TLS gets the worker's settings."""
     connect = Celery._connection
 
     @functools.wraps(connect)
@@ -96,11 +103,13 @@ def _install_for_broker() -> None:
         if len(args) == 1 and str(args[0]).startswith("rediss") and applies_to(app):
             # kombu would otherwise warn that the certificate is not verified.
             kwargs["ssl"] = kwargs.get("ssl") or redis_broker_options({})
+
         connection = connect(app, *args, **kwargs)
         if redis_transport.is_used_by(connection):
             return _secure_redis(connection)
+
         own = connection.transport_options.get("ssl", connection.ssl)
-        if connection.transport_cls == "amqps" or own and connection.transport_cls in (None, "amqp", "pyamqp"):
+        if connection.transport_cls == "amqps" or (own and connection.transport_cls in (None, "amqp", "pyamqp")):
             changes = {
                 "ssl": broker_options(own or True, connection.hostname),
                 "login_method": login_method(connection.login_method),
@@ -117,6 +126,7 @@ def _install_for_broker() -> None:
 
 
 def _secure_redis(connection: Any) -> Any:
+    """Applies the broker's TLS settings to a kombu connection to Redis, and to its sentinels."""
     if connection.ssl and isinstance(connection.ssl, Mapping):
         # A failover starts again from the initial parameters.
         connection.ssl = connection._initial_params["ssl"] = redis_broker_options(connection.ssl)
@@ -126,9 +136,10 @@ def _secure_redis(connection: Any) -> Any:
 
 
 def _install_for_redis() -> None:
+    """Patches the Redis result backend, so that each connection that uses TLS gets the worker's settings."""
     from celery.backends.redis import RedisBackend
 
-    options = _redis_options(_given["result_backend"])
+    options = _redis_options(_settings["result_backend"])
     initialize = RedisBackend.__init__
 
     @functools.wraps(initialize)

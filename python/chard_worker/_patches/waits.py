@@ -19,24 +19,28 @@ HEADER = "chard_waits"
 
 
 def hide(request: Any) -> None:
-    """Call it once, before the task runs. `request` is Celery's `Context` or a dict."""
-    if type(retries := request.get("retries")) is int and _of(request):
+    """Subtracts the waits from the request's `retries`.
+
+    Call it once, before the task runs. `request` is Celery's `Context` or a dict.
+    """
+    if type(retries := request.get("retries")) is int and _wait_count(request):
         # A task may have copied its headers to a new one.
-        waits = min(_of(request), retries)
+        waits = min(_wait_count(request), retries)
         request.update({"retries": retries - waits, HEADER: waits})
 
 
-def _of(request: Any) -> int:
+def _wait_count(request: Any) -> int:
     return max(0, waits) if type(waits := request.get(HEADER)) is int else 0
 
 
 def attempt(request: Any) -> int:
     """The number of earlier attempts, including waits."""
-    return int(request.get("retries") or 0) + _of(request)
+    return int(request.get("retries") or 0) + _wait_count(request)
 
 
 @functools.cache
 def install() -> None:
+    """Patches Celery, so that `Throttled` sends the task again and each retry keeps the count of waits."""
     caught_throttles.install()
     original_signature = Task.signature_from_request
     original_handler = trace.TraceInfo.handle_retry
@@ -44,8 +48,8 @@ def install() -> None:
     @functools.wraps(original_signature)
     def signature_from_request(self: Any, request: Any = None, *args: Any, **options: Any) -> Any:
         signature = original_signature(self, request, *args, **options)
-        if waits := _of(self.request if request is None else request):
-            _add(signature, waits, total=waits)
+        if waits := _wait_count(self.request if request is None else request):
+            _add_waits(signature, waits, total=waits)
         return signature
 
     @functools.wraps(original_handler)
@@ -58,7 +62,7 @@ def install() -> None:
             self.retval.sig = task.signature_from_request(req)
         elif isinstance(self.retval, Throttled) and not ((job := current_job.get()) and job.waits_in_place):
             signature = task.signature_from_request(req, countdown=self.retval.seconds)
-            _add(signature, 1, total=_of(req) + 1)
+            _add_waits(signature, 1, total=_wait_count(req) + 1)
             signature.apply_async()
         return original_handler(self, task, req, *args, **options)
 
@@ -66,6 +70,7 @@ def install() -> None:
     trace.TraceInfo.handle_retry = handle_retry
 
 
-def _add(signature: Any, waits: int, total: int) -> None:
+def _add_waits(signature: Any, waits: int, total: int) -> None:
+    """Adds `waits` to the signature's `retries`, and sets its header to `total`."""
     headers = {**(signature.options.get("headers") or {}), HEADER: total}
     signature.options.update(retries=(signature.options.get("retries") or 0) + waits, headers=headers)

@@ -17,22 +17,26 @@ from .._common.instrumentation import is_instrumented
 
 
 class Role(enum.IntEnum):
+    """What the worker uses a socket for."""
+
     TASKS = 0
     ASYNC_TASKS = 1
     HELPER = 2
     CALLS = 3
 
 
-# Plain numbers rather than enums: these are used for every task.
+# The kinds of `Order`. These constants are plain numbers, not enums, because every task uses them.
 RUN = 1
 INTERRUPT = 2
 REPLY = 3
 REQUEST = 4
+# The flags of an INTERRUPT order.
 SOFT_LIMIT = 1
 STOP = 2
 RECYCLE = 3
 #: An interruption with this bit has the number of a signal in its other bits.
 SIGNAL = 128
+# The flag bits of a RUN order.
 MAY_HAND_OVER = 1
 LATE = 2
 EVENTS = 4
@@ -41,7 +45,18 @@ BACKEND_IS_BROKER = 16
 REPORTS_START = 32
 MAY_REPEAT = 64
 WAITS_IN_PLACE = 128
-SUCCEEDED, FAILED, RETRIED, REJECTED, IGNORED, REVOKED, UNDECODABLE, EXITED, UNSTORED, THROTTLED = range(1, 11)
+# The kinds of `End`.
+SUCCEEDED = 1
+FAILED = 2
+RETRIED = 3
+REJECTED = 4
+IGNORED = 5
+REVOKED = 6
+UNDECODABLE = 7
+EXITED = 8
+UNSTORED = 9
+THROTTLED = 10
+# What the worker does with the message of a job that has ended.
 ACKNOWLEDGE = 0
 REQUEUE = 1
 REJECT = 2
@@ -50,6 +65,7 @@ REJECT = 2
 READ_SOCKET = 40
 FETCH_NOTICES = 41
 
+# The kinds of frames that go to the worker.
 _READY = 1
 _END = 2
 _CALL = 3
@@ -64,6 +80,8 @@ _scan = json.JSONDecoder().raw_decode
 
 
 class Order(NamedTuple):
+    """One frame from the worker. `text` is JSON, and `body` is the body of a message, if there is one."""
+
     kind: int
     job: int
     flags: int
@@ -71,6 +89,7 @@ class Order(NamedTuple):
     body: bytes
 
     def value(self) -> Any:
+        """Decodes `text`, including kombu's envelopes for types such as datetimes."""
         if b'"__type__"' in self.text:
             try:
                 return self._with_envelopes()
@@ -82,13 +101,19 @@ class Order(NamedTuple):
         value = kombu_json.loads(self.text)
         if redis_transport.is_worker_broker:
             return value
-        if fields := value if self.kind == RUN else value[2] if self.kind == REQUEST else None:
+        if self.kind == RUN:
+            fields = value
+        elif self.kind == REQUEST:
+            _name, _arguments, fields = value
+        else:
+            fields = None
+        if fields:
             fields[0] = _naive(fields[0])
         return value
 
 
 def _naive(value: Any) -> Any:
-    """py-amqp reads the timestamps in headers as naive UTC times."""
+    """Removes the time zone from all datetimes in a value, because py-amqp reads headers as naive UTC times."""
     if isinstance(value, dict):
         return {key: _naive(item) for key, item in value.items()}
     if isinstance(value, list):
@@ -105,7 +130,7 @@ class End(NamedTuple):
     traceback: str = ""
     #: JSON: a result for the worker to store, or the main process's reply.
     result: bytes = b""
-    #: Seconds until a retry.
+    #: Seconds until a retry, or milliseconds for THROTTLED.
     delay: int = 0
 
 
@@ -134,6 +159,7 @@ class Channel:
             if not more:
                 return None
             data += more
+
         length, kind, job, flags, text_length = _ORDER.unpack_from(data)
         end = length + 4
         if len(data) < end:
@@ -148,6 +174,7 @@ class Channel:
                     return None
                 missing -= len(parts[-1])
             data = b"".join(parts)
+
         self.buffer = data[end:]
         body = _ORDER.size + text_length
         return Order(kind, job, flags, data[_ORDER.size : body], data[body:end])
@@ -156,20 +183,31 @@ class Channel:
         self._send(_REPORT.pack(5, _READY, is_instrumented()))
 
     def send_end(self, job: int, end: End, usage: bytes = b"", is_running: bool = False) -> None:
-        """`usage` comes from `usage.py`, if the job was measured. A job that `is_running` sends its end again later."""
+        """Sends the outcome of a job.
+
+        `usage` comes from `usage.py`, if the job was measured. A job that `is_running` sends its end again later.
+        """
         kind, answer, text, traceback, result, delay = end
-        first = text.encode(errors="replace")
-        second = traceback.encode(errors="replace")
-        length = _END_HEAD.size + len(first) + len(second) + len(result) + len(usage) + 4
-        head = _END_HEAD.pack(length, _OUTCOME if is_running else _END, job, kind, answer, delay, len(first))
-        parts = head, first, _LENGTH.pack(len(second)), second, _LENGTH.pack(len(result)), result, usage
+        text_bytes = text.encode(errors="replace")
+        traceback_bytes = traceback.encode(errors="replace")
+        length = _END_HEAD.size + len(text_bytes) + len(traceback_bytes) + len(result) + len(usage) + 4
+        head = _END_HEAD.pack(length, _OUTCOME if is_running else _END, job, kind, answer, delay, len(text_bytes))
+        parts = (
+            head,
+            text_bytes,
+            _LENGTH.pack(len(traceback_bytes)),
+            traceback_bytes,
+            _LENGTH.pack(len(result)),
+            result,
+            usage,
+        )
         self._send(b"".join(parts))
 
     def send_call(self, job: int, fields: dict[str, Any]) -> None:
-        self._send(_call(job, fields))
+        self._send(_encode_call(job, fields))
 
     def post_call(self, job: int, fields: dict[str, Any]) -> None:
-        self._post(_call(job, fields))
+        self._post(_encode_call(job, fields))
 
     def post_signalled(self, job: int) -> None:
         self._post(_REPORT.pack(5, _SIGNALLED, job))
@@ -178,14 +216,21 @@ class Channel:
         self._post(_REPORT.pack(5, _FINISHED, 0))
 
     def _post(self, frame: bytes) -> None:
-        """Never waits for the lock, because a signal handler or a finalizer may have interrupted its holder."""
+        """Queues a frame, and sends it now if the socket is free.
+
+        Never waits for the lock, because a signal handler or a finalizer may have interrupted its holder.
+        """
         self._posted.append(frame)
         if not self.sending.locked():
             with contextlib.suppress(ConnectionError):
                 self._send(b"")
 
     def _send(self, frame: bytes) -> None:
-        """Completes the frame before it raises a task's timeout. The worker would take the next frames for its rest."""
+        """Sends the posted frames and this one.
+
+        If a task's timeout interrupts a partial write, the frame is completed before the timeout is raised. Otherwise
+        the worker would read the next frames as the rest of this one.
+        """
         counts: list[int] = []
         interruption = None
         with self.sending:
@@ -196,15 +241,20 @@ class Channel:
                     # In one step, because a signal handler could raise before an assignment.
                     counts.extend(map(self.socket.send, [memoryview(frame)[sent:] if sent else frame]))
                 except BaseException as error:
-                    if not counts or isinstance(error, OSError) and error.errno:
+                    if not counts or (isinstance(error, OSError) and error.errno):
                         raise
                     interruption = error
         if interruption:
             raise interruption
 
 
-def _call(job: int, fields: dict[str, Any]) -> bytes:
-    """The field `attachments` holds bytes, which follow the JSON as they are."""
+def _encode_call(job: int, fields: dict[str, Any]) -> bytes:
+    """Returns the frame of a call.
+
+    The field `attachments` holds bytes, which follow the JSON as they are.
+    """
     attachments = fields.pop("attachments", ())
-    parts = [one for part in (json.dumps(fields).encode(), *attachments) for one in (_LENGTH.pack(len(part)), part)]
+    parts: list[bytes] = []
+    for part in (json.dumps(fields).encode(), *attachments):
+        parts += (_LENGTH.pack(len(part)), part)
     return b"".join([_REPORT.pack(sum(map(len, parts)) + 5, _CALL, job), *parts])

@@ -50,7 +50,7 @@ def exit_program(status: int, seconds: float = 2) -> NoReturn:
 
 
 def has_threads_to_join() -> bool:
-    return any(not one.daemon and one is not threading.main_thread() for one in threading.enumerate())
+    return any(not thread.daemon and thread is not threading.main_thread() for thread in threading.enumerate())
 
 
 def has_background_work() -> bool:

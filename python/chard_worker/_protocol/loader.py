@@ -13,7 +13,12 @@ from typing import Any, NamedTuple, NoReturn
 from .exiting import abandon_threads
 
 #: The kinds of orders. All but the first are `Order` in `Sources/Worker/ChardEngine/Python/PythonMainProcess.swift`.
-FORK, START, POOL_STARTED, CONNECTED, DISCONNECTED, POOL_STOPPED = range(1, 7)
+FORK = 1
+START = 2
+POOL_STARTED = 3
+CONNECTED = 4
+DISCONNECTED = 5
+POOL_STOPPED = 6
 
 _DESCRIPTOR = 3
 _ORDER = struct.Struct(">BII")
@@ -24,6 +29,8 @@ _PEAK = 0xF3
 
 
 class LoaderOrder(NamedTuple):
+    """One order from the worker to the main process."""
+
     kind: int
     #: The number of the new child.
     number: int
@@ -33,6 +40,8 @@ class LoaderOrder(NamedTuple):
 
 
 class Loader:
+    """The main process's end of that socket."""
+
     def __init__(self, descriptor: int = _DESCRIPTOR) -> None:
         self.parent = os.getppid()
         self.socket = socket.socket(fileno=descriptor)
@@ -43,6 +52,7 @@ class Loader:
         self._sending = threading.Lock()
 
     def report(self, manifest: dict[str, Any]) -> None:
+        """Sends the manifest, an error or a reply as JSON."""
         text = json.dumps(manifest).encode()
         self._send(struct.pack(">I", len(text)) + text)
         self.has_reported = True

@@ -17,7 +17,9 @@ _READ_TIMEOUT = struct.pack("ll", 0, 100_000)
 
 
 class WorkerCalls:
-    """Any thread, greenlet or signal handler may call, even while another call is in progress.
+    """A blocking, reentrant client for calls to the worker.
+
+    Any thread, greenlet or signal handler may call, even while another call is in progress.
 
     A call never yields to gevent, because a signal handler may run in gevent's hub. The worker answers at once.
     """
@@ -63,7 +65,7 @@ class WorkerCalls:
                 self._is_calling = True
                 while frame:
                     frame = frame[os.write(self._descriptor, frame) :]
-                while (reply := self._find(number, tidies=not is_nested)) is None:
+                while (reply := self._find(number, discards=not is_nested)) is None:
                     self._read()
             except ConnectionError:
                 return None
@@ -85,20 +87,21 @@ class WorkerCalls:
         if self._chunks[-1:] == [b""]:
             raise ConnectionResetError
 
-    def _find(self, number: int, tidies: bool) -> bytes | None:
+    def _find(self, number: int, discards: bool) -> bytes | None:
+        """Returns the reply to call `number` if it has arrived. With `discards`, complete replies are then dropped."""
         chunks = self._chunks.copy()
         data = b"".join(chunks)
         start = 0
-        found = None
+        reply = None
         while start + _REPLY.size <= len(data):
-            length, _, answered, _, _ = _REPLY.unpack_from(data, start)
+            length, _, reply_number, _, _ = _REPLY.unpack_from(data, start)
             end = start + 4 + length
-            if answered == number and end <= len(data):
-                found = data[start + _REPLY.size : end]
+            if reply_number == number and end <= len(data):
+                reply = data[start + _REPLY.size : end]
             start = end
-        if tidies and start == len(data):
+        if discards and start == len(data):
             del self._chunks[: len(chunks)]
-        return found
+        return reply
 
 
 worker_calls = WorkerCalls()

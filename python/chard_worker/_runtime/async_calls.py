@@ -35,7 +35,7 @@ class Threads:
         self._slots: dict[asyncio.AbstractEventLoop, asyncio.Semaphore] = {}
 
     def method(self, blocking: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P], Coroutine[Any, Any, R]]:
-        """The async form of a method."""
+        """Returns the async form of a blocking method, with `_async` added to its name."""
 
         @functools.wraps(blocking)
         async def run(this: S, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -46,9 +46,11 @@ class Threads:
         return run
 
     async def run(self, call: Callable[[], R]) -> R:
+        """Runs `call` on a thread, and returns its result."""
         job = current_job.get() if self._belongs_to_task else None
         if job is None:
             return await asyncio.shield(await self._start(call))
+
         token = object()
         job.step_calls[token] = asyncio.current_task()
         try:
@@ -62,6 +64,7 @@ class Threads:
             del job.step_calls[token]
 
     async def _start(self, call: Callable[[], R]) -> "asyncio.Future[R]":
+        """Waits for a free slot, starts the call's thread, and returns a future of its result."""
         loop = asyncio.get_running_loop()
         context = contextvars.copy_context()
         context.run(self._prepare)
@@ -72,7 +75,7 @@ class Threads:
             try:
                 report = functools.partial(ended.set_result, context.run(call))
             except StopIteration as error:
-                # A future rejects it, and would never end.
+                # A future rejects `StopIteration`, and would then never complete.
                 report = functools.partial(ended.set_exception, RuntimeError(f"the call raised {error!r}"))
             except BaseException as error:
                 report = functools.partial(ended.set_exception, error)
@@ -95,7 +98,7 @@ class Threads:
 
     def _slots_of(self, loop: asyncio.AbstractEventLoop) -> asyncio.Semaphore:
         if loop not in self._slots:
-            for closed in [one for one in list(self._slots) if one.is_closed()]:
+            for closed in [other for other in list(self._slots) if other.is_closed()]:
                 self._slots.pop(closed, None)
             self._slots[loop] = asyncio.Semaphore(self._limit)
         return self._slots[loop]

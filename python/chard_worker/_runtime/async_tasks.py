@@ -17,11 +17,15 @@ _Wrap = Callable[[Any, Callable[..., Any]], Callable[..., Any]]
 
 
 def is_needed(task: Any) -> bool:
+    """Returns whether the task's body or one of its handlers may return an awaitable."""
     return task_kinds.may_return_awaitable(task) or bool(async_handlers(task))
 
 
 def prepare(app: Any) -> None:
-    """Call it before the tracers are built."""
+    """Makes all of the app's tasks await their awaitables.
+
+    Call it before the tracers are built.
+    """
     request_stacks.install(app)
     inline_calls.install(app)
     for task in app.tasks.values():
@@ -36,22 +40,28 @@ def prepare_eager(task: Any) -> None:
 
 
 def prepare_task(task: Any) -> Callable[[], None]:
-    """Returns a function that undoes this."""
+    """Wraps the task's body and async handlers so that they are awaited. Returns a function that undoes this."""
     undo = contextlib.ExitStack()
     if task_kinds.may_return_awaitable(task):
-        _replace(*_place_to_await(task), _awaiting_body, task, undo)
+        _replace(*_attribute_to_wrap(task), _awaiting_body, task, undo)
     for name in async_handlers(task):
         _replace(task, name, _awaiting_handler, task, undo)
     return undo.close
 
 
 def async_handlers(task: Any) -> list[str]:
+    """Returns the names of the task's handlers that are `async def`."""
     handlers = {name: getattr(type(task), name, None) for name in _HANDLERS}
-    return [name for name, one in handlers.items() if one and inspect.iscoroutinefunction(inspect.unwrap(one))]
+    return [
+        name for name, handler in handlers.items() if handler and inspect.iscoroutinefunction(inspect.unwrap(handler))
+    ]
 
 
-def _place_to_await(task: Any) -> tuple[Any, str]:
-    """As far inside as possible, so that `autoretry_for`, `pydantic=True` and an app context span the whole run."""
+def _attribute_to_wrap(task: Any) -> tuple[Any, str]:
+    """Returns the object and the attribute whose function's result must be awaited.
+
+    It is as far inside as possible, so that `autoretry_for`, `pydantic=True` and an app context span the whole run.
+    """
     if task_kinds.has_own_call(task):
         leaves_body = task_kinds.option(task) or task_kinds.call_returns_body(task)
         if task_kinds.has_async_call(task) or not leaves_body:
@@ -62,10 +72,12 @@ def _place_to_await(task: Any) -> tuple[Any, str]:
 
 
 def _replace(owner: Any, name: str, wrap: _Wrap, task: Any, undo: contextlib.ExitStack) -> None:
+    """Wraps `owner.name` unless it is already wrapped for this task, and adds the reverse to `undo`."""
     function = getattr(owner, name)
     was_own = name in getattr(owner, "__dict__", [name])
     if getattr(function, "_chard_awaits", None) is task:
         return
+
     wrapper = functools.wraps(function)(wrap(task, function))
     vars(wrapper)["_chard_awaits"] = task
     setattr(owner, name, wrapper)
@@ -73,18 +85,25 @@ def _replace(owner: Any, name: str, wrap: _Wrap, task: Any, undo: contextlib.Exi
     @undo.callback
     def restore() -> None:
         # A test may have replaced it since.
-        if getattr(owner, name) is wrapper:
-            setattr(owner, name, function) if was_own else delattr(owner, name)
+        if getattr(owner, name) is not wrapper:
+            return
+        if was_own:
+            setattr(owner, name, function)
+        else:
+            delattr(owner, name)
 
 
 def _awaiting_body(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps a task's body, so that the tracer's call blocks until the awaitable has its value."""
+
     def run(*args: Any, **kwargs: Any) -> Any:
         job = current_job.get()
         is_applied = inline_calls.is_applied(task)
-        if job is None or job.task is not task or job.is_called or job.run and _is_on_loop():
+        if job is None or job.task is not task or job.is_called or (job.run and _is_on_loop()):
             # Other code that calls the task gets the coroutine.
             result = function(*args, **kwargs)
             return inline_calls.complete(result) if is_applied else result
+
         job.is_called = True
         try:
             if not inline_calls.needs_loop(result := function(*args, **kwargs)):
@@ -102,6 +121,8 @@ def _is_on_loop() -> bool:
 
 
 def _awaiting_handler(task: Any, function: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps an async handler, so that a call from Celery or from the main process blocks until it has ended."""
+
     def run(*args: Any, **kwargs: Any) -> Any:
         result = function(*args, **kwargs)
         # The app's own call is awaited by the app.

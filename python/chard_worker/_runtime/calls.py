@@ -15,6 +15,7 @@ call_ids = itertools.count(1)
 
 
 def running_job() -> Job:
+    """Returns the current job, or raises `ChardError` outside a task."""
     job = current_job.get()
     if job is None:
         raise ChardError(
@@ -26,6 +27,7 @@ def running_job() -> Job:
 
 
 def call(job: Job, name: str, **fields: Any) -> Any:
+    """Calls the worker and returns the reply's value. Raises `Stopped` if a later run has replaced this one."""
     reply = job.pool.call(job, {"id": next(call_ids), "name": name, **fields})
     if reply.get("error") == "superseded":
         raise Stopped(1)

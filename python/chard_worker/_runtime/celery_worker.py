@@ -33,7 +33,10 @@ command = click.Command(
 
 
 def disable() -> None:
-    """For the processes of Chard's own worker, which send the same signals."""
+    """Turns this module's startup receivers off.
+
+    For the processes of Chard's own worker, which send the same signals.
+    """
     signals.worker_init.disconnect(_worker_starts)
     signals.worker_process_init.disconnect(_process_starts)
 
@@ -45,10 +48,10 @@ def _worker_starts(sender: Any, **_: object) -> None:
 
     # A child that is spawned, as on macOS and Windows, imports these modules.
     sender.app.conf.include = (__name__, *sender.app.conf.include)
-    pools = {one.__module__ for one in get_implementation(sender.pool_cls).__mro__}
+    pools = {base.__module__ for base in get_implementation(sender.pool_cls).__mro__}
     _install(sender.app, runs_async=bool(pools & _ASYNC_POOLS))
     tasks = sender.app.tasks.items() if "celery.concurrency.eventlet" in pools else ()
-    if names := [name for name, one in tasks if is_async(one)]:
+    if names := [name for name, task in tasks if is_async(task)]:
         text = "the task %s is `async def`, which does not work with eventlet; use another pool"
         logging.getLogger("chard_worker").warning(text, names[0])
 
@@ -68,7 +71,7 @@ def _process_starts(sender: str | None = None, **_: object) -> None:
 
 
 def _install(app: Any, runs_async: bool) -> bool:
-    """Returns whether tracers that exist already are out of date."""
+    """Connects the task signals and prepares async tasks. Returns whether existing tracers are out of date."""
     global _is_installed
     from . import async_tasks, task_kinds
 
@@ -80,6 +83,7 @@ def _install(app: Any, runs_async: bool) -> bool:
     waits.install()
     if not runs_async or not any(map(async_tasks.is_needed, app.tasks.values())):
         return False
+
     _async_tasks.update(name for name, task in app.tasks.items() if task_kinds.is_async(task))
     signals.worker_ready.connect(startup_context.capture)
     async_tasks.prepare(app)
@@ -87,7 +91,10 @@ def _install(app: Any, runs_async: bool) -> bool:
 
 
 def _task_starts(task: Any, **_: object) -> None:
-    """A task that runs inline belongs to the job of its caller."""
+    """Creates the job for a task that Celery's worker has received.
+
+    A task that runs inline belongs to the job of its caller.
+    """
     global _is_paused
     if task.request.is_eager:
         return
@@ -118,18 +125,21 @@ def _process_ends(**_: object) -> None:
 
 
 def _process_forks(**_: object) -> None:
-    """An async errback or handler has opened them in the main process, and the child must not get its connections."""
+    """Closes the lifespans before a fork, so that the child does not inherit their connections.
+
+    An async errback or handler may have opened them in the main process.
+    """
     if lifespans := _loaded("lifespans"):
         lifespans.close_all(_FORK_SECONDS)
 
 
 def _loaded(name: str) -> Any:
-    """These modules import asyncio, which takes memory that most apps can save."""
+    """Returns a module of this package only if it is already imported, because asyncio costs memory."""
     return sys.modules.get(f"{__package__}.{name}")
 
 
 def _prepare_eager_tasks() -> None:
-    """Otherwise `apply()` would succeed with a coroutine that never runs."""
+    """Patches `Task.apply`, which would otherwise succeed with a coroutine that never runs."""
     original = Task.apply
 
     @functools.wraps(original)

@@ -16,7 +16,9 @@ _STOP_SECONDS = 10.0
 
 
 class CoroutineRun:
-    """It lasts until the calls that it has left in threads have ended, unless it is stopped.
+    """Runs one awaitable as an asyncio task, and lets another thread cancel it and read its outcome.
+
+    It lasts until the calls that it has left in threads have ended, unless it is stopped.
 
     `orm` runs the calls of `sync_to_async`. Without it, they run where those of the caller would. `cancels_subtasks` is
     for a process that is not replaced after a stop.
@@ -34,7 +36,7 @@ class CoroutineRun:
         orm: orm_threads.ORMThread | None,
         cancels_subtasks: bool = False,
     ) -> None:
-        #: Set while it runs.
+        #: The asyncio task, while the body is running.
         self.task: asyncio.Task[None] | None = None
         self.work = StartedWork(loop, job and job.task)
         self._job = job
@@ -60,16 +62,24 @@ class CoroutineRun:
 
     @property
     def is_interrupted(self) -> bool:
-        """False if the coroutine has handled a soft limit and returned."""
-        return self.is_stopped or self._cancellations > 0 and self._error is not None
+        """Whether a stop or a soft time limit has ended the body.
+
+        False if the coroutine has handled a soft limit and returned.
+        """
+        return self.is_stopped or (self._cancellations > 0 and self._error is not None)
 
     @property
     def has_left_work(self) -> bool:
-        """After a soft limit, the task's subtasks and subprocesses may be meant to go on."""
+        """Whether a stopped task still has subtasks, threads or subprocesses running.
+
+        After a soft limit, the task's subtasks and subprocesses may be meant to go on.
+        """
         return self.is_stopped and self.work.is_running()
 
     def start(self, body: Awaitable[Any], on_end: Callable[[object], object]) -> None:
-        """The body gets a copy of the caller's context variables. `on_end` is called on the loop.
+        """Schedules the body on the loop.
+
+        The body gets a copy of the caller's context variables. `on_end` is called on the loop.
 
         A caller that was interrupted may call it again. The body starts once.
         """
@@ -77,14 +87,17 @@ class CoroutineRun:
             self.work.loop.call_soon_threadsafe(self._create_task, body, on_end)
 
     def cancel(self, stops: bool) -> None:
-        """From any thread. With `stops`, the outcome no longer counts."""
+        """Cancels the body, from any thread. With `stops`, its outcome no longer counts."""
         if self._has_ended:
             return
         self.is_stopped |= stops
         self.work.loop.call_soon_threadsafe(self._cancel, stops)
 
     def result(self, interruption: BaseException | None = None) -> Any:
-        """Raises `interruption` in place of the `CancelledError` that it has caused."""
+        """Returns the body's value, or raises its exception.
+
+        Raises `interruption` in place of the `CancelledError` that it has caused.
+        """
         value = self._value
         error = self._error
         if interruption and self.is_stopped:
@@ -110,7 +123,7 @@ class CoroutineRun:
         # The worker repeats a stop. That must not withdraw the call with which the coroutine cleans up.
         if self.task and not (self._is_stopping and self.work.calls()):
             self.task.cancel()
-        # After the first one, the coroutine may still end them itself.
+        # After the first cancellation, the coroutine may still end its subprocesses itself.
         if self.is_stopped and self._cancellations > 1:
             self.work.kill_subprocesses()
         if stops and not self._is_stopping:
@@ -127,14 +140,19 @@ class CoroutineRun:
             self.work.loop.call_later(_STOP_SECONDS, self._abandon)
 
     async def _perform(self, body: Awaitable[Any]) -> None:
-        """Catches `SystemExit` too, which would stop the loop."""
+        """Awaits the body, records its outcome, and waits for the steps and calls that it has left running.
+
+        It catches `SystemExit` too, which would otherwise stop the loop.
+        """
         self.task = asyncio.current_task()
         self._error = None
         if self._cancellations and self.task:
             self.work.loop.call_soon(self.task.cancel)
+
         token = started_work.current.set(self.work)
         if self._orm:
             orm_threads.use(self._orm)
+
         try:
             if lifespans.registered:
                 await lifespans.open_all()
@@ -143,14 +161,17 @@ class CoroutineRun:
             self._error = error
             if inspect.iscoroutine(body) and inspect.getcoroutinestate(body) == inspect.CORO_CREATED:
                 body.close()
+
         if self._job and self._job.step_calls:
             await self._wait_for_steps(self._job)
         if self._orm:
             self._orm.end(self.work.subtasks())
+
         # A signal raises `Stopped` in a coroutine that blocks.
         if not isinstance(self._error, Stopped):
             for call in self.work.calls():
                 await self._wait_for_call(call)
+
         self.task = None
         self._has_ended = True
         if self.is_stopped:
@@ -170,7 +191,10 @@ class CoroutineRun:
                 await ended.wait()
 
     async def _wait_for_steps(self, job: Job) -> None:
-        """`gather` leaves its other steps running when one fails. A retry must not take them for interrupted."""
+        """Waits for the job's `once` steps, and cancels them if the job is interrupted.
+
+        `gather` leaves its other steps running when one fails. A retry must not take them for interrupted.
+        """
         cancelled: set[Any] = set()
         while job.step_calls:
             if job.interruption:

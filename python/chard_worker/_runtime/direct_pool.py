@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class DirectPool:
-    """Belongs to one job. It loads and connects nothing until the task uses a feature."""
+    """The pool of one job under Celery. It loads and connects nothing until the task uses a feature."""
 
     def __init__(self, task: Any, request: Any) -> None:
         self.job = Job(None, self)
@@ -34,7 +34,7 @@ class DirectPool:
         return self._run.answer(fields)
 
     def end(self, state: str | None) -> None:
-        """`state` is None if the run was stopped. Otherwise this waits for the steps in the task's threads."""
+        """Ends the job, after the steps in its threads. `state` is None for a stopped run, which does not wait."""
         try:
             while state and self.job.step_calls and not self.job.interruption:
                 time.sleep(0.01)

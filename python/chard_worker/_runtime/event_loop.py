@@ -18,13 +18,15 @@ from . import started_work
 
 
 class _State:
+    """The loop of this process and who runs it. A forked child starts with a new state."""
+
     def __init__(self) -> None:
         self.lock = threading.RLock()
         self.loop: asyncio.AbstractEventLoop | None = None
         #: While a thread runs the loop, an event that it sets when it has stopped.
         self.stopped: threading.Event | None = None
         self.is_stopping = False
-        #: The references to the loop when the app was given it.
+        #: The loop's reference count when it was offered to the app. A higher count means that the app kept it.
         self.references = 0
         self.is_shared: bool | None = None
 
@@ -58,6 +60,7 @@ def is_shared() -> bool:
 
 
 def running() -> asyncio.AbstractEventLoop:
+    """Returns the loop, after starting a thread for it if none is running it."""
     with _state.lock:
         if _state.stopped is None:
             own_threads.start(_run, *_claim())
@@ -67,7 +70,7 @@ def running() -> asyncio.AbstractEventLoop:
 
 @contextlib.contextmanager
 def serving() -> Iterator[tuple[asyncio.AbstractEventLoop, Callable[[], None]]]:
-    """Gives the loop, and a function that runs it on this thread until `pause`."""
+    """Yields the loop, and a function that runs it on this thread until `pause` is called."""
     with _state.lock:
         pause()
         loop, stopped = _claim()
@@ -122,6 +125,7 @@ def _loop() -> asyncio.AbstractEventLoop:
 
 
 def _claim() -> tuple[asyncio.AbstractEventLoop, threading.Event]:
+    """Marks the loop as running. Returns it with the event to set when it has stopped."""
     loop = _loop()
     _state.stopped = threading.Event()
     _state.is_stopping = False
@@ -143,10 +147,14 @@ def _run(loop: asyncio.AbstractEventLoop, stopped: threading.Event) -> None:
 
 @contextlib.contextmanager
 def _hidden_from_other_greenlets() -> Iterator[None]:
-    """gevent's threads share one real thread. If they saw a running loop, Django and `asyncio.run` would fail."""
+    """Gives each greenlet its own idea of the running loop.
+
+    gevent's threads share one real thread. If they saw a running loop, Django and `asyncio.run` would fail.
+    """
     if not own_threads.are_green():
         yield
         return
+
     greenlet = sys.modules["greenlet"]
 
     def switch(event: str, greenlets: tuple[Any, Any]) -> None:
@@ -171,7 +179,7 @@ def _forget_in_child() -> None:
 
 @atexit.register
 def _close_if_idle() -> None:
-    """Otherwise asyncio warns of an unclosed loop."""
+    """Closes an unused loop at exit, because asyncio would warn about it."""
     if _state.loop and _state.stopped is None and not _state.references and not _state.loop.is_running():
         _state.loop.close()
 

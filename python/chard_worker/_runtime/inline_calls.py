@@ -18,7 +18,10 @@ MAPS = ("celery.map", "celery.starmap")
 
 
 def install(app: Any) -> None:
-    """Call it before the tracers are built. `async_tasks.py` prepares the tasks for `apply`."""
+    """Makes errbacks and `map` await their results.
+
+    Call it before the tracers are built. `async_tasks.py` prepares the tasks for `apply`.
+    """
     Signature.__call__ = completing_errbacks(Signature.__call__)
     for name in MAPS:
         if task := app.tasks.get(name):
@@ -31,7 +34,7 @@ def complete(result: Any) -> Any:
 
 
 def needs_loop(result: Any) -> bool:
-    """A future is already running, on a loop of the app's own."""
+    """Returns whether the result is an awaitable other than a future, which already runs on the app's own loop."""
     return inspect.isawaitable(result) and not hasattr(type(result), "add_done_callback")
 
 
@@ -43,7 +46,7 @@ def wait(job: Job | None, body: Awaitable[Any]) -> Any:
 
 
 def is_applied(task: Any) -> bool:
-    """True once for each `apply`: when its tracer calls the task."""
+    """Returns True once for each `apply`, when its tracer calls the task."""
     request = task.request
     if not request.is_eager or request.called_directly or vars(request).get("_chard_is_called"):
         return False
@@ -52,29 +55,33 @@ def is_applied(task: Any) -> bool:
 
 
 def completing_errbacks(call: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps `Signature.__call__`, so that a call with an errback's arguments is awaited."""
+
     @functools.wraps(call)
     def run(self: Any, /, *args: Any, **kwargs: Any) -> Any:
         result = call(self, *args, **kwargs)
         return complete(result) if len(args) == 3 and isinstance(args[0], Context) else result
 
-    return _marked(run, call)
+    return _unless_wrapped(run, call)
 
 
 def completing_items(call: Callable[..., Any]) -> Callable[..., Any]:
+    """Wraps the body of `map` or `starmap`, so that each item of its result is awaited."""
+
     @functools.wraps(call)
     def run(*args: Any, **kwargs: Any) -> Any:
         items = call(*args, **kwargs)
         try:
-            return [complete(one) for one in items]
+            return [complete(item) for item in items]
         finally:
-            for one in items:
-                if inspect.iscoroutine(one) and inspect.getcoroutinestate(one) == inspect.CORO_CREATED:
-                    one.close()
+            for item in items:
+                if inspect.iscoroutine(item) and inspect.getcoroutinestate(item) == inspect.CORO_CREATED:
+                    item.close()
 
-    return _marked(run, call)
+    return _unless_wrapped(run, call)
 
 
-def _marked(wrapper: Callable[..., Any], original: Callable[..., Any]) -> Callable[..., Any]:
-    """A function is wrapped only once."""
+def _unless_wrapped(wrapper: Callable[..., Any], original: Callable[..., Any]) -> Callable[..., Any]:
+    """Returns `wrapper`, or `original` if that is already such a wrapper."""
     vars(wrapper)["_chard_completes"] = True
     return original if hasattr(original, "_chard_completes") else wrapper

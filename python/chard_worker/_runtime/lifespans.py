@@ -38,7 +38,7 @@ class Lifespan(Generic[T]):
         """What the function has yielded."""
         values = self._values.copy()
         loop = asyncio._get_running_loop()
-        if loop in values or loop is None and values:
+        if loop in values or (loop is None and values):
             return values[loop or next(reversed(values))]
         raise ChardError(
             f"the lifespan {self._name} is not open here; it is open for async tasks in a worker and with the pytest "
@@ -61,8 +61,9 @@ def lifespan(function: Callable[..., AsyncIterator[T]] | Callable[..., AbstractA
     is_plain = inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(inspect.unwrap(function))
     if is_plain or not callable(function):
         raise TypeError("@lifespan needs an `async def` function that has one `yield`")
-    registered.append(one := Lifespan[T](function))
-    return one
+    resource = Lifespan[T](function)
+    registered.append(resource)
+    return resource
 
 
 registered: list[Lifespan[Any]] = []
@@ -71,50 +72,53 @@ registered: list[Lifespan[Any]] = []
 class _Holder:
     """Keeps one lifespan open in an asyncio task of its own, because a task group must end where it has begun."""
 
-    def __init__(self, one: Lifespan[Any], loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, resource: Lifespan[Any], loop: asyncio.AbstractEventLoop) -> None:
         self.opened: asyncio.Future[None] = loop.create_future()
         self.closed: concurrent.futures.Future[None] = concurrent.futures.Future()
         # Without the context variables of the task that happens to need it first.
-        self.task = contextvars.Context().run(loop.create_task, self._hold(one))
-        self.task.add_done_callback(functools.partial(self._ended, (loop, one)))
+        self.task = contextvars.Context().run(loop.create_task, self._hold(resource))
+        self.task.add_done_callback(functools.partial(self._ended, (loop, resource)))
 
-    async def _hold(self, one: Lifespan[Any]) -> None:
+    async def _hold(self, resource: Lifespan[Any]) -> None:
         startup_context.apply()
         _is_opening.set(True)
-        async with one():
+        async with resource():
             self.opened.set_result(None)
             # The code after the `yield` runs without a `finally`.
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.Event().wait()
 
     def _ended(self, key: tuple[asyncio.AbstractEventLoop, Lifespan[Any]], task: "asyncio.Task[None]") -> None:
+        _, resource = key
         _holders.pop(key, None)
         error = None if task.cancelled() else task.exception()
         if not self.opened.done():
-            self.opened.set_exception(error or ChardError(f"the lifespan {key[1]._name} was cancelled while it opened"))
+            self.opened.set_exception(
+                error or ChardError(f"the lifespan {resource._name} was cancelled while it opened")
+            )
             # It is reported by the tasks that wait for it, if there are any.
             self.opened.exception()
         elif error:
-            logger.error("the lifespan %s has failed: %r", key[1]._name, error, exc_info=error)
+            logger.error("the lifespan %s has failed: %r", resource._name, error, exc_info=error)
         self.closed.set_result(None)
 
 
-#: In the order in which they have opened.
+#: The open lifespans, in the order in which they were opened.
 _holders: dict[tuple[asyncio.AbstractEventLoop, Lifespan[Any]], _Holder] = {}
 
 
 async def open_all() -> None:
-    """Opens those that are not open on the running loop. After a failure, the next call tries again."""
+    """Opens the lifespans that are not open on the running loop. After a failure, the next call tries again."""
     loop = asyncio.get_running_loop()
-    for one in registered:
-        if loop not in one._values and not _is_opening.get():
-            if (loop, one) not in _holders:
-                _holders[loop, one] = _Holder(one, loop)
-            await asyncio.shield(_holders[loop, one].opened)
+    for resource in registered:
+        if loop not in resource._values and not _is_opening.get():
+            if (loop, resource) not in _holders:
+                _holders[loop, resource] = _Holder(resource, loop)
+            await asyncio.shield(_holders[loop, resource].opened)
 
 
 async def open_at_startup() -> None:
-    """Tasks need not wait for this: each opens what is missing, and fails if that fails."""
+    """Opens the lifespans, and only logs a failure. Each task opens any that is missing, and fails if it cannot."""
     text = "a lifespan is still opening after %d s, and async tasks wait for it; check the servers that it connects to"
     timer = asyncio.get_running_loop().call_later(_SLOW_SECONDS, logger.warning, text, _SLOW_SECONDS)
     try:
@@ -127,11 +131,11 @@ async def open_at_startup() -> None:
 
 @atexit.register
 def close_all(timeout: float | None = None) -> None:
-    """Blocks until they are closed, last to first. `timeout` applies to each."""
-    for (loop, one), holder in reversed(_holders.copy().items()):
+    """Closes the lifespans in reverse order, and blocks until they are closed. `timeout` applies to each."""
+    for (loop, resource), holder in reversed(_holders.copy().items()):
         if loop.is_closed():
-            _holders.pop((loop, one), None)
-            one._values.pop(loop, None)
+            _holders.pop((loop, resource), None)
+            resource._values.pop(loop, None)
         else:
             _close(loop, holder, timeout)
 
@@ -153,11 +157,11 @@ def _close(loop: asyncio.AbstractEventLoop, holder: _Holder, timeout: float | No
 
 
 def _forget_in_child() -> None:
-    """They stay referenced, because their finalizers would use the parent's connections."""
-    _inherited.append((_holders.copy(), [one._values for one in registered]))
+    """Forgets the parent's lifespans. They stay referenced, because their finalizers would use its connections."""
+    _inherited.append((_holders.copy(), [resource._values for resource in registered]))
     _holders.clear()
-    for one in registered:
-        one._values = {}
+    for resource in registered:
+        resource._values = {}
 
 
 _inherited: list[object] = []

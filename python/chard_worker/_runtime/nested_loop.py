@@ -11,15 +11,17 @@ _depths: collections.Counter[asyncio.AbstractEventLoop] = collections.Counter()
 
 
 def is_possible(loop: asyncio.AbstractEventLoop) -> bool:
-    """It is not with uvloop."""
+    """Returns whether the loop can be run from inside one of its callbacks. uvloop cannot."""
     return isinstance(loop, asyncio.BaseEventLoop) and _depths[loop] < _MAX_DEPTH
 
 
 def run_until(loop: Any, is_done: Callable[[], bool]) -> None:
+    """Runs iterations of a loop that is already running on this thread, until `is_done` returns True."""
     task = asyncio.current_task(loop)
     pending = len(loop._ready)
     if task:
         asyncio._leave_task(loop, task)
+
     _depths[loop] += 1
     try:
         while not is_done():

@@ -39,15 +39,17 @@ _thread = threading.local()
 
 
 class ConnectionLimit:
+    """A fair semaphore of `Permit`s, which reclaims those of idle tasks while others are waiting."""
+
     @classmethod
     def of_django(cls, count: int) -> "ConnectionLimit | None":
-        """None unless the app uses Django."""
+        """Returns a limit of `count`, or of Django's pool size if that is lower. Returns None without Django."""
         conf = sys.modules.get("django.conf")
         if conf is None or not conf.settings.configured:
             return None
-        pools = [one.get("OPTIONS", {}).get("pool") for one in conf.settings.DATABASES.values()]
+        pools = [database.get("OPTIONS", {}).get("pool") for database in conf.settings.DATABASES.values()]
         # Beyond the size of Django's own pool, a task would fail after that pool's timeout.
-        sizes = [4 if one is True else one.get("max_size") or one.get("min_size", 4) for one in pools if one]
+        sizes = [4 if pool is True else pool.get("max_size") or pool.get("min_size", 4) for pool in pools if pool]
         return cls(min([count, *sizes]), min(sizes, default=math.inf))
 
     def __init__(self, count: int, pool_size: float) -> None:
@@ -62,9 +64,10 @@ class ConnectionLimit:
         install()
 
     def acquire(self, permit: "Permit") -> None:
+        """Blocks until the permit is granted. The task's time limits are paused meanwhile."""
         with self._lock:
             if self._free > 0:
-                self._free = self._free - 1
+                self._free -= 1
                 permit.is_held = True
                 return
             permit.turn.clear()
@@ -96,11 +99,12 @@ class ConnectionLimit:
             self._idle[permit] = time.monotonic()
 
     def end_idling(self, permit: "Permit") -> bool:
-        """Returns whether it has been idle for a while."""
+        """Marks the permit as in use. Returns whether it had been idle for at least `_IDLE_SECONDS`."""
         with self._lock:
             return time.monotonic() - self._idle.pop(permit, math.inf) >= _IDLE_SECONDS
 
     def _reclaim(self) -> None:
+        """Runs while tasks are waiting: closes idle connections, and grants an extra permit if nothing moves."""
         while True:
             with self._lock:
                 if not self._waiting:
@@ -108,7 +112,7 @@ class ConnectionLimit:
                     return
                 now = time.monotonic()
                 waiting = len(self._waiting)
-                idle = [one for one, since in self._idle.items() if now - since >= _IDLE_SECONDS][:waiting]
+                idle = [permit for permit, since in self._idle.items() if now - since >= _IDLE_SECONDS][:waiting]
                 for permit in idle:
                     # A cursor may be closed without another call, so a later round tries again.
                     del self._idle[permit]
@@ -119,14 +123,20 @@ class ConnectionLimit:
                         self._free -= 1
                         self._grant_next()
             if is_stuck:
-                text = "async tasks have kept this process's %d database connections for %d s, so %s; if the database "
-                text += "allows more, raise %s"
-                effect = "another one is opened" if grows else "others wait"
-                setting = "chard_async_connections" if grows else "max_size in Django's option pool"
-                logger.warning(text, self._count, _STUCK_SECONDS, effect, setting)
+                self._warn_of_stall(grows)
             for permit in idle:
                 permit.reclaim()
             time.sleep(_IDLE_SECONDS / 4)
+
+    def _warn_of_stall(self, grows: bool) -> None:
+        logger.warning(
+            "async tasks have kept this process's %d database connections for %d s, so %s; if the database "
+            "allows more, raise %s",
+            self._count,
+            _STUCK_SECONDS,
+            "another one is opened" if grows else "others wait",
+            "chard_async_connections" if grows else "max_size in Django's option pool",
+        )
 
 
 class Permit:
@@ -142,6 +152,7 @@ class Permit:
         self._has_state = False
 
     def run(self, call: Callable[[], Any]) -> Any:
+        """Runs one of the task's calls, and then releases the permit or marks it idle if possible."""
         _thread.permit = self
         if self._limit.end_idling(self) and self._is_replaceable():
             # The server may have restarted, or closed the idle connection.
@@ -151,7 +162,7 @@ class Permit:
         try:
             return call()
         finally:
-            if self.is_held and all(one.connection is None for one in self._connections):
+            if self.is_held and all(connection.connection is None for connection in self._connections):
                 self.release()
             elif self.is_held and not (self._has_state or self._is_in_transaction()):
                 self._limit.begin_idling(self)
@@ -163,9 +174,10 @@ class Permit:
 
     def reclaim(self) -> None:
         with contextlib.suppress(RuntimeError):  # The task has ended.
-            self._executor.submit(self._close_if_unnoticed)
+            self._executor.submit(self._close_if_replaceable)
 
     def connects(self, connection: Any) -> None:
+        """Acquires the permit before Django opens a connection."""
         if connection.vendor == "sqlite":
             # A cursor that stayed open between calls would keep other tasks from writing.
             connection.features.can_use_chunked_reads = False
@@ -173,25 +185,30 @@ class Permit:
         if not self.is_held:
             self._limit.acquire(self)
         self._connections.add(connection)
-        # Such as for the driver's own connection, whose use cannot be seen.
+        # Any other caller may use the driver's own connection, where its statements cannot be seen.
         self._has_state = self._has_state or not _is_called_by(_STATELESS | {(_BASE, "_cursor")})
 
     def opens(self, connection: Any, cursor: Any) -> None:
+        """Records a new cursor, and whether it may leave state in the database session."""
         if connection.vendor != "sqlite":
             self._cursors.add(cursor)
             self._has_state = self._has_state or not _is_called_by(_STATELESS)
 
     def _is_replaceable(self) -> bool:
+        """Returns whether the connections could be closed and opened again without the task noticing."""
         return not (self._has_state or self._cursors or self._is_in_transaction())
 
-    def _close_if_unnoticed(self) -> None:
+    def _close_if_replaceable(self) -> None:
         if self.is_held and self._is_replaceable():
             for connection in self._connections:
                 _close(connection)
             self.release()
 
     def _is_in_transaction(self) -> bool:
-        return any(one.connection and (one.in_atomic_block or not one.autocommit) for one in self._connections)
+        return any(
+            connection.connection and (connection.in_atomic_block or not connection.autocommit)
+            for connection in self._connections
+        )
 
 
 def _close(connection: Any) -> None:
@@ -208,6 +225,7 @@ def _is_called_by(functions: set[tuple[str, str]]) -> bool:
 
 @functools.cache
 def install() -> None:
+    """Patches Django, so that each connection and each cursor is reported to the thread's permit."""
     from django.db.backends.base.base import BaseDatabaseWrapper
 
     connect = BaseDatabaseWrapper.connect

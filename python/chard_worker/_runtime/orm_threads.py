@@ -24,6 +24,8 @@ from .sqlite_thread import SQLiteShare
 
 
 class ORMThread(Protocol):
+    """The executor that asgiref uses for one task's thread-sensitive calls."""
+
     def submit(self, call: Callable[..., Any], /, *args: Any) -> "Future[Any]": ...
 
     def abandon(self) -> None:
@@ -34,7 +36,7 @@ class ORMThread(Protocol):
 
 
 def for_job(job: Job, limit: ConnectionLimit | None = None) -> ORMThread | None:
-    """None unless the app uses asgiref."""
+    """Returns the ORM thread for a job, or None if the app does not use asgiref."""
     if "asgiref.sync" not in sys.modules:
         return None
     reuse_max = job.task.app.conf.get("CELERY_DB_REUSE_MAX") or 0
@@ -42,7 +44,7 @@ def for_job(job: Job, limit: ConnectionLimit | None = None) -> ORMThread | None:
 
 
 def use(thread: ORMThread) -> None:
-    """For the current context, as Django's ASGI handler does for a request."""
+    """Sends the current context's `sync_to_async` calls to `thread`, as Django's ASGI handler does for a request."""
     if asgiref := sys.modules.get("asgiref.sync"):
         asgiref.SyncToAsync.thread_sensitive_context.set(key := asgiref.ThreadSensitiveContext())
         asgiref.SyncToAsync.context_to_thread_executor[key] = thread
@@ -82,11 +84,12 @@ class TaskThread:
         if subtasks:
             # Not `gather`, which would keep asyncio from logging their errors.
             def close_after_last(ended: "asyncio.Task[Any]") -> None:
-                left.discard(ended)
-                if not left:
+                remaining.discard(ended)
+                if not remaining:
                     self._close()
 
-            for subtask in (left := set(subtasks)):
+            remaining = set(subtasks)
+            for subtask in remaining:
                 subtask.add_done_callback(close_after_last)
         else:
             self._close()
@@ -96,7 +99,10 @@ class TaskThread:
         spare_connections.enable(self._reuse_max)
 
     def _close(self) -> None:
-        """The task waits for this call too, so its locks in the database are free when its result is stored."""
+        """Closes the thread's connections and ends the thread.
+
+        The task waits for this call too, so its locks in the database are free when its result is stored.
+        """
         if self._executor:
             self._executor.submit(_close_connections, self._permit)
             self._executor.shutdown(wait=False)
@@ -115,7 +121,10 @@ def _close_connections(permit: Permit | None) -> None:
 
 
 class CallerThread:
-    """The thread that waits for the task makes the calls, so they are in its transaction, such as that of a test."""
+    """An ORM thread that is the caller's own.
+
+    The thread that waits for the task makes the calls, so they are in its transaction, such as that of a test.
+    """
 
     def __init__(self) -> None:
         self.is_finished = False
@@ -162,17 +171,25 @@ class CallerThread:
         self._calls.put(None)
 
     def serve_one(self, timeout: float) -> None:
-        """Passes on a time limit or a termination that interrupts the call."""
+        """Runs the next call, waiting up to `timeout` seconds for one.
+
+        Passes on a time limit or a termination that interrupts the call.
+        """
         if (broken := self._current) and not broken.done():
             # Only now, after the task has been cancelled.
             broken.set_exception(CancelledError())
+
         try:
             item = self._calls.get(timeout=timeout)
         except queue.Empty:
             return
-        if item is None or not item[0].set_running_or_notify_cancel():
+
+        if item is None:
             return
         future, call, args = item
+        if not future.set_running_or_notify_cancel():
+            return
+
         self._current = future
         try:
             future.set_result(call(*args))

@@ -19,6 +19,8 @@ _SESSION = (
 
 
 class _Connection(NamedTuple):
+    """An open connection that may serve further tasks."""
+
     #: Django's object.
     database: Any
     #: Its settings when it connected. An app may change them, for example for each tenant.
@@ -33,13 +35,13 @@ _thread = threading.local()
 
 
 def enable(reuse_max: int) -> None:
-    """For the current thread."""
+    """Lets each connection of the current thread serve up to `reuse_max` tasks. 0 turns reuse off."""
     _thread.reuse_max = reuse_max
     _thread.connections = {}
 
 
 def adopt(database: Any) -> bool:
-    """Returns whether Django's object has got a spare connection."""
+    """Moves a spare connection to Django's object if there is one, and returns whether there was."""
     if not getattr(_thread, "reuse_max", 0):
         return False
     settings = repr(database.settings_dict)
@@ -50,25 +52,28 @@ def adopt(database: Any) -> bool:
     earlier = spare.database
     vars(database).update({name: value for name, value in vars(earlier).items() if name in _SESSION})
     # Receivers of `connection_created` add these.
-    database.execute_wrappers[:0] = [one for one in earlier.execute_wrappers if one not in database.execute_wrappers]
+    database.execute_wrappers[:0] = [
+        wrapper for wrapper in earlier.execute_wrappers if wrapper not in database.execute_wrappers
+    ]
     earlier.connection = None
     return True
 
 
 def keep() -> None:
     """Takes the connections that may be used again from the current thread, whose task has ended."""
-    for alias, one in _thread.connections.items():
-        database = one.database
+    for alias, record in _thread.connections.items():
+        database = record.database
         is_idle = database.connection is not None and database.autocommit and not database.in_atomic_block
-        if is_idle and one.uses < _thread.reuse_max:
+        if is_idle and record.uses < _thread.reuse_max:
             # Otherwise it would be closed with the thread's other connections.
             with contextlib.suppress(AttributeError):
                 del sys.modules["django.db"].connections[alias]
             database.inc_thread_sharing()
-            _spares[alias].append(one)
+            _spares[alias].append(record)
 
 
 def _take(alias: str, settings: str) -> _Connection | None:
+    """Removes and returns a working spare with these settings. Spares that do not qualify are closed."""
     while True:
         try:
             spare = _spares[alias].pop()

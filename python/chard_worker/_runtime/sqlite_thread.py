@@ -15,6 +15,8 @@ from . import started_work
 
 
 class _Call:
+    """One call that is queued for the shared thread, and can move to another."""
+
     def __init__(self, share: "SQLiteShare", function: Callable[[], Any]) -> None:
         self.share = share
         self.future: Future[Any] = Future()
@@ -36,6 +38,8 @@ class _Call:
 
 
 class _Shared:
+    """The process's SQLite thread, with its calls and its users."""
+
     def __init__(self) -> None:
         self.lock = threading.RLock()
         self.thread = _new_thread()
@@ -57,16 +61,18 @@ class SQLiteShare:
         self._own: ThreadPoolExecutor | None = None
 
     def submit(self, function: Callable[..., Any], /, *args: Any) -> "Future[Any]":
+        """Queues a call. The task's time limits are paused while it waits behind only other tasks' calls."""
         if self._own:
             return self._own.submit(function, *args)
         shared = _shared()
         call = _Call(self, functools.partial(function, *args))
         ahead = shared.calls.copy()
         # Behind a call of its own, the task's limits must still apply.
-        if ahead and all(one.share is not self for one in ahead):
+        if ahead and all(queued.share is not self for queued in ahead):
             call.waiting.enter_context(without_time_limits())
         if work := started_work.current.get():
             work.add(call.future)
+
         with shared.lock:
             if not self._has_ended:
                 shared.users.add(self)
@@ -79,11 +85,11 @@ class SQLiteShare:
         """The other tasks move to a new thread. Otherwise they would wait for this task, and its child for them."""
         shared = _shared()
         with shared.lock:
-            if not any(one.share is self and one.future.running() for one in shared.calls):
+            if not any(queued.share is self and queued.future.running() for queued in shared.calls):
                 return
             self._own = shared.thread
             shared.thread = _new_thread()
-            shared.calls = {one: None for one in shared.calls if one.share is not self}
+            shared.calls = {queued: None for queued in shared.calls if queued.share is not self}
             for call in shared.calls:
                 if call.turn.cancel():
                     call.queue(shared.thread)
@@ -115,7 +121,7 @@ def _new_thread() -> ThreadPoolExecutor:
 
 
 def _submit(thread: ThreadPoolExecutor, function: Callable[[], None]) -> "Future[None]":
-    """In an empty context, so that it does not count as the current task's work."""
+    """Submits a function in an empty context, so that it does not count as the current task's work."""
     return contextvars.Context().run(thread.submit, function)
 
 

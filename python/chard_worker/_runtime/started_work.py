@@ -26,6 +26,8 @@ _INSTRUMENTATION = {"chard_worker", "ddtrace", "opentelemetry", "sentry_sdk", "w
 
 
 class StartedWork:
+    """The subtasks, executor calls, threads and subprocesses that one task has started."""
+
     __slots__ = ("loop", "package", "inner", "_items")
 
     def __init__(self, loop: asyncio.AbstractEventLoop, task: Any) -> None:
@@ -43,11 +45,11 @@ class StartedWork:
         self._items.add(weakref.ref(item, self._items.discard))
 
     def subtasks(self) -> list[Any]:
-        return [one for one in self._running() if asyncio.isfuture(one)]
+        return [item for item in self._running() if asyncio.isfuture(item)]
 
     def calls(self) -> list["Future[Any]"]:
-        """Those in threads, and those that wait for one."""
-        return [one for one in self._running() if isinstance(one, Future)]
+        """Returns the executor calls that are running or queued."""
+        return [item for item in self._running() if isinstance(item, Future)]
 
     def is_running(self) -> bool:
         return bool(self._running())
@@ -68,7 +70,10 @@ current: ContextVar[StartedWork | None] = ContextVar("chard_started_work", defau
 
 
 def watch(loop: asyncio.AbstractEventLoop) -> None:
-    """Not with a task factory, which the app or its instrumentation may replace."""
+    """Starts recording the work that tasks start on this loop.
+
+    This wraps `create_task`, because the app or its instrumentation may replace a task factory.
+    """
 
     def create_task(*args: Any, **options: Any) -> Any:
         task = type(loop).create_task(loop, *args, **options)
@@ -92,6 +97,7 @@ def _install() -> None:
 
 
 def _after(kind: Any, name: str, note: Callable[[StartedWork, Any, Any, FrameType, dict[str, Any]], None]) -> None:
+    """Patches a method, so that `note` is called after each call that a task makes."""
     if not isinstance(kind, type):
         return
     original = getattr(kind, name)
@@ -108,7 +114,7 @@ def _after(kind: Any, name: str, note: Callable[[StartedWork, Any, Any, FrameTyp
 
 def _thread_started(work: StartedWork, thread: threading.Thread, _: None, frame: FrameType, __: object) -> None:
     # An executor's thread outlasts its call.
-    callers = [one for one in _callers(frame) if _package(one) not in _INSTRUMENTATION]
+    callers = [caller for caller in _callers(frame) if _package(caller) not in _INSTRUMENTATION]
     if not thread.daemon and callers and _is_app(work, callers[0]):
         work.add(thread)
 
@@ -121,7 +127,7 @@ def _subprocess_started(work: StartedWork, process: Any, _: None, frame: FrameTy
 
 
 def _watch_anyio(to_thread: Any) -> None:
-    """It has threads of its own, which FastAPI's `run_in_threadpool` uses."""
+    """Records the calls on anyio's own threads, which FastAPI's `run_in_threadpool` uses."""
     run_sync = to_thread.run_sync
 
     @functools.wraps(run_sync)
@@ -146,14 +152,14 @@ def _is_running(item: Any) -> bool:
         return bool(item.is_alive())
     if not hasattr(item, "returncode"):
         return not item.done()
-    # Without reaping it, and an `OSError` means that something else has.
+    # Check the subprocess without reaping it. An `OSError` means that something else has reaped it.
     with contextlib.suppress(OSError, AttributeError):
         return item.returncode is None and not os.waitid(os.P_PID, item.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     return False
 
 
 def _callers(frame: FrameType) -> list[FrameType]:
-    """From `frame` to the first one outside the standard library, or to the loop."""
+    """Returns the frames from `frame` up to the first one outside the standard library, or up to the loop."""
     frames = [frame]
     while frame.f_back and frame.f_globals.get("__name__") != "asyncio.events":
         if (package := _package(frame)) not in sys.stdlib_module_names and package not in _INSTRUMENTATION:
@@ -167,8 +173,9 @@ def _package(frame: FrameType) -> str:
 
 
 def _is_app(work: StartedWork, frame: FrameType) -> bool:
+    """Returns whether the frame is the app's code: in the task's package, or in a file that is not installed."""
     package = _package(frame)
     file = frame.f_code.co_filename
     if package in sys.stdlib_module_names or package in _INSTRUMENTATION:
         return False
-    return package == work.package.partition(".")[0] or "site-packages" not in file and "dist-packages" not in file
+    return package == work.package.partition(".")[0] or ("site-packages" not in file and "dist-packages" not in file)

@@ -45,7 +45,7 @@ def enclosing_step(job: Job) -> str:
 
 
 class Step:
-    """Checks the arguments, and tells the worker what happens to the step."""
+    """The state of one call of `once`. It checks the arguments, and reports each transition to the worker."""
 
     def __init__(
         self,
@@ -60,6 +60,7 @@ class Step:
         self.name = step_name(name)
         if not self.name:
             raise ValueError("the name of a step must not be empty")
+
         _check_function("work", work)
         if check is not None:
             _check_function("in_doubt", check)
@@ -67,6 +68,7 @@ class Step:
             raise ValueError(f"scope must be 'client', 'tenant' or 'global', not {scope!r}")
         if f"work {self.name}" in _enclosing.get():
             raise ChardError(f"the step {self.name!r} would wait for itself; give the inner step another name")
+
         self._doubt_on = _exception_types(doubt_on)
         self._can_check = check is not None
         self._fields = {"step": self.name, "lifetime": _seconds(lifetime), "scope": scope}
@@ -75,13 +77,13 @@ class Step:
         self._is_typed = as_type is not None
         self.restore = stored.restorer(as_type, f"the step {self.name!r} is done, but its result")
         self._has_started = self._has_returned = self._had_no_effect = False
-        self._pause = 0.025
+        self._delay = 0.025
         self.state = "new"
         self.result: Any = None
 
     @contextlib.contextmanager
     def in_progress(self, caller: "asyncio.Task[Any] | None" = None) -> Iterator[None]:
-        """Around the whole call. The task does not end before it."""
+        """Wraps the whole call of `once`. The task does not end before the block does."""
         self._job.step_calls[self] = caller
         try:
             yield
@@ -89,10 +91,10 @@ class Step:
             del self._job.step_calls[self]
 
     def begin(self) -> None:
-        """Sets `state` to run, wait, doubt or done."""
+        """Tries to claim the step, and sets `state` to "run", "wait", "doubt" or "done"."""
         had_no_effect = self._had_no_effect
         self._had_no_effect = False
-        self._follow(self._call("begin", had_no_effect=had_no_effect, **self._fields))
+        self._apply_reply(self._call("begin", had_no_effect=had_no_effect, **self._fields))
         if self.state == "doubt" and not self._can_check:
             raise InDoubt(
                 f"the step {self.name!r} was interrupted and may have taken effect; pass in_doubt= to check it, "
@@ -101,12 +103,12 @@ class Step:
 
     def pause(self) -> float:
         """Seconds until the next `begin`, while another run is working on the step."""
-        self._pause = min(self._pause * 2, 0.5)
-        return self._pause
+        self._delay = min(self._delay * 2, 0.5)
+        return self._delay
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """Around the function that `state` asks for."""
+        """Wraps the call of `work` or `in_doubt`, whichever `state` asks for."""
         self._has_started = self.state == "run"
         label = f"{'work' if self._has_started else 'check'} {self.name}"
         token = _enclosing.set((*_enclosing.get(), label))
@@ -119,7 +121,7 @@ class Step:
             _enclosing.reset(token)
 
     def report(self, result: Any) -> None:
-        """Passes on what the function has returned."""
+        """Sends the worker what `work` or `in_doubt` has returned."""
         if self.state == "doubt" and result is None:
             self._had_no_effect = True
             return
@@ -137,10 +139,10 @@ class Step:
             self.state = "done"
             reason = error if isinstance(error, stored.Changed) else f"its result is not JSON: {error}"
             raise TypeError(f"the step {self.name!r} is done and will not run again, but {reason}") from error
-        self._follow(self._call("finish", json=text))
+        self._apply_reply(self._call("finish", json=text))
 
     def give_up(self, error: BaseException) -> None:
-        """The step may run again, unless it may have taken effect."""
+        """Releases the step after an error. It may then run again, unless it may have taken effect."""
         if self.state == "done":
             return
         # The step then expires into doubt, and the caller raises the original error.
@@ -151,6 +153,7 @@ class Step:
                 self._call("leave")
 
     def _is_doubtful(self, error: BaseException) -> bool:
+        """Returns whether the step may have taken effect although it raised this error."""
         if isinstance(error, NotStarted):
             return False
         if isinstance(error, (SoftTimeLimitExceeded, Superseded, *self._doubt_on)) or not isinstance(error, Exception):
@@ -162,7 +165,7 @@ class Step:
     def _call(self, action: str, **fields: Any) -> Any:
         return call(self._job, "once", attempt=self._number, action=action, **fields)
 
-    def _follow(self, reply: dict[str, Any]) -> None:
+    def _apply_reply(self, reply: dict[str, Any]) -> None:
         self.state = reply["state"]
         if self.state == "done":
             if not reply["json"]:
@@ -210,7 +213,7 @@ def _check_function(parameter: str, function: object) -> None:
 
 def _exception_types(given: Any) -> tuple[type[BaseException], ...]:
     types = tuple(given) if isinstance(given, tuple | list | set) else (given,)
-    if not all(isinstance(one, type) and issubclass(one, BaseException) for one in types):
+    if not all(isinstance(kind, type) and issubclass(kind, BaseException) for kind in types):
         raise TypeError(f"doubt_on must be an exception class or a tuple of them, not {given!r}")
     return types
 

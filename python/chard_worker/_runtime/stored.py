@@ -27,6 +27,8 @@ Restore = Callable[[Any], Any]
 
 # `list` and `dict` are invariant, and `Sequence` would admit a tuple.
 class _List(Protocol):
+    """Matches a list of plain values, for type checkers."""
+
     def pop(self) -> "Plain": ...
 
     def reverse(self) -> None: ...
@@ -35,14 +37,20 @@ class _List(Protocol):
 
 
 class _Dict(Protocol):
+    """Matches a dict from strings to plain values, for type checkers."""
+
     def popitem(self) -> "tuple[str, Plain]": ...
 
 
 class _Dataclass(Protocol):
+    """Matches an instance of a dataclass, for type checkers."""
+
     __dataclass_fields__: ClassVar[dict[str, Any]]
 
 
 class _Model(Protocol):
+    """Matches an instance of a Pydantic model, for type checkers."""
+
     def model_dump_json(self) -> str: ...
 
 
@@ -70,6 +78,7 @@ class Changed(TypeError):
 
 
 def dumps(value: object) -> str:
+    """Encodes a value with Celery's JSON, converting it with `to_plain` if that fails."""
     try:
         return str(json.dumps(value))
     except TypeError:
@@ -77,18 +86,24 @@ def dumps(value: object) -> str:
 
 
 def to_plain(value: Any) -> Any:
-    """Leaves what Celery's JSON can encode, such as the app's registered types, and what nothing can encode."""
+    """Converts sets, enums, timedeltas, dataclasses and Pydantic models to JSON's types.
+
+    Other values stay as they are: those that Celery's JSON can encode, such as the app's registered types, and those
+    that nothing can encode.
+    """
     if value is None or isinstance(value, str | int | float):
         return value
     if isinstance(value, dict):
-        return {_plain_key(key): to_plain(one) for key, one in value.items()}
+        return {_plain_key(key): to_plain(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [to_plain(one) for one in value]
+        return [to_plain(item) for item in value]
+
     with contextlib.suppress(TypeError):
         json.JSONEncoder().default(value)
         return value
+
     if isinstance(value, set | frozenset):
-        return [to_plain(one) for one in value]
+        return [to_plain(item) for item in value]
     if isinstance(value, Enum):
         return to_plain(value.value)
     if isinstance(value, timedelta):
@@ -104,7 +119,10 @@ def to_plain(value: Any) -> Any:
 
 
 def restorer(kind: object, what: str) -> Restore:
-    """Raises `TypeError` at once if no value of this type can be restored. `what` names the value in errors."""
+    """Returns a function that converts decoded JSON to `kind`, or raises `Mismatch`.
+
+    Raises `TypeError` at once if no value of this type can be restored. `what` names the value in errors.
+    """
     convert = _unchanged if kind is None else _Converters().of(kind)
 
     def restore(value: Any) -> Any:
@@ -117,7 +135,10 @@ def restorer(kind: object, what: str) -> Restore:
 
 
 def tuple_restorer(kind: Any) -> Restore:
-    """For a named tuple whose type nobody has declared. What does not fit its annotations stays as it was stored."""
+    """Returns a lenient converter for a named tuple that was not declared as the type.
+
+    A value that does not fit the tuple's annotations stays as it was stored.
+    """
     hints: dict[str, Any] = {}
     with contextlib.suppress(NameError, TypeError):
         hints = typing.get_type_hints(kind, localns={kind.__name__: kind})
@@ -146,16 +167,17 @@ def type_of(example: object) -> type | None:
     """The example's type, if JSON loses it and no further declaration is needed to restore it."""
     kind = type(example)
     is_record = dataclasses.is_dataclass(kind) or is_model(kind) or is_named_tuple(kind)
-    return kind if kind is tuple or is_record and not hasattr(kind, "__json__") else None
+    return kind if kind is tuple or (is_record and not hasattr(kind, "__json__")) else None
 
 
 class _Converters:
-    """Builds the function for a type."""
+    """Builds the function that restores a type, from those of its parts."""
 
     def __init__(self) -> None:
-        self._known: dict[object, Restore] = {}
+        self._cache: dict[object, Restore] = {}
 
     def of(self, kind: Any) -> Restore:
+        """Returns the converter for a type, or raises `TypeError` if JSON cannot be restored to it."""
         origin = typing.get_origin(kind) or kind
         parts = typing.get_args(kind)
         if kind is Any or kind is object or isinstance(kind, typing.TypeVar):
@@ -165,7 +187,7 @@ class _Converters:
         if isinstance(kind, typing.NewType):
             return self.of(kind.__supertype__)
         if origin in (Union, UnionType):
-            options = [self.of(one) for one in parts]
+            options = [self.of(part) for part in parts]
             check_union(parts)
             return _either(options, kind)
         if origin is typing.Literal:
@@ -175,7 +197,7 @@ class _Converters:
         if origin is tuple:
             if not parts or parts[-1] is ...:
                 return _collection(tuple, self.of(parts[0] if parts else Any))
-            return _tuple([self.of(one) for one in parts])
+            return _tuple([self.of(part) for part in parts])
         if origin in (dict, abc.Mapping):
             return _dict(*map(self.of, parts or (Any, Any)))
         if isinstance(kind, type) and kind in getattr(json, "_encoders", ()) and kind not in _PARSERS:
@@ -198,26 +220,29 @@ class _Converters:
             return _scalar(kind, lambda value: _PARSERS[kind](_expect(value, str)))
         if kind in (None, NoneType, bool, int, str, bytes):
             return lambda value: _expect(value, kind or NoneType)
+
         raise TypeError(
             f"cannot restore {name_of(kind)} from JSON; use JSON's types, tuples, sets, enums, dataclasses, named "
             "tuples, typed dicts or Pydantic models"
         )
 
     def _named(self, kind: object, build: Callable[[], Restore]) -> Restore:
-        """A class or an alias may contain itself."""
-        if kind not in self._known:
-            self._known[kind] = lambda value: self._known[kind](value)
-            self._known[kind] = build()
-        return self._known[kind]
+        """Builds and caches the converter of a class or an alias, which may contain itself."""
+        if kind not in self._cache:
+            self._cache[kind] = lambda value: self._cache[kind](value)
+            self._cache[kind] = build()
+        return self._cache[kind]
 
     def _record(self, kind: Any, arguments: tuple[Any, ...]) -> Restore:
+        """Builds the converter of a dataclass, a named tuple or a typed dict."""
         try:
             hints = typing.get_type_hints(kind, localns={kind.__name__: kind})
         except NameError as error:
             raise TypeError(f"cannot read the annotations of {name_of(kind)}: {error}; import it at run time") from None
+
         bound = dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False))
         declared = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
-        names = [one.name for one in declared] if declared else getattr(kind, "_fields", hints)
+        names = [field.name for field in declared] if declared else getattr(kind, "_fields", hints)
         fields = {name: self.of(_substitute(hints.get(name, Any), bound)) for name in names}
         # `__required_keys__` overlooks `NotRequired` in an annotation that is a string.
         required = {
@@ -233,12 +258,16 @@ class _Converters:
                 value = dict(zip(fields, value, strict=False))
             elif type(value) is kind:
                 return value
+
             given = _expect(value, dict)
-            values = {name: _at(name, one, given[name]) for name, one in fields.items() if name in given}
+            values = {
+                name: _convert_at(name, restore, given[name]) for name, restore in fields.items() if name in given
+            }
             if issubclass(kind, dict):
                 if missing := sorted(required - values.keys()):
                     raise Mismatch(f"{missing[0]} is missing")
                 return given | values
+
             try:
                 return kind(**values) if issubclass(kind, tuple) else _dataclass(kind, values)
             except (TypeError, ValueError) as error:
@@ -253,7 +282,10 @@ def _unchanged(value: Any) -> Any:
 
 
 def _dataclass(kind: Any, values: dict[str, Any]) -> Any:
-    """As `pickle` does, it skips `__init__`, because `__post_init__` has had its effect on the stored fields."""
+    """Creates a dataclass from the values of its fields.
+
+    As `pickle` does, it skips `__init__`, because `__post_init__` has had its effect on the stored fields.
+    """
     record = kind.__new__(kind)
     for field in dataclasses.fields(kind):
         if field.name in values:
@@ -284,7 +316,7 @@ def _substitute(hint: Any, bound: dict[Any, Any]) -> Any:
     if isinstance(hint, typing.TypeVar):
         return bound.get(hint, Any)
     variables = getattr(hint, "__parameters__", ()) if typing.get_origin(hint) else ()
-    return hint[tuple(bound.get(one, Any) for one in variables)] if variables else hint
+    return hint[tuple(bound.get(variable, Any) for variable in variables)] if variables else hint
 
 
 def _expect(value: Any, kind: type) -> Any:
@@ -293,11 +325,12 @@ def _expect(value: Any, kind: type) -> Any:
     return value
 
 
-def _at(place: str, convert: Restore, value: Any) -> Any:
+def _convert_at(location: str, convert: Restore, value: Any) -> Any:
+    """Converts a part of a value, and adds its location to the message of a `Mismatch`."""
     try:
         return convert(value)
     except Mismatch as error:
-        raise Mismatch(f"{place}: {error}") from None
+        raise Mismatch(f"{location}: {error}") from None
 
 
 def _scalar(kind: type, build: Restore) -> Restore:
@@ -312,44 +345,50 @@ def _scalar(kind: type, build: Restore) -> Restore:
 
 def _choice(choices: tuple[Any, ...], kind: object) -> Restore:
     def convert(value: Any) -> Any:
-        for one in choices:
-            if type(plain := one.value if isinstance(one, Enum) else one) is type(value) and plain == value:
-                return one
+        for choice in choices:
+            if type(plain := choice.value if isinstance(choice, Enum) else choice) is type(value) and plain == value:
+                return choice
         raise Mismatch(f"expected {kind}")
 
     return convert
 
 
 def _either(options: list[Restore], kind: object) -> Restore:
+    """Returns the converter of a union. If several members fit, it picks one that loses nothing."""
+
     def convert(value: Any) -> Any:
         fitting = []
         for option in options:
             with contextlib.suppress(Mismatch):
                 fitting.append(option(value))
+
         if not fitting:
             raise Mismatch(f"expected {kind}, found {name_of(type(value))}")
-        if any(one is value for one in fitting):
+        if any(candidate is value for candidate in fitting):
             return value
-        if not any(first_change(one, fitting[0]) for one in fitting[1:]):
+        if not any(first_change(candidate, fitting[0]) for candidate in fitting[1:]):
             return fitting[0]
+
         # A class with fewer fields fits too, so only one that loses nothing can be chosen.
-        for one in fitting:
-            if json.loads(dumps(one)) == value:
-                return one
+        for candidate in fitting:
+            if json.loads(dumps(candidate)) == value:
+                return candidate
         raise Mismatch(f"several members of {kind} fit, and none exactly")
 
     return convert
 
 
 def _collection(kind: type, item: Restore) -> Restore:
-    return lambda value: kind(_at(f"item {index}", item, one) for index, one in enumerate(_expect(value, list)))
+    return lambda value: kind(
+        _convert_at(f"item {index}", item, element) for index, element in enumerate(_expect(value, list))
+    )
 
 
 def _tuple(items: list[Restore]) -> Restore:
     def convert(value: Any) -> Any:
         if len(_expect(value, list)) != len(items):
             raise Mismatch(f"expected {len(items)} items, found {len(value)}")
-        return tuple(_at(f"item {index}", item, value[index]) for index, item in enumerate(items))
+        return tuple(_convert_at(f"item {index}", item, value[index]) for index, item in enumerate(items))
 
     return convert
 
@@ -364,11 +403,13 @@ def _dict(key: Restore, item: Restore) -> Restore:
             return key(text)
 
     return lambda value: {
-        _at("a key", convert_key, text): _at("a value", item, one) for text, one in _expect(value, dict).items()
+        _convert_at("a key", convert_key, text): _convert_at("a value", item, element)
+        for text, element in _expect(value, dict).items()
     }
 
 
 def _model(kind: Any) -> Restore:
+    """Returns the converter of a Pydantic model."""
     check_model(kind)
     options = {} if reads_its_aliases(kind) else {"by_alias": False, "by_name": True}
     if options and "by_name" not in inspect.signature(kind.model_validate_json).parameters:

@@ -37,7 +37,7 @@ def check_union(members: tuple[Any, ...]) -> None:
 
 
 def check_model(model: type) -> None:
-    """Pydantic restores a model's fields itself, and would not notice these."""
+    """Raises `TypeError` if the model contains a secret or an ambiguous union. Pydantic would not notice either."""
     for kind in _reachable(model, []):
         origin = typing.get_origin(kind) or kind
         if origin in (Union, UnionType):
@@ -61,16 +61,18 @@ def reads_its_aliases(model: Any) -> bool:
 
 
 def _is_mistaken_for(one: Any, other: Any) -> bool:
+    """Returns whether the JSON of a value of type `one` could be restored as `other`."""
     origin = typing.get_origin(one) or one
     other_origin = typing.get_origin(other) or other
     if one == other or origin is other_origin is typing.Literal:
         return False
     if isinstance(one, type) and issubclass(one, Enum) and any(type(case.value) is other for case in one):
         return True
-    return origin is tuple and other_origin in (list, abc.Sequence) or _form(one, ()) == _form(other, ())
+    return (origin is tuple and other_origin in (list, abc.Sequence)) or _form(one, ()) == _form(other, ())
 
 
 def _bare(kind: Any) -> Any:
+    """Returns the type without `Annotated` and `NewType`."""
     if typing.get_origin(kind) is typing.Annotated:
         return _bare(typing.get_args(kind)[0])
     return _bare(kind.__supertype__) if isinstance(kind, typing.NewType) else kind
@@ -90,6 +92,7 @@ def _fields(kind: Any) -> dict[str, Any] | None:
 
 
 def _reachable(kind: Any, seen: list[Any]) -> Iterator[Any]:
+    """Yields the type, and the types of its arguments and fields at any depth."""
     if (kind := _bare(kind)) not in seen and typing.get_origin(kind) is not typing.Literal:
         seen.append(kind)
         yield kind
@@ -98,18 +101,21 @@ def _reachable(kind: Any, seen: list[Any]) -> Iterator[Any]:
 
 
 def _form(kind: Any, outer: tuple[Any, ...]) -> object:
-    """Equal for types whose values have the same JSON."""
+    """Returns a description of the type that is equal for types whose values have the same JSON."""
     kind = _bare(kind)
     origin = typing.get_origin(kind) or kind
     parts = typing.get_args(kind)
     if kind in outer:
         return outer.index(kind)
-    if origin is typing.Literal or isinstance(kind, type) and issubclass(kind, Enum):
-        return {repr(one.value if isinstance(one, Enum) else one) for one in parts or kind}
-    forms = [_form(one, outer) for one in parts if one is not ...]
-    if origin in COLLECTIONS or origin is tuple and (not parts or parts[-1] is ...):
+    if origin is typing.Literal or (isinstance(kind, type) and issubclass(kind, Enum)):
+        return {repr(choice.value if isinstance(choice, Enum) else choice) for choice in parts or kind}
+
+    forms = [_form(part, outer) for part in parts if part is not ...]
+    if origin in COLLECTIONS or (origin is tuple and (not parts or parts[-1] is ...)):
         return list, forms
     if (fields := _fields(origin)) is not None:
-        named = {name: _form(one, (*outer, kind)) for name, one in fields.items()}
+        named = {name: _form(hint, (*outer, kind)) for name, hint in fields.items()}
         return (tuple, [*named.values(), *forms]) if is_named_tuple(origin) else (named, forms)
-    return (origin, forms) if parts else float if kind is timedelta else kind
+    if parts:
+        return origin, forms
+    return float if kind is timedelta else kind

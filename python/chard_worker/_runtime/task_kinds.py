@@ -60,13 +60,17 @@ def call_returns_body(task: Any) -> bool:
 
 
 def option(task: Any) -> bool | None:
+    """Returns the task's option `chard={"async": …}`, or None if it is not set."""
     options = getattr(task, "chard", None)
     choice = options.get("async") if isinstance(options, dict) else None
     return None if choice is None else bool(choice)
 
 
 def body_attribute(task: Any) -> str:
-    """With `autoretry_for`, `run` wraps `_orig_run` and must see its exceptions."""
+    """Returns the name of the attribute that holds the task's own function.
+
+    With `autoretry_for`, `run` wraps `_orig_run` and must see its exceptions.
+    """
     return "_orig_run" if hasattr(task, "_orig_run") else "run"
 
 
@@ -82,6 +86,7 @@ def pydantic_cell(function: Any) -> CellType | None:
 
 
 def _holds(test: Callable[[Any], bool], function: Any) -> bool:
+    """Returns the result of `test`, or False if it raises an exception."""
     try:
         return test(function)
     except Exception:
@@ -90,35 +95,42 @@ def _holds(test: Callable[[Any], bool], function: Any) -> bool:
 
 
 def _is_coroutine_function(function: Any) -> bool:
-    """Reads no attribute of an unknown object, which may be lazy."""
+    """Like `inspect.iscoroutinefunction`, but safe for any object.
+
+    Reads no attribute of an unknown object, which may be lazy.
+    """
     if type(function) in (FunctionType, MethodType, functools.partial):
         return inspect.iscoroutinefunction(function)
     return inspect.iscoroutinefunction(inspect.getattr_static(type(function), "__call__", None))
 
 
 def _refers_to_async(function: Any, outer: tuple[Any, ...] = ()) -> bool:
-    """Follows wrappers, but not the functions that they name, because that would reach the whole app."""
-    if _is_coroutine_function(function) or not outer and inspect.iscoroutinefunction(inspect.unwrap(function)):
+    """Returns whether the function is a coroutine function, or refers to one.
+
+    Follows wrappers, but not the functions that they name, because that would reach the whole app.
+    """
+    if _is_coroutine_function(function) or (not outer and inspect.iscoroutinefunction(inspect.unwrap(function))):
         return True
-    if type(function := _plain(function)) is not FunctionType or function in outer:
+    if type(function := _underlying_function(function)) is not FunctionType or function in outer:
         return False
-    return any(map(_is_coroutine_function, _named(function).values())) or any(
-        _refers_to_async(one, (*outer, function)) for one in _enclosed(function).values()
+    return any(map(_is_coroutine_function, _referenced_globals(function).values())) or any(
+        _refers_to_async(value, (*outer, function)) for value in _closure_values(function).values()
     )
 
 
 def _passes_coroutine(function: Any, outer: tuple[Any, ...] = ()) -> bool:
-    if _is_coroutine_function(function) or not outer and inspect.iscoroutinefunction(function):
+    """Returns whether the function is a coroutine function, or a wrapper that only returns the coroutine of one."""
+    if _is_coroutine_function(function) or (not outer and inspect.iscoroutinefunction(function)):
         return True
-    if type(function := _plain(function)) is not FunctionType or function in outer:
+    if type(function := _underlying_function(function)) is not FunctionType or function in outer:
         return False
     outer = (*outer, function)
     if function.__globals__.get("__name__") == "celery.app.base" and (cell := pydantic_cell(function)):
         return _passes_coroutine(cell.cell_contents, outer)
     if str(function.__globals__.get("__name__")).startswith("chard_worker."):
         return _passes_coroutine(vars(function).get("__wrapped__"), outer)
-    names = {name for name, one in _named(function).items() if _is_coroutine_function(one)}
-    names |= {name for name, one in _enclosed(function).items() if _passes_coroutine(one, outer)}
+    names = {name for name, value in _referenced_globals(function).items() if _is_coroutine_function(value)}
+    names |= {name for name, value in _closure_values(function).items() if _passes_coroutine(value, outer)}
     return bool(names) and _only_returns(function.__code__, lambda node: getattr(node, "id", None) in names)
 
 
@@ -131,9 +143,12 @@ def _only_returns(code: CodeType, is_inner: Callable[[ast.AST], bool], is_always
     returned = [node.value for node in own if isinstance(node, ast.Return)]
     for node in own:
         if isinstance(node, ast.Assign) and len(node.targets) == 1 and isinstance(name := node.targets[0], ast.Name):
-            reads = [one for one in nodes if isinstance(one, ast.Name) and one.id == name.id and one is not name]
-            if reads and all(one in returned for one in reads):
-                returned = [*(one for one in returned if one not in reads), node.value]
+            reads = [
+                other for other in nodes if isinstance(other, ast.Name) and other.id == name.id and other is not name
+            ]
+            if reads and all(read in returned for read in reads):
+                returned = [*(value for value in returned if value not in reads), node.value]
+
     passed = [node.func for node in returned if isinstance(node, ast.Call) and is_inner(node.func)]
     if is_always and len(passed) < sum(not isinstance(node, ast.Constant | None) for node in returned):
         return False
@@ -143,13 +158,14 @@ def _only_returns(code: CodeType, is_inner: Callable[[ast.AST], bool], is_always
 
 
 def _own_nodes(nodes: Any) -> Iterator[ast.AST]:
+    """Yields the nodes and their descendants, without those of nested functions."""
     for node in nodes:
         if not isinstance(node, _FUNCTIONS):
             yield node
             yield from _own_nodes(ast.iter_child_nodes(node))
 
 
-def _plain(function: Any) -> Any:
+def _underlying_function(function: Any) -> Any:
     while type(function) in (MethodType, functools.partial):
         function = function.__func__ if type(function) is MethodType else function.func
     return function
@@ -159,7 +175,7 @@ def _cells(function: FunctionType) -> dict[str, CellType]:
     return dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
 
 
-def _enclosed(function: FunctionType) -> dict[str, Any]:
+def _closure_values(function: FunctionType) -> dict[str, Any]:
     values = {}
     for name, cell in _cells(function).items():
         with contextlib.suppress(ValueError):  # The variable has no value.
@@ -167,5 +183,5 @@ def _enclosed(function: FunctionType) -> dict[str, Any]:
     return values
 
 
-def _named(function: FunctionType) -> dict[str, Any]:
+def _referenced_globals(function: FunctionType) -> dict[str, Any]:
     return {name: function.__globals__[name] for name in function.__code__.co_names if name in function.__globals__}

@@ -15,14 +15,16 @@ from .coroutine_run import CoroutineRun
 
 
 def wait(job: Job | None, body: Awaitable[Any]) -> Any:
-    """`job` is None unless this is its body."""
+    """Blocks until the awaitable has ended, and returns its value. `job` is None unless the awaitable is its body."""
     outer = started_work.current.get()
     if loop := asyncio._get_running_loop():
         return _wait_on(loop, job, body, outer) if nested_loop.is_possible(loop) else _wait_elsewhere(job, body)
+
     # A custom `__call__` may have begun a transaction, which only this thread's ORM calls are in.
     has_orm_thread = job and hasattr(job.pool, "is_exclusive") and not task_kinds.has_own_call(job.task)
     if job and has_orm_thread and getattr(job.pool, "is_child", False):
         return _wait_here(job, body)
+
     # A thread of a task uses that task's loop, which in a test may be the test's.
     loop = outer.loop if outer and outer.loop.is_running() else event_loop.running()
     try:
@@ -34,7 +36,10 @@ def wait(job: Job | None, body: Awaitable[Any]) -> Any:
 
 
 def _wait_here(job: Job, body: Awaitable[Any]) -> Any:
-    """In a child that runs one task at a time. On its main thread, a signal also interrupts code that blocks."""
+    """Runs the loop on this thread, in a child that runs one task at a time.
+
+    On the main thread, a signal can also interrupt a coroutine that blocks.
+    """
     try:
         with event_loop.serving() as (loop, _):
             run = CoroutineRun(job, loop, orm_threads.for_job(job))
@@ -45,6 +50,8 @@ def _wait_here(job: Job, body: Awaitable[Any]) -> Any:
 
 
 class _LoopRunner:
+    """Waits for a body by running its loop in short turns. It has the waiting interface of `CallerThread`."""
+
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.is_finished = False
         self._loop = loop
@@ -68,24 +75,25 @@ class _LoopRunner:
 def _complete(
     job: Job | None, run: CoroutineRun, body: Awaitable[Any], waiter: orm_threads.CallerThread | _LoopRunner
 ) -> Any:
-    """A time limit or a termination is raised in this thread. It cancels the coroutine."""
+    """Starts the run and waits for its end. A time limit or a termination raised in this thread cancels it."""
     context = contextvars.copy_context()
     context.run(startup_context.apply)
     if job:
         job.run = run
+
     holds_slot = _holds_slot(job)
     interruption: BaseException | None = None
     while True:
         try:
             # A signal can raise anywhere, so this includes the start and the jump to each next turn.
             context.run(run.start, body, waiter.finish)
-            while not waiter.is_finished or holds_slot and run.has_left_work:
+            while not waiter.is_finished or (holds_slot and run.has_left_work):
                 waiter.serve_one(0.02 if waiter.is_finished else 0.25)
             break
         except BaseException as error:
             is_soft = isinstance(error, SoftTimeLimitExceeded)
             persists = interruption and type(error) in (KeyboardInterrupt, RecursionError)
-            if persists or waiter.is_finished and not (is_soft or holds_slot):
+            if persists or (waiter.is_finished and not (is_soft or holds_slot)):
                 raise
             run.is_stopped |= not is_soft
             interruption = error
@@ -96,18 +104,25 @@ def _complete(
 
 
 def _holds_slot(job: Job | None) -> bool:
-    """In a pool of threads or greenlets, the process goes on after a stop, and the slot stays taken."""
+    """Returns whether the job must wait for the work that it left running after a stop.
+
+    In a pool of threads or greenlets, the process goes on after a stop, and the slot stays taken.
+    """
     return bool(job and not getattr(job.pool, "is_exclusive", True))
 
 
 def _wait_on(
     loop: asyncio.AbstractEventLoop, job: Job | None, body: Awaitable[Any], outer: started_work.StartedWork | None
 ) -> Any:
-    """The caller is a coroutine, and the clients that it shares with the body belong to its loop."""
+    """Runs the body on the caller's running loop, by nesting that loop.
+
+    The caller is a coroutine, and the clients that it shares with the body belong to its loop.
+    """
     run = CoroutineRun(job, loop, None)
     ended = list[object]()
     if job:
         job.run = run
+
     try:
         if outer:
             outer.inner = run
@@ -123,5 +138,6 @@ def _wait_on(
 
 
 def _wait_elsewhere(job: Job | None, body: Awaitable[Any]) -> Any:
+    """Runs the body on a new loop in another thread, because the caller's loop cannot be nested."""
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         return thread.submit(contextvars.copy_context().run, asyncio.run, CoroutineRun.awaited(job, body)).result()

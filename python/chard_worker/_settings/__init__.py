@@ -18,6 +18,8 @@ __all__ = ["Translation", "Unsupported", "consumed_queues", "translate"]
 
 @dataclass
 class Translation:
+    """An app's settings in Chard's terms, with notes about the differences."""
+
     #: The sections of queues.yaml, ready for JSON.
     settings: dict[str, Any]
     #: Every task of the app, with the options in which it differs from `defaults`.
@@ -72,6 +74,7 @@ def translate(app: Celery, *, for_file: bool = False) -> Translation:
         }
         for note in beat_notes:
             report.note(note)
+
     return Translation(
         settings={name: section for name, section in settings.items() if section},
         tasks=task_entries,

@@ -8,6 +8,8 @@ from kombu import Exchange, Queue
 
 @dataclass
 class Binding:
+    """One binding of a queue to an exchange."""
+
     exchange: Exchange
     routing_key: str
     arguments: Mapping[str, object]
@@ -26,9 +28,9 @@ class Binding:
 def bindings_of(queue: Queue) -> list[Binding]:
     """What `Queue.declare` binds, in a stable order."""
     main = Binding(queue.exchange, queue.routing_key or "", queue.binding_arguments or {})
-    others = [Binding(one.exchange, one.routing_key or "", one.arguments or {}) for one in queue.bindings or ()]
-    others = [one for one in others if one.exchange and one.exchange.name]
-    others.sort(key=lambda one: (one.exchange.name, one.routing_key, repr(one.arguments)))
+    others = [Binding(extra.exchange, extra.routing_key or "", extra.arguments or {}) for extra in queue.bindings or ()]
+    others = [binding for binding in others if binding.exchange and binding.exchange.name]
+    others.sort(key=lambda binding: (binding.exchange.name, binding.routing_key, repr(binding.arguments)))
     return others + ([main] if main.exchange and main.exchange.name and main not in others else [])
 
 

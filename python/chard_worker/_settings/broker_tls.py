@@ -12,12 +12,16 @@ _PROTOCOLS = (ssl.PROTOCOL_TLS_CLIENT, ssl.PROTOCOL_TLS, ssl.PROTOCOL_TLSv1_2)
 
 
 def translate(given: object, host: str, report: Report) -> dict[str, Any]:
-    """Checks the broker's certificate as strictly as the app does."""
+    """Returns the `broker.tls` section, or raises `Unsupported` for an option that Chard cannot honour.
+
+    Checks the broker's certificate as strictly as the app does.
+    """
     if not isinstance(given, Mapping | bool | int | str):
         raise Unsupported(
             f"Chard cannot use a {type(given).__name__} as broker_use_ssl; give a dict with ca_certs, certfile, "
             "keyfile and cert_reqs"
         )
+
     options = dict(given) if isinstance(given, Mapping) else {}
     # kombu reads a server_hostname of None as "the URL's host".
     name = (options.pop("server_hostname") or host) if "server_hostname" in options else None
@@ -32,14 +36,15 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
     protocol = options.pop("ssl_version", ssl.PROTOCOL_TLS_CLIENT)
     if protocol not in _PROTOCOLS:
         options["ssl_version"] = protocol
-    oldest = options.pop("tls_minimum_version", ssl.TLSVersion.TLSv1_2)
+
+    min_version = options.pop("tls_minimum_version", ssl.TLSVersion.TLSv1_2)
     if options.get("tls_maximum_version") in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
         del options["tls_maximum_version"]
 
     checks_name = bool(options.pop("check_hostname", name is not None))
-    usual = ssl.CERT_REQUIRED if checks_name or protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_NONE
-    verifies = options.pop("cert_reqs", usual) != ssl.CERT_NONE
-    authority, certificate, key = (options.pop(one, None) for one in ("ca_certs", "certfile", "keyfile"))
+    default_requirement = ssl.CERT_REQUIRED if checks_name or protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_NONE
+    verifies = options.pop("cert_reqs", default_requirement) != ssl.CERT_NONE
+    ca_file, certificate, key = (options.pop(option, None) for option in ("ca_certs", "certfile", "keyfile"))
     if options:
         raise Unsupported(
             f"Chard cannot honour {', '.join(sorted(options))} in broker_use_ssl; remove it there and enforce it in "
@@ -52,8 +57,8 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
         )
 
     # Python reads the key from the certificate's file if it has no file of its own.
-    section = _files(report, ca=authority) | _files(report, certificate=certificate, key=key or certificate)
-    if oldest in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
+    section = _files(report, ca=ca_file) | _files(report, certificate=certificate, key=key or certificate)
+    if min_version in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
         section["min_version"] = "1.3"
     if not verifies:
         section["verify"] = False
@@ -63,7 +68,10 @@ def translate(given: object, host: str, report: Report) -> dict[str, Any]:
 
 
 def _context(context: object) -> dict[str, Any]:
-    """py-amqp's `context` holds the arguments of `ssl.create_default_context`."""
+    """Converts the option `context` to the equivalent top-level options.
+
+    py-amqp's `context` holds the arguments of `ssl.create_default_context`.
+    """
     if not isinstance(context, Mapping):
         raise Unsupported("Chard cannot use an SSLContext in broker_use_ssl; give ca_certs, certfile and keyfile")
     options = {
@@ -75,14 +83,14 @@ def _context(context: object) -> dict[str, Any]:
 
 
 def _files(report: Report, **paths: str | os.PathLike[str] | None) -> dict[str, Any]:
-    """All of the files or none, because Chard rejects a certificate without its key."""
+    """Returns all of the paths or none, because Chard rejects a certificate without its key."""
     if not all(paths.values()):
         return {}
-    found = {key: os.fspath(path) for key, path in paths.items() if path}
-    for path in found.values():
+    files = {key: os.fspath(path) for key, path in paths.items() if path}
+    for path in files.values():
         if not os.access(path, os.R_OK):
-            settings = " and ".join(f"broker.tls.{key}" for key in found)
+            settings = " and ".join(f"broker.tls.{key}" for key in files)
             advice = f"set {settings} where it exists" if report.for_file else "correct the path or its permissions"
             report.refuse(f"broker_use_ssl names {path}, which cannot be read; {advice}")
             return {}
-    return found
+    return files

@@ -23,6 +23,8 @@ class Python:
 
 @dataclass(frozen=True)
 class NoEffect:
+    """Ignored under Chard, for the given reason."""
+
     reason: str
     #: The values that describe what Chard does anyway, and so need no note.
     same: tuple[object, ...] = ()
@@ -127,7 +129,7 @@ COVERAGE = {name: handling for handling, names in TABLE for name in names.split(
 
 
 def handling_of(name: str) -> Chard | Python | NoEffect | None:
-    """None for a setting of a newer Celery than this table knows."""
+    """Returns who honours a setting, or None for a setting of a Celery that is newer than this table."""
     return Python() if name.startswith(BACKEND_PREFIXES) else COVERAGE.get(name)
 
 
@@ -136,6 +138,7 @@ _PER_TASK = ("task_annotations", "task_default_rate_limit", "task_ignore_result"
 
 
 def note_changes(app: Celery, report: Report) -> None:
+    """Adds a note for each changed setting that Chard or Swift tasks do not honour."""
     in_python = []
     for name, default in sorted(DEFAULTS.items()):
         handling = handling_of(name)

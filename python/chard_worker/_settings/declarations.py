@@ -10,11 +10,13 @@ from .bindings import bindings_of
 
 
 def describe(entities: Iterable[object]) -> dict[str, list[dict[str, Any]]]:
-    """Raises `ValueError` for one that the worker cannot declare."""
-    wanted = [one for one in dict.fromkeys(entities) if isinstance(one, Queue | Exchange) and not one.no_declare]
+    """Describes the exchanges and queues among the entities. Raises `ValueError` if the worker cannot declare one."""
+    wanted = [
+        entity for entity in dict.fromkeys(entities) if isinstance(entity, Queue | Exchange) and not entity.no_declare
+    ]
     return {
-        "exchanges": [_exchange(one) for one in wanted if isinstance(one, Exchange) and one.name],
-        "queues": [_queue(one) for one in wanted if isinstance(one, Queue)],
+        "exchanges": [_exchange(entity) for entity in wanted if isinstance(entity, Exchange) and entity.name],
+        "queues": [_queue(entity) for entity in wanted if isinstance(entity, Queue)],
     }
 
 
@@ -22,7 +24,9 @@ def _queue(queue: Queue) -> dict[str, Any]:
     if queue.name.startswith("amq.") and not queue.name.startswith("amq.gen-"):
         raise ValueError("RabbitMQ reserves queue names that start with amq.")
     names = ("expires", "message_ttl", "max_length", "max_length_bytes", "max_priority")
-    arguments = to_rabbitmq_queue_arguments(queue.queue_arguments or {}, **{one: getattr(queue, one) for one in names})
+    arguments = to_rabbitmq_queue_arguments(
+        queue.queue_arguments or {}, **{name: getattr(queue, name) for name in names}
+    )
     return {
         "name": queue.name,
         "durable": queue.durable,
@@ -30,11 +34,11 @@ def _queue(queue: Queue) -> dict[str, Any]:
         "arguments": _arguments(arguments),
         "bindings": [
             {
-                "exchange": _exchange(one.exchange),
-                "routing_key": one.routing_key,
-                "arguments": _arguments(one.arguments),
+                "exchange": _exchange(binding.exchange),
+                "routing_key": binding.routing_key,
+                "arguments": _arguments(binding.arguments),
             }
-            for one in bindings_of(queue)
+            for binding in bindings_of(queue)
         ],
     }
 

@@ -14,7 +14,10 @@ _FLAGS = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false
 
 
 class Reader:
-    """One map. A method returns None if the value is missing or wrong, and adds each mistake to `problems`."""
+    """Reads and validates the values of one map of options.
+
+    One map. A method returns None if the value is missing or wrong, and adds each mistake to `problems`.
+    """
 
     def __init__(self, values: Mapping[str, Any], path: str, known: Sequence[str], problems: list[str]) -> None:
         self._values = values
@@ -37,7 +40,7 @@ class Reader:
         return Reader(value, f"{self._path}.{key}", known, self._problems) if isinstance(value, dict) else None
 
     def requires(self, key: str, advice: str) -> bool:
-        """An empty map sets no rule, so it requires nothing."""
+        """Returns whether the key is set, and reports it as missing unless the map is empty and so sets no rule."""
         if self._values and self._values.get(key) is None:
             self.problem(key, f"is missing; {advice}")
         return self._values.get(key) is not None
@@ -53,13 +56,13 @@ class Reader:
         items = self._values.get(key)
         if not isinstance(items, list):
             return [] if (text := self.text(key)) is None else [text]
-        texts = [text_of(one) for one in items if not (one is None or isinstance(one, dict | list))]
+        texts = [text_of(item) for item in items if not (item is None or isinstance(item, dict | list))]
         if len(texts) < len(items):
             self.problem(key, "every item must be a single value")
         return texts
 
     def numbers(self, key: str, low: float, high: float) -> None:
-        """A map from names of the user's choice."""
+        """Checks a map from arbitrary names to numbers in a range."""
         items = self._values.get(key)
         if items is not None and not isinstance(items, dict):
             self.problem(key, "must be a map of settings")
@@ -95,8 +98,8 @@ class Reader:
         return None
 
     def duration(self, key: str, low: float, high: float, or_none: bool = False) -> float | None:
-        """In seconds."""
-        if (text := self.text(key)) is None or or_none and is_none(text):
+        """Reads a duration, in seconds."""
+        if (text := self.text(key)) is None or (or_none and is_none(text)):
             return None
         if (seconds := seconds_of(text.strip())) is None:
             expected = "a duration: seconds, or a number with ms, s, m, h or d such as 30s"
@@ -109,7 +112,8 @@ class Reader:
 
 
 def seconds_of(text: str) -> float | None:
-    unit = next(one for one in _UNITS if text.endswith(one))
+    """Parses a duration such as "30s", rounded to milliseconds. Returns None if it is invalid."""
+    unit = next(suffix for suffix in _UNITS if text.endswith(suffix))
     count = plain_number(text.removesuffix(unit))
     if count is None or abs(count * _UNITS[unit]) >= 1e12:
         return None
@@ -134,15 +138,18 @@ def plain_number(text: str) -> float | None:
 
 
 def unit_text(seconds: float) -> str:
+    """Formats seconds in the largest unit that gives a whole number."""
     milliseconds = round(seconds * 1000)
-    unit = next(one for one in ("d", "h", "m", "s", "ms") if milliseconds % round(_UNITS[one] * 1000) == 0)
+    unit = next(suffix for suffix in ("d", "h", "m", "s", "ms") if milliseconds % round(_UNITS[suffix] * 1000) == 0)
     return f"{milliseconds // round(_UNITS[unit] * 1000)}{unit}"
 
 
-def nearest(wrong: str, known: Sequence[str]) -> str | None:
+def nearest(wrong: str, candidates: Sequence[str]) -> str | None:
     """The closest known name, if at most a third of its letters differ."""
-    distances = {name: _distance(_fold(wrong), _fold(name)) for name in known if len(wrong) <= 100}
-    near = [name for name, one in distances.items() if one <= max(1, len(name) // 3) and one < len(wrong)]
+    distances = {name: _edit_distance(_fold(wrong), _fold(name)) for name in candidates if len(wrong) <= 100}
+    near = [
+        name for name, distance in distances.items() if distance <= max(1, len(name) // 3) and distance < len(wrong)
+    ]
     return min(near, key=distances.__getitem__, default=None)
 
 
@@ -150,7 +157,7 @@ def _fold(text: str) -> str:
     return text.lower().replace("-", "_")
 
 
-def _distance(a: str, b: str) -> int:
+def _edit_distance(a: str, b: str) -> int:
     """The edit distance, in which a swap of two neighbours counts once."""
     rows = [list(range(len(b) + 1))]
     for i in range(1, len(a) + 1):

@@ -26,7 +26,10 @@ def consumed_queues(app: Celery) -> list[str]:
 
 
 def name_of(app: Celery, queue: Queue, queues: Mapping[str, Queue]) -> str:
-    """Chard knows a broadcast by its exchange, and makes each worker's queue itself."""
+    """Returns the queue's name in the translation.
+
+    Chard knows a broadcast by its exchange, and makes each worker's queue itself.
+    """
     return str(queue.exchange.name if _is_broadcast(app, queue, queues) else queue.name)
 
 
@@ -37,7 +40,7 @@ def is_valid_name(name: str) -> bool:
 def translate(
     app: Celery, queues: Mapping[str, Queue], routes: dict[str, list[str]], report: Report
 ) -> tuple[str | None, dict[str, dict[str, Any]]]:
-    """The name of the default queue, and all queues."""
+    """Returns the name of the default queue, and the entries of all queues."""
     entries: dict[str, dict[str, Any]] = {}
     exchanges = {binding.exchange.name for queue in queues.values() for binding in bindings_of(queue)}
     is_redis = redis_transport.is_broker_of(app)
@@ -51,7 +54,7 @@ def translate(
             entries[name] = {"exchange_type": "fanout"}
             if _arguments(name, queue, report):
                 report.note(f"broadcast {name}: its queue arguments are ignored; Chard declares each worker's queue")
-        elif report.for_file and _is_of_one_worker(queue):
+        elif report.for_file and _is_per_worker_queue(queue):
             report.note(f"broadcast {queue.alias} is left out: it needs a fanout exchange that no queue is named after")
         else:
             if is_redis:
@@ -63,20 +66,13 @@ def translate(
                 entries[name] |= _bindings(queue, report)
 
     if is_redis:
-        _rank(app, entries, report)
-    for name, entry in entries.items():
-        if f"{name}.dead" in entries:
-            entry["dead_letter"] = False
-            report.note(f"queue {name} keeps no dead letters, because the app has its own queue {name}.dead")
-        if routes.get(name):
-            entry["routes"] = routes[name]
-    # Chard tries patterns in the order of the queues.
-    routed = iter([name for name in routes if name in entries])
-    entries = {name: entries[name] for name in [next(routed) if name in routes else name for name in entries]}
+        _assign_priorities(app, entries, report)
+    _add_dead_letters_and_routes(entries, routes, report)
+    entries = _in_route_order(entries, routes)
 
     default = app.conf.task_default_queue
-    known = next((queue for queue in queues.values() if default in (queue.name, queue.alias)), None)
-    default = name_of(app, known, queues) if known else default
+    default_queue = next((queue for queue in queues.values() if default in (queue.name, queue.alias)), None)
+    default = name_of(app, default_queue, queues) if default_queue else default
     if report.for_file:
         consumed = [name for name in consumed_queues(app) if name in entries]
         if others := [name for name in entries if name not in consumed]:
@@ -87,7 +83,26 @@ def translate(
     return (default if default and is_valid_name(default) else None), entries
 
 
-def _is_of_one_worker(queue: Queue) -> bool:
+def _add_dead_letters_and_routes(
+    entries: dict[str, dict[str, Any]], routes: dict[str, list[str]], report: Report
+) -> None:
+    """Adds each queue's routes, and turns dead letters off where the app has a queue with that name."""
+    for name, entry in entries.items():
+        if f"{name}.dead" in entries:
+            entry["dead_letter"] = False
+            report.note(f"queue {name} keeps no dead letters, because the app has its own queue {name}.dead")
+        if routes.get(name):
+            entry["routes"] = routes[name]
+
+
+def _in_route_order(entries: dict[str, dict[str, Any]], routes: dict[str, list[str]]) -> dict[str, dict[str, Any]]:
+    """Reorders the queues that have routes, because Chard tries patterns in the order of the queues."""
+    routed = iter([name for name in routes if name in entries])
+    names = [next(routed) if name in routes else name for name in entries]
+    return {name: entries[name] for name in names}
+
+
+def _is_per_worker_queue(queue: Queue) -> bool:
     return isinstance(queue, Broadcast) and bool(_GENERATED_NAME.fullmatch(queue.name))
 
 
@@ -96,7 +111,7 @@ def _is_broadcast(app: Celery, queue: Queue, queues: Mapping[str, Queue]) -> boo
         # Each worker subscribes to the exchange, whatever its queue is called.
         namesake = queues.get(queue.exchange.name, queue)
         return _is_on_fanout(namesake) and namesake.exchange.name == queue.exchange.name
-    return _is_of_one_worker(queue) and queue.exchange.type == "fanout" and queue.exchange.name not in queues
+    return _is_per_worker_queue(queue) and queue.exchange.type == "fanout" and queue.exchange.name not in queues
 
 
 def _is_on_fanout(queue: Queue) -> bool:
@@ -115,8 +130,11 @@ def _redis_broadcast(app: Celery, queue: Queue, earlier: dict[str, Any] | None, 
 
 
 def _note_redis_differences(queue: Queue, report: Report) -> None:
-    """Celery ignores a queue's other arguments and options on Redis too."""
-    if any(one.exchange.type == "fanout" for one in bindings_of(queue)):
+    """Notes the options of a queue that behave differently under Chard on Redis.
+
+    Celery ignores a queue's other arguments and options on Redis too.
+    """
+    if any(binding.exchange.type == "fanout" for binding in bindings_of(queue)):
         report.note(
             f"queue {queue.name}: a task from its fanout exchange runs once for each worker, but not always on each "
             "of them; give the exchange a queue of its own"
@@ -127,7 +145,7 @@ def _note_redis_differences(queue: Queue, report: Report) -> None:
         report.note(f"queue {queue.name}: no_ack is ignored; Chard acknowledges every message")
 
 
-def _rank(app: Celery, entries: dict[str, dict[str, Any]], report: Report) -> None:
+def _assign_priorities(app: Celery, entries: dict[str, dict[str, Any]], report: Report) -> None:
     """Translates `queue_order_strategy`. A queue that is added later has the default priority, 5, and comes last."""
     strategy = redis_options.queue_order(app)
     if strategy is None:
@@ -148,14 +166,18 @@ def _is_bound_by_default(app: Celery, queue: Queue) -> bool:
 
 
 def _arguments(name: str, queue: Queue, report: Report) -> dict[str, Any]:
+    """Translates a RabbitMQ queue's type, priority range and other arguments."""
     options = ("expires", "message_ttl", "max_length", "max_length_bytes", "max_priority")
     arguments = dict(
-        to_rabbitmq_queue_arguments(queue.queue_arguments or {}, **{one: getattr(queue, one) for one in options})
+        to_rabbitmq_queue_arguments(
+            queue.queue_arguments or {}, **{option: getattr(queue, option) for option in options}
+        )
     )
     kind = arguments.pop("x-queue-type", None)
     if kind not in (None, "classic", "quorum"):
         report.note(f"queue {name}: the type {kind} is ignored; Chard has classic and quorum queues")
         kind = None
+
     priority = arguments.pop("x-max-priority", None)
     if priority is not None and (kind == "quorum" or number(priority) not in range(1, 256)):
         report.note(f"queue {name}: x-max-priority is ignored; it needs a classic queue and a value from 1 to 255")
@@ -164,6 +186,7 @@ def _arguments(name: str, queue: Queue, report: Report) -> dict[str, Any]:
         report.note(f"queue {name}: consumer_arguments are ignored; Chard's consumers have none")
     if queue.no_ack:
         report.note(f"queue {name}: no_ack is ignored; Chard acknowledges every message")
+
     return present(
         type=kind, max_priority=number(priority), arguments=_table(f"queue {name}", arguments, report) or None
     )
@@ -178,9 +201,10 @@ def _lifetime(queue: Queue, report: Report) -> dict[str, Any]:
 
 
 def _bindings(queue: Queue, report: Report) -> dict[str, Any]:
+    """Translates a queue's bindings, in the short form if it has only the exchange of its own name."""
     if queue.no_declare:
         return {"bindings": []}
-    bindings = [_binding(queue.name, one, report) for one in bindings_of(queue)]
+    bindings = [_binding(queue.name, binding, report) for binding in bindings_of(queue)]
     if len(bindings) == 1 and bindings[0].keys() == {"exchange", "type", "routing_key"}:
         exchange, kind, key = bindings[0].values()
         if exchange == queue.name and kind in ("direct", "topic") and not reads_as_none(key):
@@ -206,11 +230,12 @@ def _binding(queue: str, binding: Binding, report: Report) -> dict[str, Any]:
 
 
 def _table(owner: str, arguments: Mapping[str, object], report: Report) -> dict[str, object]:
+    """Returns the AMQP arguments that Chard accepts, and notes the others."""
     table: dict[str, object] = {}
     for key, value in arguments.items():
         if isinstance(value, float) and value.is_integer():
             value = int(value)
-        if isinstance(value, str) or isinstance(value, int) and abs(value) < 2**63:
+        if isinstance(value, str) or (isinstance(value, int) and abs(value) < 2**63):
             table[key] = value
         else:
             report.note(f"{owner}: the argument {key} is ignored; Chard accepts strings, integers and booleans")

@@ -32,18 +32,22 @@ def translate(app: Celery, urls: list[str], report: Report) -> dict[str, Any]:
     except Unsupported as error:
         report.refuse(str(error))
         return section
-    django_cache.check([one.url for one in addresses], report)
-    if report.for_file and any(one.has_password for one in addresses):
-        masked = ";".join(one.masked for one in addresses)
+
+    django_cache.check([address.url for address in addresses], report)
+    if report.for_file and any(address.has_password for address in addresses):
+        masked = ";".join(address.masked for address in addresses)
         report.note(f"broker.url has a password and is not written down; set CELERY_BROKER_URL to {masked}")
         return section
     if len(addresses) == 1:
         return {"url": addresses[0].url} | section
-    return {"urls": [one.url for one in addresses]} | section
+    return {"urls": [address.url for address in addresses]} | section
 
 
 def _check_library() -> None:
-    """kombu checks redis-py's version only when it connects, which would first happen when a task sends or retries."""
+    """Raises `Unsupported` if redis-py is missing, or if kombu rejects its version.
+
+    kombu checks redis-py's version only when it connects, which would first happen when a task sends or retries.
+    """
     if redis_transport.lacks_library():
         raise Unsupported(redis_transport.MISSING_LIBRARY)
     from kombu.transport.redis import Channel
@@ -58,12 +62,13 @@ def _check_library() -> None:
 
 
 def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.Address]:
+    """Returns an address for each Redis server in `broker_url`, or one address for all sentinels."""
     _check_library()
     conf = app.conf
     transports = [redis_transport.name_for(url, conf.broker_transport) for url in urls]
     is_sentinel = transports[0] == "sentinel"
-    named = [one for url, one in zip(urls, transports, strict=True) if "://" in url]
-    if any(not one or (one == "sentinel") != is_sentinel for one in named):
+    named = [transport for url, transport in zip(urls, transports, strict=True) if "://" in url]
+    if any(not transport or (transport == "sentinel") != is_sentinel for transport in named):
         raise Unsupported("broker_url lists brokers of different kinds; list only Redis servers, or only sentinels")
 
     # The settings fill in the first URL. After a failover, kombu keeps the port, the database and the TLS options.
@@ -83,29 +88,38 @@ def _addresses(app: Celery, urls: list[str], report: Report) -> list[redis_url.A
 
     options = conf.broker_transport_options or {}
     if is_sentinel:
-        if not options.get("master_name"):
-            raise Unsupported("Sentinel needs the master's name; set master_name in broker_transport_options")
-        if (options.get("sentinel_kwargs") or {}).get("credential_provider"):
-            raise Unsupported("Chard cannot call the credential_provider in sentinel_kwargs; set a password there")
-        if len({one["db"] for one in servers}) > 1:
-            report.note(f"the sentinels' URLs name different databases; like Celery, Chard uses {servers[0]['db']}")
-        if len(urls) > 1:
-            # Each sentinel has its own port here.
-            for url, one in zip(urls, servers, strict=True):
-                one["port"] = url_to_parts(url).port or 26379
+        _prepare_sentinels(urls, servers, options, report)
         servers = [servers[0] | {"hosts": servers}]
         options = {**options, "sentinel_kwargs": tls.sentinel_options(options.get("sentinel_kwargs"))}
-    if len({one["db"] for one in servers}) > 1:
+    if len({server["db"] for server in servers}) > 1:
         raise Unsupported("the URLs in broker_url name different databases; use the same number in all of them")
+
     try:
-        return [redis_url.address(one, options, is_secure="ssl" in one) for one in servers]
+        return [redis_url.address(server, options, is_secure="ssl" in server) for server in servers]
     except Unsupported as error:
         raise Unsupported(
             f"Chard cannot connect to the broker as the app does: {error}; change broker_use_ssl or sentinel_kwargs"
         ) from None
 
 
+def _prepare_sentinels(
+    urls: list[str], servers: list[dict[str, Any]], options: Mapping[str, Any], report: Report
+) -> None:
+    """Checks the transport options for Sentinel, and gives each sentinel the port of its own URL."""
+    if not options.get("master_name"):
+        raise Unsupported("Sentinel needs the master's name; set master_name in broker_transport_options")
+    if (options.get("sentinel_kwargs") or {}).get("credential_provider"):
+        raise Unsupported("Chard cannot call the credential_provider in sentinel_kwargs; set a password there")
+    if len({server["db"] for server in servers}) > 1:
+        report.note(f"the sentinels' URLs name different databases; like Celery, Chard uses {servers[0]['db']}")
+
+    if len(urls) > 1:
+        for url, server in zip(urls, servers, strict=True):
+            server["port"] = url_to_parts(url).port or 26379
+
+
 def _parts(url: str, report: Report) -> dict[str, Any]:
+    """Parses one URL into kombu's connection parameters."""
     scheme, separator, _ = url.partition("://")
     if not separator:
         return {"hostname": url}
@@ -114,6 +128,7 @@ def _parts(url: str, report: Report) -> dict[str, Any]:
             "Celery's Redis transport does not know this broker_url's scheme; use redis://, rediss://, "
             "redis+socket:// or sentinel://"
         )
+
     try:
         parts = url_to_parts(url)
         server = {} if "+" in scheme else parse_url(url)
@@ -122,6 +137,7 @@ def _parts(url: str, report: Report) -> dict[str, Any]:
         raise Unsupported(
             "broker_url is not a valid URL; check its parameters, and percent-encode special characters in its password"
         ) from None
+
     if "credential_provider" in parts.query:
         raise Unsupported(_NO_PROVIDER)
     if "+" in scheme:
@@ -154,6 +170,7 @@ def _parameters(server: Mapping[str, Any], transport: str | None, report: Report
 
 
 def _tls(given: object, transport: str | None, report: Report) -> dict[str, Any]:
+    """Returns redis-py's TLS parameters for `broker_use_ssl`, or an empty dict for a plain connection."""
     if given and not isinstance(given, Mapping):
         if given is not True or transport == "rediss":
             raise Unsupported(
@@ -164,12 +181,14 @@ def _tls(given: object, transport: str | None, report: Report) -> dict[str, Any]
         return {}
     if not given and transport != "rediss":
         return {}
+
     options = tls.redis_broker_options(given if given and isinstance(given, Mapping) else _UNVERIFIED)
     if others := sorted(name for name in options if not name.startswith("ssl_")):
         raise Unsupported(
             f"Chard cannot honour {', '.join(others)} in broker_use_ssl; on Redis, use ssl_cert_reqs, ssl_ca_certs, "
             "ssl_ca_data, ssl_certfile and ssl_keyfile"
         )
+
     # To redis-py, None turns these checks off.
     for name, off in (("ssl_cert_reqs", ssl.CERT_NONE), ("ssl_check_hostname", False)):
         if options.get(name, off) is None:

@@ -37,7 +37,7 @@ _DECADE = 3650 * DAY
 
 
 def translate(app: Celery, is_sentinel: bool, report: Report) -> dict[str, Any]:
-    """`broker.connect_timeout` and `broker.redis`."""
+    """Returns `broker.connect_timeout` and `broker.redis`."""
     options = app.conf.broker_transport_options or {}
     section = {key: _name(option, options.get(option), usual, report) for option, key, usual in _NAMES}
     timeout = number(options.get("socket_timeout"))
@@ -63,14 +63,15 @@ def translate(app: Celery, is_sentinel: bool, report: Report) -> dict[str, Any]:
 
 
 def queue_order(app: Celery) -> str | None:
-    """`round_robin`, `priority` or `sorted`. None for a strategy of the app's own."""
+    """Returns `round_robin`, `priority` or `sorted`, or None for a strategy of the app's own."""
     strategy = (app.conf.broker_transport_options or {}).get("queue_order_strategy") or "round_robin"
     name = f"{strategy.__module__}:{strategy.__name__}" if isinstance(strategy, type) else str(strategy)
-    found = re.fullmatch(r"(?:kombu\.utils\.scheduling[:.])?(round_robin|priority|sorted)(?:_cycle)?", name)
-    return found[1] if found else None
+    match = re.fullmatch(r"(?:kombu\.utils\.scheduling[:.])?(round_robin|priority|sorted)(?:_cycle)?", name)
+    return match[1] if match else None
 
 
 def _name(option: str, value: object, usual: str, report: Report) -> str | None:
+    """Returns the value of an option that names a key or a prefix, or None if it has its default."""
     if value is None or value == usual or not (value or usual):
         return None
     if isinstance(value, str) and not reads_as_none(value):
@@ -111,6 +112,8 @@ def _fanout_prefix(value: object, is_sentinel: bool, report: Report) -> str | No
 
 
 def _note_others(options: Mapping[str, Any], only_python: set[str], report: Report) -> None:
+    """Notes or rejects the options that have no translation."""
+
     def note(text: str) -> None:
         report.note(f"broker_transport_options: {text}")
 

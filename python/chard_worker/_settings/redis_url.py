@@ -18,6 +18,8 @@ _FILES = ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile")
 
 @dataclass
 class Address:
+    """A Redis URL for Chard, with the app's socket timeout in seconds."""
+
     url: str
     #: The same with PASSWORD in place of each password.
     masked: str
@@ -29,7 +31,10 @@ class Address:
 
 
 def build(app: Celery, kind: type, url: str | None) -> Address:
-    """Raises `Unsupported` if Chard cannot connect as the app does."""
+    """Returns the address of the app's Redis result backend.
+
+    Raises `Unsupported` if Chard cannot connect as the app does.
+    """
     # Imported late, because it imports redis-py.
     from celery.backends.redis import RedisBackend, SentinelBackend
 
@@ -37,6 +42,7 @@ def build(app: Celery, kind: type, url: str | None) -> Address:
         raise Unsupported("it cannot call a credential provider")
     if url and url.partition("://")[0] not in ("redis", "rediss", "socket", "sentinel"):
         raise Unsupported("it does not know the URL's scheme")
+
     try:
         # The stock classes connect on first use. A subclass might connect at once.
         params = (SentinelBackend if issubclass(kind, SentinelBackend) else RedisBackend)(app=app, url=url).connparams
@@ -48,7 +54,7 @@ def build(app: Celery, kind: type, url: str | None) -> Address:
 
 
 def address(params: Mapping[str, Any], options: Mapping[str, Any], *, is_secure: bool) -> Address:
-    """`params` are those of redis-py's connection, and `options` the transport options."""
+    """Builds an address from the parameters of redis-py's connection and the transport options."""
     return Address(
         url=_url(params, options, is_secure, mask=None),
         masked=_url(params, options, is_secure, mask="PASSWORD"),
@@ -57,25 +63,27 @@ def address(params: Mapping[str, Any], options: Mapping[str, Any], *, is_secure:
 
 
 def _url(params: Mapping[str, Any], options: Mapping[str, Any], is_secure: bool, mask: str | None) -> str:
+    """Builds the URL of a server, a Unix socket or a set of sentinels. `mask` replaces each password."""
     user = params.get("username")
     password = params.get("password") and (mask or params["password"])
     database = params.get("db") or 0
     query = _tls(params) if is_secure else {}
     if "hosts" in params:
         query |= _sentinels(options, query if is_secure else None, mask)
-        first, *others = [(one["host"], one["port"]) for one in params["hosts"]]
-        servers = [authority(*first, user, password), *(authority(*one) for one in others)]
+        first, *others = [(host["host"], host["port"]) for host in params["hosts"]]
+        servers = [authority(*first, user, password), *(authority(*other) for other in others)]
         base = ";".join(f"sentinel://{server}" for server in servers) + f"/{database}"
     elif "path" in params:
         base = f"redis+socket:///{quote(params['path'].lstrip('/'))}"
         query |= present(virtual_host=database, username=user, password=password or None)
     else:
-        place = authority(params["host"], params["port"], user, password)
-        base = f"{'rediss' if is_secure else 'redis'}://{place}/{database}"
+        address_text = authority(params["host"], params["port"], user, password)
+        base = f"{'rediss' if is_secure else 'redis'}://{address_text}/{database}"
     return f"{base}?{urlencode(query, quote_via=quote)}" if query else base
 
 
 def _tls(params: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts redis-py's `ssl_` arguments to query parameters."""
     given = {key: value for key, value in params.items() if key.startswith("ssl_") and value is not None}
     oldest = given.pop("ssl_min_version", None)
     verifies = given.pop("ssl_cert_reqs", None) not in (ssl.CERT_NONE, "none", "CERT_NONE")
@@ -84,6 +92,7 @@ def _tls(params: Mapping[str, Any]) -> dict[str, Any]:
         query["ssl_check_hostname"] = "false"
     if oldest in (ssl.TLSVersion.TLSv1_3, ssl.TLSVersion.MAXIMUM_SUPPORTED):
         query["ssl_min_version"] = int(ssl.TLSVersion.TLSv1_3)
+
     query |= {key: os.fspath(given.pop(key)) for key in _FILES if key in given}
     if data := given.pop("ssl_ca_data", None):
         query["ssl_ca_data"] = _pem(data)
@@ -95,7 +104,10 @@ def _tls(params: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _pem(data: str | bytes) -> str:
-    """Python's `ssl` takes a string as PEM, and bytes as a series of DER certificates."""
+    """Converts `ssl_ca_data` to PEM.
+
+    Python's `ssl` takes a string as PEM, and bytes as a series of DER certificates.
+    """
     if isinstance(data, str):
         return data
     text = ""
@@ -116,6 +128,7 @@ def _checks_hostname_by_default() -> bool:
 
 
 def _sentinels(options: Mapping[str, Any], tls: Mapping[str, Any] | None, mask: str | None) -> dict[str, Any]:
+    """Returns the query parameters that describe the master and the sentinels."""
     if not options.get("master_name"):
         raise Unsupported("result_backend_transport_options has no master_name")
     own = options.get("sentinel_kwargs") or {}

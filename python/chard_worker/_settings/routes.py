@@ -24,6 +24,8 @@ _PROCESSES = "chard.process"
 
 @dataclass
 class Destination:
+    """Where the app sends a message."""
+
     queue: str | None
     #: False if the app's message may reach other queues than this one.
     is_exact: bool
@@ -63,6 +65,7 @@ class Router:
             return None
 
     def of_route(self, route: str | Mapping[str, object]) -> Destination | None:
+        """Returns the destination of a queue name or a route's options, or None if the router rejects it."""
         try:
             return self._destination(self._router.expand_destination(route if isinstance(route, str) else dict(route)))
         except (QueueNotFound, KeyError, TypeError, ValueError):
@@ -70,30 +73,34 @@ class Router:
 
     def _destination(self, options: dict[str, Any]) -> Destination:
         """Follows `send_task_message` in `celery/app/amqp.py`, and then the broker."""
-        queue, exchange, kind, key = (options.get(one) for one in _ADDRESS)
+        queue, exchange, kind, key = (options.get(candidate) for candidate in _ADDRESS)
         others = {name: value for name, value in options.items() if name not in _ADDRESS and value is not None}
         if queue is None and exchange is None:
             queue = self.queues[self._app.conf.task_default_queue]
         if queue is not None and queue.name not in self.queues:
             # A route may hold a Queue object, which the sender declares as it is.
             dict.__setitem__(self.queues, queue.name, queue)
+
         name = name_of(self._app, queue, self.queues) if queue is not None else None
         kind = kind or getattr(getattr(queue, "exchange", None), "type", "direct")
         if kind == "direct" and not (exchange and key):
             return Destination(name, name is not None, others)
         if exchange is None:
-            exchange, key = queue.exchange, key or queue.routing_key  # type: ignore[union-attr]
+            exchange = queue.exchange  # type: ignore[union-attr]
+            key = key or queue.routing_key  # type: ignore[union-attr]
+
         exchange = getattr(exchange, "name", exchange)
         if exchange == key == _PROCESSES:
             return Destination(key, True, others)
-        answers = [
-            (name_of(self._app, one, self.queues), binding.matches(key or ""))
-            for one in self.queues.values()
-            for binding in bindings_of(one)
+
+        candidates = [
+            (name_of(self._app, candidate, self.queues), binding.matches(key or ""))
+            for candidate in self.queues.values()
+            for binding in bindings_of(candidate)
             if binding.exchange.name == exchange
         ]
-        reached = {target for target, matches in answers if matches is not False}
-        if len(reached) == 1 and all(matches is not None for _, matches in answers):
+        reached = {target for target, matches in candidates if matches is not False}
+        if len(reached) == 1 and all(matches is not None for _, matches in candidates):
             return Destination(reached.pop(), True, others)
         return Destination(name, False, others)
 
@@ -133,9 +140,9 @@ def translate(app: Celery, router: Router, report: Report) -> dict[str, list[str
 
 def _static_routes(app: Celery, report: Report) -> Iterator[tuple[object, Any]]:
     routers = app.conf.task_routes or ()
-    for one in routers if isinstance(routers, list | tuple) else [routers]:
-        if isinstance(one, Mapping | list | tuple):
-            yield from dict(one).items()
+    for router in routers if isinstance(routers, list | tuple) else [routers]:
+        if isinstance(router, Mapping | list | tuple):
+            yield from dict(router).items()
         else:
             report.note_for_swift(
                 "task_routes has a function: it was asked about the app's present tasks, without arguments"
@@ -160,13 +167,17 @@ def _by_queue(patterns: list[tuple[str, str]], report: Report) -> dict[str, list
     groups: dict[str, list[str]] = {}
     for pattern, queue in patterns:
         groups.setdefault(queue, []).append(pattern)
+
     routes: dict[str, list[str]] = {}
 
     def hides(queue: str, other: str) -> bool:
         return queue != other and any(_covers(wide, narrow) for wide in groups[queue] for narrow in groups[other])
 
     while groups:
-        queue = next((one for one in groups if not any(hides(one, other) for other in groups)), next(iter(groups)))
+        queue = next(
+            (candidate for candidate in groups if not any(hides(candidate, other) for other in groups)),
+            next(iter(groups)),
+        )
         earlier = [pattern for own in routes.values() for pattern in own]
         routes[queue] = []
         for pattern in groups.pop(queue):
@@ -181,8 +192,8 @@ def _by_queue(patterns: list[tuple[str, str]], report: Report) -> dict[str, list
 
 
 def _covers(wide: str, narrow: str) -> bool:
-    """`GlobPattern.covers` in Swift."""
-    if "?" in wide or "[" in wide and "]" in wide.partition("[")[2]:
+    """Returns whether every name that matches `narrow` also matches `wide`, like `GlobPattern.covers` in Swift."""
+    if "?" in wide or ("[" in wide and "]" in wide.partition("[")[2]):
         return wide == narrow
     return fnmatchcase(narrow, wide)
 

@@ -29,6 +29,7 @@ _RANGES = {
 
 
 def translate(app: Celery, router: Router, results: Results) -> tuple[dict[str, Any], list[str]]:
+    """Returns the `beat` section, and the reasons why Chard's beat cannot replace Celery's."""
     conf = app.conf
     report = Report(for_file=True)
     given = dict(conf.beat_schedule or {})
@@ -36,19 +37,24 @@ def translate(app: Celery, router: Router, results: Results) -> tuple[dict[str, 
         # As `Scheduler.install_default_entries` does.
         cleanup = {"task": "celery.backend_cleanup", "schedule": crontab("0", "4"), "options": {"expires": 12 * 3600}}
         given.setdefault("celery.backend_cleanup", cleanup)
+
     _check_scheduler(app, report)
     if given:
         _check_sending(app, report)
+
     entries = {}
     for name, entry in given.items():
         try:
             entries[str(name)] = _entry(app, router, str(name), entry, report)
         except Unsupported as error:
             report.note(f"beat entry {name} is left out: {error}")
+
     section = present(
         # Also without entries, for those that are set or imported later.
-        timezone=timing.zone(app, report if given else Report(True)),
-        max_interval=bounded("beat_max_loop_interval", conf.beat_max_loop_interval or None, 0.1, 3600, Report(True)),
+        timezone=timing.zone(app, report if given else Report(for_file=True)),
+        max_interval=bounded(
+            "beat_max_loop_interval", conf.beat_max_loop_interval or None, 0.1, 3600, Report(for_file=True)
+        ),
         cron_starting_deadline=bounded(
             "beat_cron_starting_deadline", conf.get("beat_cron_starting_deadline"), 1, 365 * DAY, report
         ),
@@ -82,22 +88,26 @@ def _check_sending(app: Celery, report: Report) -> None:
 
 
 def _entry(app: Celery, router: Router, name: str, entry: object, report: Report) -> dict[str, Any]:
+    """Translates one entry of `beat_schedule`, or raises `Unsupported`."""
     if not isinstance(entry, Mapping) or not isinstance(entry.get("task"), str) or reads_as_none(entry["task"]):
         raise Unsupported("it is not a dict with the name of a task")
     if not is_key(name):
         raise Unsupported("Chard cannot use that name")
     if unknown := entry.keys() - _ENTRY_KEYS:
         report.note(f"beat entry {name}: Chard's beat ignores {', '.join(sorted(unknown))}")
+
     when, is_relative = timing.translate(entry.get("schedule"), bool(entry.get("relative")))
     try:
         args = _json(list(entry.get("args") or ()))
         kwargs = _json(dict(entry.get("kwargs") or {}))
     except (TypeError, ValueError):
         raise Unsupported("its arguments are not plain JSON") from None
+
     task = app.tasks.get(entry["task"])
     for method in ("apply_async", "shadow_name"):
         if task is not None and getattr(task.__class__, method) is not getattr(Task, method):
             report.note(f"beat entry {name}: its task has its own {method}, which Chard's beat does not call")
+
     return present(
         task=entry["task"],
         schedule=when,
@@ -118,16 +128,18 @@ def _options(app: Celery, router: Router, name: str, entry: Mapping[str, Any], r
         raise Unsupported("it is not sent to a queue that Chard knows")
     if not destination.is_exact:
         report.note(f"beat entry {name}: Chard's beat sends to a queue, but the app sends it through an exchange")
+
     options: dict[str, Any] = {}
     usual = router.of_task(entry["task"])
     if own.get("queue") or entry["task"] not in app.tasks or usual is None or usual.queue != destination.queue:
         options["queue"] = destination.queue
+
     task = app.tasks.get(entry["task"])
     for key, value in destination.options.items():
         # The worker applies the task's own limits anyway, and _check_sending reports the app's serializer.
         is_known = key in ("time_limit", "soft_time_limit") and value == getattr(task, key, None)
         is_usual = key == "serializer" and value == app.conf.task_serializer
-        if key in _WITHOUT_EFFECT or key not in own and (is_known or is_usual):
+        if key in _WITHOUT_EFFECT or (key not in own and (is_known or is_usual)):
             continue
         try:
             options[key] = _option(key, value)

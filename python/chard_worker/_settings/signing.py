@@ -14,6 +14,7 @@ def translate(report: Report) -> dict[str, Any]:
     if password and report.for_file:
         report.note("signing.key_password is not written down; set CHARD_SIGNING_KEY_PASSWORD")
         password = None
+
     return present(
         key=settings.key,
         key_password=password,

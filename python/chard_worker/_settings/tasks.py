@@ -18,6 +18,7 @@ _PLAIN_RATE = re.compile(r"[0-9]+(\.[0-9]+)?/[smh]")
 
 
 def translate(app: Celery, report: Report) -> tuple[dict[str, Any], dict[str, dict[str, Any]]]:
+    """Returns the `defaults` section, and each task's entry."""
     conf = app.conf
     soft = _limit("task_soft_time_limit", conf.task_soft_time_limit, report)
     hard = _limit("task_time_limit", conf.task_time_limit, report)
@@ -58,6 +59,7 @@ def _rules(acks_late: object, rejects: object, soft: float | None, hard: float |
 
 
 def _limit(name: str, value: object, report: Report) -> float | None:
+    """Returns a time limit in seconds, or None if it is unset or out of range."""
     if not value:
         return None
     seconds = number(value)
@@ -95,12 +97,13 @@ def _chard_options(name: str, task: Task, report: Report) -> dict[str, Any]:
 
 
 def _plain(value: object) -> object:
+    """Converts the value of an option to JSON's types, or raises `TypeError`."""
     if value is None or isinstance(value, str | int):
         return value
     if isinstance(value, timedelta | float) and number(value) is not None:
         return number(value)
     if isinstance(value, Mapping):
-        return {str(key): _plain(one) for key, one in value.items()}
+        return {str(key): _plain(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [_plain(one) for one in value]
+        return [_plain(item) for item in value]
     raise TypeError(f"an unsupported {type(value).__name__}")

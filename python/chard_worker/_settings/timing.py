@@ -49,6 +49,7 @@ def _interval(every: object) -> dict[str, Any]:
 
 
 def _crontab(when: crontab) -> dict[str, str] | str:
+    """Returns the fields of a crontab that are not `*`, or the whole expression if all of them are."""
     fields = {}
     for name, value in _FIELDS.items():
         values = getattr(when, name)
@@ -59,7 +60,8 @@ def _crontab(when: crontab) -> dict[str, str] | str:
             # The app's own text is easier to read. Lists, sets and ranges are written out.
             part = rf"({value}|(\*|({value})-({value}))(/[0-9]+)?)"
             is_plain = re.fullmatch(rf"{part}(,{part})*", text)
-            fields[name] = text if is_plain else ",".join(str(one) for one in sorted(values))
+            fields[name] = text if is_plain else ",".join(str(item) for item in sorted(values))
+
     if min(when.day_of_month) > max(_LONGEST_MONTHS[month - 1] for month in when.month_of_year):
         raise Unsupported("its crontab names a day that never comes")
     return fields or "* * * * *"

@@ -40,8 +40,9 @@ def bounded(name: str, value: object, low: float, high: float, report: Report) -
 
 
 def whole(name: str, value: object, low: int, high: int, report: Report) -> int | None:
-    found = bounded(name, value, low, high, report)
-    return None if found is None else int(found)
+    """Like `bounded`, but truncates the result to an integer."""
+    result = bounded(name, value, low, high, report)
+    return None if result is None else int(result)
 
 
 def changed(app: Celery, name: str, usual: object) -> object:

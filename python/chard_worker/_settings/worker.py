@@ -27,6 +27,7 @@ def content_types(app: Celery) -> list[str]:
 
 
 def translate(app: Celery, types: list[str], report: Report) -> dict[str, Any]:
+    """Returns the `worker` section. `types` are the content types that the app accepts."""
     conf = app.conf
     _check_serializers(app, types, report)
 
@@ -54,6 +55,7 @@ def translate(app: Celery, types: list[str], report: Report) -> dict[str, Any]:
     ):
         if bool(conf.get(name)) != usual:
             section[key] = not usual
+
     if report.for_file:
         # Under -A, the Python worker object and Celery's tracer decide these.
         section |= present(
@@ -70,6 +72,7 @@ def _accepted(app: Celery) -> list[str]:
 
 
 def _check_serializers(app: Celery, types: list[str], report: Report) -> None:
+    """Notes the serializers that Chard cannot read, and rejects signing whose keys are unknown."""
     conf = app.conf
     if "auth" in _accepted(app) and "application/json" not in types:
         # Chard would obey unsigned control commands, which this app's workers reject.
@@ -77,6 +80,7 @@ def _check_serializers(app: Celery, types: list[str], report: Report) -> None:
             "the app accepts only signed messages, but Chard does not know its keys; call app.setup_security() when "
             "the app is imported"
         )
+
     signs = signing.current_settings() is not None
     for name in _accepted(app):
         if name == "auth" and signs:
@@ -88,6 +92,7 @@ def _check_serializers(app: Celery, types: list[str], report: Report) -> None:
             continue
         if not kinds <= SERIALIZERS.keys() and name != encryption.SERIALIZER:
             report.note_for_swift(f"accept_content: {name} is left out; Swift tasks read json, msgpack and yaml")
+
     is_readable = conf.task_serializer in SERIALIZERS.values() or (signs and conf.task_serializer == "auth")
     if not is_readable and conf.worker_enable_remote_control:
         report.note_for_swift(

@@ -13,6 +13,8 @@ Operation = Literal["create", "update", "write", "delete", "expire"]
 
 @dataclass(frozen=True)
 class Write:
+    """One requested change of a document."""
+
     operation: Operation
     expected: Expected = "any"
     json: str = ""
@@ -26,6 +28,8 @@ class Write:
 
 
 class Access(Protocol):
+    """Reads and writes one document."""
+
     def read(self, fresh: bool) -> Versioned[str] | None:
         """The stored JSON."""
 

@@ -25,7 +25,10 @@ _TLS_PARAMETERS = {
 
 
 class Connection:
-    """Connects on first use, and can be shared by threads and forked children."""
+    """The Redis client and the key layout of one app's state.
+
+    Connects on first use, and can be shared by threads and forked children.
+    """
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -74,10 +77,10 @@ class Connection:
         except (exceptions.RedisError, exceptions.RedisClusterException) as error:
             if "WRONGTYPE" in str(error):
                 raise wrong_data(key) from error
-            is_transient = isinstance(error, exceptions.ReadOnlyError | exceptions.ClusterError) or not isinstance(
-                error, exceptions.ResponseError | exceptions.AuthenticationError
-            )
-            raise (Unavailable if is_transient else StateError)(f"cannot access {key}: {error}") from error
+            is_failover = isinstance(error, exceptions.ReadOnlyError | exceptions.ClusterError)
+            is_rejection = isinstance(error, exceptions.ResponseError | exceptions.AuthenticationError)
+            error_class = StateError if is_rejection and not is_failover else Unavailable
+            raise error_class(f"cannot access {key}: {error}") from error
 
     def close(self) -> None:
         if self._client is not None:
@@ -86,6 +89,7 @@ class Connection:
 
 
 def connect(url: str) -> Any:
+    """Returns a redis-py client for a server, a Unix socket, a cluster or a Sentinel master."""
     import redis
     from redis.backoff import NoBackoff
     from redis.cluster import ClusterNode
@@ -96,12 +100,13 @@ def connect(url: str) -> Any:
     query = dict(parse_qsl(query_text))
     authority, _, path = rest.replace(";sentinel://", ",").partition("/")
     try:
-        servers = [urlsplit(f"//{one}") for one in authority.split(",")]
+        servers = [urlsplit(f"//{host}") for host in authority.split(",")]
         default_port = 26379 if scheme == "sentinel" else 6379
-        addresses = [(one.hostname or "localhost", one.port or default_port) for one in servers]
+        addresses = [(server.hostname or "localhost", server.port or default_port) for server in servers]
     except ValueError:
         # The original message may quote a part of the password.
         raise ValueError(_INVALID_NUMBER) from None
+
     database = _database(url)
     # A write that redis-py repeats by itself could be applied twice.
     timing = {"socket_timeout": _TIMEOUT, "socket_connect_timeout": _TIMEOUT, "retry": Retry(NoBackoff(), 0)}
@@ -111,21 +116,29 @@ def connect(url: str) -> Any:
     }
     if scheme in _SOCKET_SCHEMES:
         return redis.Redis(unix_socket_path=f"/{unquote(path)}", db=database, **login, **timing)
+
     tls = _tls(scheme, query)
     options = {**login, **timing, **tls, "socket_keepalive": True}
     if scheme in ("redis", "rediss"):
         return redis.Redis(*addresses[0], db=database, **options)
     if scheme in CLUSTER_SCHEMES:
-        return redis.RedisCluster(startup_nodes=[ClusterNode(*one) for one in addresses], **options)
+        return redis.RedisCluster(startup_nodes=[ClusterNode(*address) for address in addresses], **options)
     if scheme != "sentinel":
         raise ValueError(
             "the Redis URL must start with redis://, rediss://, redis+socket://, sentinel:// or redis+cluster://"
         )
     if not query.get("master_name"):
         raise ValueError("the sentinel URL has no master name; add ?master_name=NAME")
-    own = {"username": query.get("sentinel_username"), "password": query.get("sentinel_password"), **timing}
-    own |= tls if _is_true(query.get("sentinel_ssl", "true")) else {}
-    return redis.Sentinel(addresses, sentinel_kwargs=own).master_for(query["master_name"], db=database, **options)
+
+    sentinel_options = {
+        "username": query.get("sentinel_username"),
+        "password": query.get("sentinel_password"),
+        **timing,
+    }
+    sentinel_options |= tls if _is_true(query.get("sentinel_ssl", "true")) else {}
+    return redis.Sentinel(addresses, sentinel_kwargs=sentinel_options).master_for(
+        query["master_name"], db=database, **options
+    )
 
 
 def _database(url: str) -> int:
@@ -140,15 +153,18 @@ def _database(url: str) -> int:
 
 
 def _tls(scheme: str, query: dict[str, str]) -> dict[str, Any]:
+    """Validates the URL's TLS parameters, and returns them as redis-py's arguments."""
     for key, value in query.items():
         if key.lower().startswith(("ssl", "tls")) and key not in _TLS_PARAMETERS:
             raise ValueError(f"the Redis URL's parameter {key} is not supported; for TLS, start the URL with rediss")
         if (valid := _TLS_PARAMETERS.get(key)) and value.lower() not in valid:
             raise ValueError(f"{key} in the Redis URL must be one of {', '.join(valid)}")
+
     if not scheme.startswith("rediss") and not _is_true(query.get("ssl", "false")):
         if name := next((name for name in query if name.startswith("ssl_")), None):
             raise ValueError(f"{name} needs TLS; start the Redis URL with rediss, or add ssl=true to sentinel://")
         return {}
+
     verifies = query.get("ssl_cert_reqs", "required").lower() not in ("none", "cert_none")
     return {
         "ssl": True,

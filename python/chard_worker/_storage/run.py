@@ -22,6 +22,8 @@ _OUTAGES = ("maxmemory", "MISCONF", "NOREPLICAS", "BUSY ", "MASTERDOWN")
 
 
 class Run:
+    """The steps and the checkpoint of one run of a task."""
+
     def __init__(self, store: Store, job: Job) -> None:
         self._store = store
         self._job = job
@@ -31,6 +33,7 @@ class Run:
         self._is_superseded = False
 
     def answer(self, call: dict[str, Any]) -> dict[str, Any]:
+        """Carries out one call, and returns the reply that a Chard worker would send."""
         if self._job.has_ended:
             return {"error": "failed", "text": "the task has ended; wait for its threads before it returns"}
         try:
@@ -43,7 +46,10 @@ class Run:
             return {"error": "failed", "text": str(error)}
 
     def end(self, state: str | None) -> None:
-        """`state` is None if the run was stopped. A step that is still open is in doubt."""
+        """Releases the run's steps and its checkpoint.
+
+        `state` is None if the run was stopped. A step that is still open is in doubt.
+        """
         while self.attempts:
             with self._logging_errors():
                 self.attempts.popitem()[1].doubt(None)
@@ -52,15 +58,20 @@ class Run:
                 self._checkpoints.release(state == states.SUCCESS)
 
     def _step(self, call: dict[str, Any]) -> dict[str, str] | None:
+        """Carries out one action of a `once` step: begin, finish, leave or doubt."""
         number = call["attempt"]
         action = call["action"]
         if action in ("leave", "doubt"):
             if attempt := self.attempts.pop(number, None):
-                attempt.doubt(call["cause"]) if action == "doubt" else attempt.leave()
+                if action == "doubt":
+                    attempt.doubt(call["cause"])
+                else:
+                    attempt.leave()
             return None
         if number not in self.attempts:
             self.attempts[number] = Attempt(self._store, call, self._job.context)
             TaskWrites.of(self._job.context).leave_former_numbering()
+
         attempt = self.attempts[number]
         reply = attempt.begin(call["had_no_effect"]) if action == "begin" else attempt.finish(call["json"])
         if reply["state"] == "done":
@@ -68,23 +79,28 @@ class Run:
         return reply
 
     def _checkpoint(self, call: dict[str, Any]) -> str | None:
-        """Waits while Redis is unavailable or full, because an error would discard the task's work."""
-        pause = 0.0
+        """Reads or writes the checkpoint.
+
+        Waits while Redis is unavailable or full, because an error would discard the task's work.
+        """
+        delay = 0.0
         while True:
             try:
                 reply = self._attempt_checkpoint(call)
             except StateError as error:
-                is_outage = isinstance(error, Unavailable) or any(one in str(error.__cause__) for one in _OUTAGES)
+                is_outage = isinstance(error, Unavailable) or any(
+                    reply_text in str(error.__cause__) for reply_text in _OUTAGES
+                )
                 if not is_outage:
                     raise
-                if not pause:
+                if not delay:
                     logger.warning("the checkpoint of task %s is waiting for Redis: %s", self._job.context.id, error)
-                pause = min(max(2 * pause, 0.1), 2)
-                time.sleep(pause)
+                delay = min(max(2 * delay, 0.1), 2)
+                time.sleep(delay)
                 if self._job.has_ended or self._job.interruption:
                     raise
             else:
-                if pause:
+                if delay:
                     logger.info("Redis has accepted the checkpoint of task %s", self._job.context.id)
                 return reply
 

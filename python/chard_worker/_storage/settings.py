@@ -19,6 +19,8 @@ CLUSTER_SCHEMES = ("redis+cluster", "rediscluster", "rediss+cluster")
 
 @dataclass(frozen=True)
 class Settings:
+    """The Redis server, the key prefixes and the defaults of the state."""
+
     url: str = field(repr=False)
     #: The result backend's, including the environment's part.
     key_prefix: str
@@ -31,6 +33,7 @@ class Settings:
 
 
 def of_app(app: Celery, url: str | None) -> Settings:
+    """Reads the state settings from the app. `url` overrides its Redis."""
     url = url or app.conf.get("chard_state_url") or _result_backend(app)
     own = app.conf.get("chard_state_key_prefix")
     return Settings(
@@ -62,6 +65,7 @@ def _is_cluster(app: Celery) -> bool:
 
 
 def session_ttl(app: Celery) -> int:
+    """Returns the default time to live of a session in milliseconds, or 0 for no limit."""
     ttl = app.conf.get("chard_session_ttl")
     return Settings.session_ttl if ttl is None else milliseconds(ttl)
 
@@ -72,7 +76,7 @@ def _result_backend(app: Celery) -> str:
         return str(name)
     kind, location = by_url(name, app.loader)
     try:
-        if not any(one.__module__ == "celery.backends.redis" for one in getattr(kind, "__mro__", ())):
+        if not any(base.__module__ == "celery.backends.redis" for base in getattr(kind, "__mro__", ())):
             raise Unsupported("it is not Redis")
         return redis_url.build(app, kind, location).url
     except Unsupported as error:

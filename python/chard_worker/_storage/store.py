@@ -22,6 +22,8 @@ _KEYS = {"url", "key_prefix"}
 
 
 class Store:
+    """Builds the keys of steps and checkpoints, and runs scripts on them."""
+
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
         self._prefix = connection.namespace.result_prefix
@@ -39,9 +41,10 @@ class Store:
 
         own = key(owner)
         is_cluster = self.connection.settings.url.partition("://")[0] in CLUSTER_SCHEMES
-        if own == shared or is_cluster and _slot(own) != _slot(shared):
+        if own == shared or (is_cluster and _slot(own) != _slot(shared)):
             return [own]
-        return [own, shared] if (stated := former(owner)) is None else [own, shared, key(stated)]
+        former_owner = former(owner)
+        return [own, shared] if former_owner is None else [own, shared, key(former_owner)]
 
     def owner_key(self, task_id: str) -> str:
         return f"{self._prefix}chard-once.owner.{task_id}"
@@ -59,7 +62,7 @@ def of_app(app: Celery) -> Store:
     """The Redis that `chard -A` would use for this app."""
     if "_chard_store" not in vars(app):
         own = app.conf.get(BACKEND_SETTING) or {}
-        if not isinstance(own, dict) or not all(isinstance(one, str) for one in own.values()) or own.keys() - _KEYS:
+        if not isinstance(own, dict) or not all(isinstance(value, str) for value in own.values()) or own.keys() - _KEYS:
             raise ChardError(f'{BACKEND_SETTING} must be a dict with the strings "url", "key_prefix" or both')
         url = (backend.translate(app, Report(False)).section | own).get("url")
         if not url or url.startswith("rpc"):
@@ -74,8 +77,8 @@ def of_app(app: Celery) -> Store:
 
 
 def owner_text(header: object) -> str | None:
-    """Equal for the tenants 7 and "7"."""
-    if header is None or isinstance(header, str) and header:
+    """Returns a tenant or client header as a string, which is the same for 7 and "7"."""
+    if header is None or (isinstance(header, str) and header):
         return header
     return str(header if isinstance(header, UUID) else kombu_json.dumps(header))
 
@@ -87,6 +90,7 @@ def _tag(key: str) -> str:
 
 
 def _tagged(key: str) -> str:
+    """Returns a hash tag that selects the cluster slot of `key`."""
     return key if _tag(key) else f"{{{key}}}"
 
 

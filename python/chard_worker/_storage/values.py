@@ -23,6 +23,7 @@ TimeToLive = Lifetime | None
 #: As a time to live: keep the value until it is deleted.
 NEVER = math.inf
 MAX_DOCUMENT_BYTES = 16 << 20
+#: For each kind of state, what comes before and after the ID in its key.
 FRAMES = {
     "session": ("session:", ":data"),
     "agent": ("agent:", ":state"),
@@ -36,12 +37,15 @@ _HEADER = re.compile(rb"(\d{1,19}) (plain|zstd|aes|zstdaes) [0-9a-f]+ *\n")
 
 @dataclass(frozen=True)
 class Versioned(Generic[T]):
+    """A stored value with its version."""
+
     value: T
     #: Larger after each change.
     version: int
 
 
 def checked_id(id: object) -> str:
+    """Returns an ID as a string. Raises `TypeError` or `ValueError` if it cannot be part of a key."""
     if isinstance(id, bool) or not isinstance(id, str | int | UUID):
         raise TypeError(f"an ID must be a string, an integer or a UUID, not {type(id).__name__}")
     text = str(id)
@@ -51,7 +55,7 @@ def checked_id(id: object) -> str:
 
 
 def milliseconds(ttl: Lifetime) -> int:
-    """0 stands for NEVER."""
+    """Validates a time to live and converts it to milliseconds. 0 stands for NEVER."""
     seconds = ttl.total_seconds() if isinstance(ttl, timedelta) else ttl
     if seconds in (NEVER, "never"):
         return 0
@@ -68,7 +72,10 @@ def new_writer(mark: str) -> str:
 
 
 def pack(data: bytes, compress_above: int, mark: str) -> bytes:
-    """Everything after the version, which a script adds. Without a zstd library, the data is stored as it is."""
+    """Compresses and encrypts the data as configured, and puts the header before it.
+
+    Everything after the version, which a script adds. Without a zstd library, the data is stored as it is.
+    """
     encoding = "plain"
     if packed := compress(data, compress_above):
         encoding = "zstd"
@@ -80,6 +87,7 @@ def pack(data: bytes, compress_above: int, mark: str) -> bytes:
 
 
 def unpack(stored: bytes, key: str) -> Versioned[bytes]:
+    """Reverses `pack` for the stored value of `key`."""
     header = _HEADER.match(stored)
     if not header:
         raise wrong_data(key)
@@ -97,7 +105,10 @@ def wrong_data(key: str) -> StateError:
 
 
 def compress(data: bytes, above: int) -> bytes | None:
-    """None if the data is small, would not shrink, or no zstd library is installed."""
+    """Returns the data compressed with zstd.
+
+    None if the data is small, would not shrink, or no zstd library is installed.
+    """
     if len(data) > above and (zstd := _zstd()) and len(packed := zstd.compress(data)) < len(data):
         return bytes(packed)
     return None

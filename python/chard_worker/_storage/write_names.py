@@ -17,7 +17,7 @@ _UUID = re.compile(r"[0-9a-f]{32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re
 
 
 class Series(NamedTuple):
-    """What a write is counted with."""
+    """The writes that are numbered together: those of one key, operation and step."""
 
     key: str
     operation: Operation
@@ -57,14 +57,20 @@ class TaskWrites:
         return writes
 
     def stop_matching(self) -> None:
-        """The run cannot tell which writes an earlier delivery has made. Repeating one is better than dropping one."""
+        """Gives this run's writes IDs that match no earlier delivery.
+
+        The run cannot tell which writes an earlier delivery has made. Repeating one is better than dropping one.
+        """
         if self._is_named:
             self._writer = str(uuid4())
             self._former_writer = None
             self._is_named = False
 
     def leave_former_numbering(self) -> None:
-        """The run may skip writes that an earlier delivery has made."""
+        """Stops looking for the IDs of format 3.
+
+        The run may skip writes that an earlier delivery has made.
+        """
         self._former_writer = None
 
     def resume(self, checkpoint: bytes | None, after: str) -> None:
@@ -80,6 +86,7 @@ class TaskWrites:
         return self._previous_mark if is_same else self._mark
 
     def advance(self, checkpoint: bytes | None, after: str) -> None:
+        """Restarts the numbering of writes after a new checkpoint."""
         with self.lock:
             if (mark := _mark(checkpoint, after)) != self._mark:
                 self._mark = mark

@@ -24,7 +24,9 @@ _VARIABLE = "CHARD_ENCRYPTION_KEY_FILE"
 
 
 def setup(app: Celery, key_file: str | os.PathLike[str] | None = None, *, write: bool = True) -> None:
-    """Call it after the app is configured. The keys apply to the whole process.
+    """Turns on encryption for the app's messages, results and events.
+
+    Call it after the app is configured. The keys apply to the whole process.
 
     `key_file` defaults to CHARD_ENCRYPTION_KEY_FILE. With `write=False`, encrypted data is read, but nothing is
     encrypted. Raises `ImproperlyConfigured` if the keys cannot be read, or the app's results cannot be encrypted.
@@ -32,11 +34,13 @@ def setup(app: Celery, key_file: str | os.PathLike[str] | None = None, *, write:
     conf = app.conf
     if not (path := key_file or os.environ.get(_VARIABLE)):
         raise ImproperlyConfigured(f"encryption needs a key file; pass key_file, or set {_VARIABLE}")
+
     backend = str(app.backend_cls or conf.result_backend or "")
     if conf.result_serializer not in ("json", SERIALIZER):
         raise ImproperlyConfigured(f"encrypted results are JSON; remove result_serializer={conf.result_serializer!r}")
     if backend.startswith(("db+", "database")):
         raise ImproperlyConfigured("Celery's database backend cannot encrypt results; use Redis or rpc://")
+
     patches.verify(patches.ENCRYPTION)
     keys.load(os.path.abspath(path), write=write)
 
@@ -49,6 +53,7 @@ def setup(app: Celery, key_file: str | os.PathLike[str] | None = None, *, write:
     # An app that accepts only signed messages must not accept an encrypted one without a signature.
     if _names(conf.accept_content) != ["auth"]:
         conf.accept_content = [*_names(conf.accept_content), SERIALIZER]
+
     # A result that is a message names its serializer, which a client without keys does not know yet.
     if write or not backend.startswith("rpc"):
         conf.result_serializer = SERIALIZER

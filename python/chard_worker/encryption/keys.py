@@ -14,12 +14,12 @@ from celery.exceptions import ImproperlyConfigured
 PREFIX = "chard:1:"
 
 _FORMAT = re.compile(r"(chard:1:([0-9a-f]{8}):)(.*)", re.DOTALL)
-_SALT = 16
-_NONCE = 12
-_TAG = 16
+_SALT_BYTES = 16
+_NONCE_BYTES = 12
+_TAG_BYTES = 16
 #: GCM with random nonces allows 2^32 messages for one subkey. Forked children share a subkey, and count separately.
 _MOST_USES = 1 << 20
-_MOST_BYTES = 64 << 10
+_MAX_FILE_BYTES = 64 << 10
 
 logger = logging.getLogger("chard_worker.encryption")
 
@@ -35,19 +35,20 @@ class KeyRing:
         self._path = path
         self._keys = _read(path)
         self._next_read = time.monotonic() + 1
-        self._problem = ""
-        self._salt = os.urandom(_SALT)
+        self._last_error = ""
+        self._salt = os.urandom(_SALT_BYTES)
         self._uses = 0
 
     def encrypt(self, plain: bytes) -> str:
+        """Encrypts with the active key, and returns `chard:1:KEY_ID:BASE64`."""
         id, key = next(iter(self._current().items()))
         self._uses += 1
         if self._uses > _MOST_USES:
-            self._salt = os.urandom(_SALT)
+            self._salt = os.urandom(_SALT_BYTES)
             self._uses = 0
         header = f"{PREFIX}{id}:"
         salt = self._salt
-        nonce = os.urandom(_NONCE)
+        nonce = os.urandom(_NONCE_BYTES)
         sealed = _cipher(key, salt).encrypt(nonce, plain, header.encode())
         return header + base64.b64encode(salt + nonce + sealed).decode()
 
@@ -60,11 +61,11 @@ class KeyRing:
             self._next_read = time.monotonic() + 1
             try:
                 self._keys = _read(self._path)
-                self._problem = ""
+                self._last_error = ""
             except ImproperlyConfigured as error:
-                if self._problem != str(error):
+                if self._last_error != str(error):
                     logger.error("%s; the previous encryption keys stay in use", error)
-                self._problem = str(error)
+                self._last_error = str(error)
         return self._keys
 
 
@@ -73,6 +74,7 @@ _writes = False
 
 
 def load(path: str, *, write: bool) -> None:
+    """Reads the key file for this process. With `write`, new data is encrypted too."""
     global _ring, _writes
     try:
         import cryptography  # noqa: F401
@@ -83,24 +85,26 @@ def load(path: str, *, write: bool) -> None:
 
 
 def for_writing() -> KeyRing | None:
-    """None if this process does not encrypt."""
+    """Returns the keys to encrypt with, or None if this process does not encrypt."""
     return _ring if _writes else None
 
 
 def decrypt(text: str) -> bytes:
+    """Reverses `KeyRing.encrypt`, or raises `DecryptionError`."""
     parts = _FORMAT.fullmatch(text)
     data = _from_base64(parts[3]) if parts else b""
-    if not parts or len(data) < _SALT + _NONCE + _TAG:
+    if not parts or len(data) < _SALT_BYTES + _NONCE_BYTES + _TAG_BYTES:
         raise DecryptionError("the encrypted data is damaged")
     if _ring is None:
         raise DecryptionError("the data is encrypted; call chard_worker.encryption.setup(app, key_file)")
     if (key := _ring.key(parts[2])) is None:
         raise DecryptionError(f"the data is encrypted with the key {parts[2]}, which is not in the key file")
+
     from cryptography.exceptions import InvalidTag
 
-    salt = data[:_SALT]
-    nonce = data[_SALT : _SALT + _NONCE]
-    sealed = data[_SALT + _NONCE :]
+    salt = data[:_SALT_BYTES]
+    nonce = data[_SALT_BYTES : _SALT_BYTES + _NONCE_BYTES]
+    sealed = data[_SALT_BYTES + _NONCE_BYTES :]
     try:
         return bytes(_cipher(key, salt).decrypt(nonce, sealed, parts[1].encode()))
     except InvalidTag:
@@ -109,6 +113,7 @@ def decrypt(text: str) -> bytes:
 
 @functools.lru_cache(maxsize=1024)
 def _cipher(key: bytes, salt: bytes) -> Any:
+    """Returns AES-GCM with the subkey that is derived from the key and the salt."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     return AESGCM(hmac.digest(key, b"encrypt" + salt, "sha256"))
@@ -118,10 +123,11 @@ def _read(path: str) -> dict[str, bytes]:
     """The keys by ID. The first is the active one."""
     try:
         with open(path, "rb") as file:
-            content = file.read(_MOST_BYTES + 1)
+            content = file.read(_MAX_FILE_BYTES + 1)
     except OSError as error:
         raise ImproperlyConfigured(f"cannot read the key file {path}: {error.strerror}") from None
-    if len(content) > _MOST_BYTES:
+
+    if len(content) > _MAX_FILE_BYTES:
         raise ImproperlyConfigured(f"{path} is larger than 64 KiB; check the path")
     keys = {}
     for number, line in enumerate(content.decode("utf-8-sig", errors="replace").splitlines(), 1):
@@ -129,6 +135,7 @@ def _read(path: str) -> dict[str, bytes]:
             if len(key := _from_base64(text)) != 32:
                 raise ImproperlyConfigured(f"line {number} of {path} is not a key of 32 bytes in base64")
             keys[hmac.digest(key, b"id", "sha256").hex()[:8]] = key
+
     if not keys:
         raise ImproperlyConfigured(f"{path} contains no key; run `chard encryption add-key`")
     return keys

@@ -34,6 +34,7 @@ def install(app: Celery) -> None:
 
 
 def parse(plain: bytes) -> Any:
+    """Deserializes a decrypted body, if the app accepts its content type."""
     if not plain.startswith(b"\0"):
         return json.loads(plain)
     _, content_type, encoding, body = plain.split(b"\0", 3)
@@ -45,6 +46,7 @@ def parse(plain: bytes) -> Any:
 
 
 def _encrypt_tasks() -> None:
+    """Patches Celery's task sender to encrypt each body, and the arguments that the headers show."""
     create = AMQP._create_task_sender
 
     def create_sender(amqp: Any) -> Callable[..., Any]:
@@ -54,7 +56,7 @@ def _encrypt_tasks() -> None:
         def send_encrypted(producer: Any, name: str, message: Any, *args: Any, **options: Any) -> Any:
             if ring := keys.for_writing():
                 for headers in message[0], options.get("headers") or {}:
-                    _hide(headers, ("argsrepr", "kwargsrepr"), ring)
+                    _encrypt_fields(headers, ("argsrepr", "kwargsrepr"), ring)
                 options["serializer"] = _encrypting(options.get("serializer") or default)
             return send(producer, name, message, *args, **options)
 
@@ -68,22 +70,29 @@ def _encrypt_events() -> None:
 
     def publish_encrypted(dispatcher: Any, event: Any, *args: Any, **kwargs: Any) -> Any:
         if dispatcher.app in _apps and (ring := keys.for_writing()):
-            event = [_hidden(one, ring) for one in event] if isinstance(event, list) else _hidden(event, ring)
+            event = (
+                [_encrypted_event(item, ring) for item in event]
+                if isinstance(event, list)
+                else _encrypted_event(event, ring)
+            )
         return publish(dispatcher, event, *args, **kwargs)
 
     EventDispatcher._publish = publish_encrypted
 
 
-def _hidden(event: dict[str, Any], ring: keys.KeyRing) -> dict[str, Any]:
+def _encrypted_event(event: dict[str, Any], ring: keys.KeyRing) -> dict[str, Any]:
     if "uuid" not in event:
         return event
     event = dict(event)
-    _hide(event, _EVENT_FIELDS, ring)
+    _encrypt_fields(event, _EVENT_FIELDS, ring)
     return event
 
 
-def _hide(fields: dict[str, Any], names: tuple[str, ...], ring: keys.KeyRing) -> None:
-    """Text that is encrypted already, as in a retry or a buffered event, stays as it is."""
+def _encrypt_fields(fields: dict[str, Any], names: tuple[str, ...], ring: keys.KeyRing) -> None:
+    """Encrypts the named fields in place.
+
+    Text that is encrypted already, as in a retry or a buffered event, stays as it is.
+    """
     for name in names:
         text = fields.get(name)
         if isinstance(text, str) and text not in ("", "()", "[]", "{}") and not text.startswith(keys.PREFIX):

@@ -15,6 +15,7 @@ def install() -> None:
 
 
 def dumps(value: Any) -> str:
+    """Encodes a result, encrypted if this process encrypts. A task's status stays readable."""
     text: str = json.dumps(value)
     if not (ring := keys.for_writing()):
         return text

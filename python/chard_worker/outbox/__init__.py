@@ -29,6 +29,8 @@ Result = TypeVar("Result", covariant=True)
 
 
 class _Sendable(Protocol[Result]):
+    """A signature, as far as type checkers need to know it to infer the result of `enqueue`."""
+
     def apply_async(self) -> Result: ...
 
 
@@ -46,9 +48,11 @@ def enqueue(
         raise TypeError("pass either session (SQLAlchemy) or using (Django), not both")
     if session is not None and inspect.iscoroutinefunction(session.execute):
         raise TypeError("this session is asynchronous; use await enqueue_async(signature, session=session)")
+
     for name in _DURATIONS:
         if isinstance(duration := options.get(name), timedelta):
             options[name] = duration.total_seconds()
+
     with recording.record() as rows:
         result: Result = signature.apply_async(**options)
     # An empty group has no messages, and neither has an eager app.

@@ -36,6 +36,7 @@ class _Recorder:
 
 @contextmanager
 def record() -> Iterator[list[Row]]:
+    """Collects the messages that the block sends in the yielded list, instead of publishing them."""
     rows: list[Row] = []
     token = _rows.set(rows)
     try:

@@ -34,6 +34,7 @@ def make_row(
     expiration: float | None = None,
     **properties: Any,
 ) -> Row:
+    """Takes the arguments of `Producer.publish`. Raises `ValueError` for a message that could never be sent."""
     headers = dict(headers or {})
     # Protocol 1 has the name and the ID in the body, and an event has a type.
     fields = body if isinstance(body, dict) else {}
@@ -41,10 +42,10 @@ def make_row(
     name = task or fields.get("type") or "message"
     exchange_name = getattr(exchange, "name", exchange) or ""
     routing_key = routing_key or ""
-    queues = [one for one in declare or () if isinstance(one, Queue)]
+    queues = [entity for entity in declare or () if isinstance(entity, Queue)]
     try:
         data, encoded = _encode(body, headers, serializer, compression, properties)
-        _check([exchange_name, routing_key, *(one.name for one in queues)], headers, expiration, encoded, data)
+        _check([exchange_name, routing_key, *(queue.name for queue in queues)], headers, expiration, encoded, data)
         envelope = {
             "exchange": exchange_name,
             "routing_key": routing_key,
@@ -56,6 +57,7 @@ def make_row(
         }
     except (ValueError, struct.error, AMQPError) as error:
         raise ValueError(f"cannot enqueue {name}: {error}") from error
+
     message_id = headers.get("id") or fields.get("id")
     return {
         "task_id": _uuid(message_id),
@@ -76,6 +78,7 @@ def _encode(
         data, headers["compression"] = compress(data, compression)
     if isinstance(data, str):
         data = data.encode(encoding or "utf-8")
+
     properties.update(
         content_type=content_type,
         content_encoding=encoding,
@@ -86,6 +89,7 @@ def _encode(
         raise ValueError("priority must be from 0 to 255")
     if isinstance(properties.get("reply_to"), Queue):
         properties["reply_to"] = properties["reply_to"].name
+
     # Options that are not AMQP properties, such as `retry`, are left out here.
     message = Message()
     message.properties = properties
@@ -93,6 +97,7 @@ def _encode(
 
 
 def _check(names: list[str], headers: dict[str, Any], expiration: float | None, properties: bytes, body: bytes) -> None:
+    """Raises `ValueError` for a message that exceeds the limits of the broker or the outbox."""
     if any(len(name.encode()) > 255 for name in names):
         raise ValueError("the queue, the exchange and the routing key can have at most 255 bytes")
     if expiration is not None and not expiration <= _LONGEST_EXPIRY:
@@ -108,7 +113,7 @@ def _check(names: list[str], headers: dict[str, Any], expiration: float | None, 
 
 
 def _uuid(task_id: object) -> str:
-    """The column only labels the row, and can only hold a UUID. The message has the real ID."""
+    """Returns the task ID if it is a UUID, and otherwise a random one. The column only labels the row."""
     try:
         return str(uuid.UUID(str(task_id)))
     except ValueError:

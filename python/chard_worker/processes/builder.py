@@ -49,6 +49,8 @@ Repeat = TypedDict("Repeat", {"until": Value | str, "max": int, "every": Duratio
 
 
 class StepOptions(TypedDict, total=False):
+    """The options that every kind of step accepts."""
+
     after: Step | str | Sequence[Step | str]
     when: Value | str
     optional: bool
@@ -60,6 +62,8 @@ class StepOptions(TypedDict, total=False):
 
 
 class CallOptions(StepOptions, total=False):
+    """The options of a step that runs a task or a child process."""
+
     each: Value | str | Sequence[object]
     at_once: int
     retries: int
@@ -72,6 +76,8 @@ class CallOptions(StepOptions, total=False):
 
 
 class Inputs:
+    """The inputs of a process. Index it by name to use an input in a step."""
+
     def __init__(self, names: Sequence[str]) -> None:
         self._names = names
 
@@ -133,9 +139,10 @@ class Process:
         version: str | None = None,
         **options: Unpack[CallOptions],
     ) -> Step:
+        """Runs another durable process as a step."""
         if isinstance(process, Process):
             for key in input or {}:
-                process.input[key]
+                process.input[key]  # Raises `KeyError` for an input that the process does not have.
             version = version or process.version
             process = process.name
         return self._add(name, _present({"process": process, "version": version, "input": input}), options, CallOptions)
@@ -143,31 +150,43 @@ class Process:
     def approval(
         self, name: str, role: str | None = None, *, within: Duration | None = None, **options: Unpack[StepOptions]
     ) -> Step:
+        """Waits until someone approves or rejects the step."""
         return self._add(name, {"approval": _present({"role": role, "within": _duration(within)})}, options)
 
     def wait(self, name: str, duration: Duration, **options: Unpack[StepOptions]) -> Step:
+        """Waits for a duration."""
         return self._add(name, {"wait": _duration(duration)}, options)
 
     def wait_until(self, name: str, time: Value | datetime | str, **options: Unpack[StepOptions]) -> Step:
-        time = time.isoformat() if isinstance(time, datetime) else as_source(time) if isinstance(time, str) else time
+        """Waits until a point in time."""
+        if isinstance(time, datetime):
+            time = time.isoformat()
+        elif isinstance(time, str):
+            time = as_source(time)
         return self._add(name, {"wait": {"until": time}}, options)
 
     def signal(self, name: str, signal: str, *, within: Duration | None = None, **options: Unpack[StepOptions]) -> Step:
+        """Waits for the signal with the name `signal`."""
         return self._add(name, {"wait": _present({"signal": signal, "within": _duration(within)})}, options)
 
     def first(self, name: str, steps: Sequence[Step | str], **options: Unpack[StepOptions]) -> Step:
+        """Waits for the first of several steps."""
         return self._add(name, {"first": _names(steps)}, options)
 
     def fail(self, name: str, message: Value | str, **options: Unpack[StepOptions]) -> Step:
+        """Adds a step that fails with this message."""
         return self._add(name, {"fail": message}, options)
 
     def output(self, value: object) -> None:
+        """Sets the output of the process."""
         self._lines["output"] = [(f"output: {text(value)}", _caller())]
 
     def yaml(self) -> str:
+        """Returns the definition as YAML."""
         return "".join(f"{line}\n" for line, _ in self._placed_lines())
 
     def _placed_lines(self) -> list[tuple[str, Place]]:
+        """Returns each line of the YAML with the location of the Python code that made it."""
         lines = [*self._root, ("steps:" if self._lines["steps"] else "steps: {}", self._place), *self._lines["steps"]]
         if self._lines["finally"]:
             lines += [("finally:", self._place), *self._lines["finally"]]
@@ -178,14 +197,15 @@ class Process:
         name: str,
         keys: dict[str, Any],
         options: Mapping[str, Any],
-        known: Any = StepOptions,
+        option_type: Any = StepOptions,
         is_external: bool = False,
     ) -> Step:
+        """Checks a step's options, and adds the step's line to the definition."""
         if name in self._steps:
             raise ValueError(f"{self.name} has two steps named {name}; rename one")
         for key, value in _present(options).items():
-            if key not in known.__annotations__:
-                raise TypeError(f"step {name} has no option {key}; use {', '.join(known.__annotations__)}")
+            if key not in option_type.__annotations__:
+                raise TypeError(f"step {name} has no option {key}; use {', '.join(option_type.__annotations__)}")
             if key == "undo":
                 keys[key] = builder_calls.keys(value, is_undo=True, is_external=is_external)
             elif key != "final":
@@ -196,6 +216,7 @@ class Process:
 
 
 def _option(key: str, value: Any) -> object:
+    """Converts the value of a step's option to its form in YAML."""
     if key in ("backoff", "within", "every"):
         return _duration(value)
     if key in ("after", "no_retry"):
@@ -208,7 +229,7 @@ def _option(key: str, value: Any) -> object:
     if key == "catch":
         return {error: _name(handler) for errors, handler in value.items() for error in _names(errors)}
     if key == "repeat":
-        return {name: _option(name, one) for name, one in value.items()}
+        return {name: _option(name, item) for name, item in value.items()}
     return _name(value) if key == "from" else value
 
 
@@ -219,7 +240,7 @@ def _name(value: object) -> object:
 
 
 def _names(value: object) -> list[object]:
-    return [_name(one) for one in (value if isinstance(value, list | tuple) else [value])]
+    return [_name(item) for item in (value if isinstance(value, list | tuple) else [value])]
 
 
 def _duration(value: Duration | None) -> object:
@@ -236,7 +257,8 @@ def _input_type(kind: object) -> object:
     origin = typing.get_origin(kind)
     parts = typing.get_args(kind)
     if origin in (typing.Union, types.UnionType) and len(parts) == 2 and type(None) in parts:
-        return f"{_input_type(parts[parts[0] is type(None)])}?"
+        [required] = [part for part in parts if part is not type(None)]
+        return f"{_input_type(required)}?"
     if (origin or kind) not in _TYPES:
         raise TypeError(f"an input cannot have the type {kind!r}; use int, float, str, bool, list, dict or object")
     return _TYPES[origin or kind]
@@ -247,6 +269,7 @@ def _present(values: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _caller() -> Place:
+    """Returns the location of the nearest caller outside this module."""
     frame = inspect.currentframe()
     while frame is not None and frame.f_globals is globals():
         frame = frame.f_back

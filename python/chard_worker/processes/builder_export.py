@@ -12,15 +12,18 @@ from .builder import defined
 
 
 def definitions(arguments: list[str]) -> list[dict[str, Any]]:
-    """Imports the Python files among the arguments first."""
+    """Returns every definition that the program has made.
+
+    Imports the Python files among the arguments first.
+    """
     files = {word: os.path.realpath(word) for word in arguments if word.endswith(".py") and os.path.isfile(word)}
     for file in files.values():
         _import(file)
     return [
         {
             "yaml": process.yaml(),
-            "file": _shown(file),
-            "places": [[_shown(path), line] for _, (path, line) in process._placed_lines()],
+            "file": _display_path(file),
+            "places": [[_display_path(path), line] for _, (path, line) in process._placed_lines()],
             "selectors": [name, *(word for word, path in files.items() if path == os.path.realpath(file))],
         }
         for ((file, _), name, _), process in defined.items()
@@ -28,7 +31,7 @@ def definitions(arguments: list[str]) -> list[dict[str, Any]]:
 
 
 def _import(file: str) -> None:
-    """As a module if it is below the working directory, so that relative imports work."""
+    """Runs a file of definitions. One below the working directory is imported, so that relative imports work."""
     if any(os.path.realpath(path) == file for (path, _), _, _ in defined):
         return
     parts = os.path.relpath(file).removesuffix(".py").split(os.sep)
@@ -39,6 +42,6 @@ def _import(file: str) -> None:
             runpy.run_path(file)
 
 
-def _shown(file: str) -> str:
+def _display_path(file: str) -> str:
     relative = os.path.relpath(file) if file else file
     return file if relative.startswith("..") else relative

@@ -17,6 +17,8 @@ _FORMATTED = re.compile(r'\{\{ ((?:"[^"]*"|[^"{}]|\{(?!\{)|\}(?!\}))*?) \| (str|
 
 
 def _operator(sign: str, is_reflected: bool = False) -> Callable[[Value, object], Value]:
+    """Returns the method of `Value` for a binary operator."""
+
     def apply(value: Value, other: object) -> Value:
         if sign in ("and", "or") and isinstance(other, int) and not isinstance(other, bool):
             raise TypeError(
@@ -40,7 +42,7 @@ class Value:
         self._is_term = is_term
 
     def __getitem__(self, key: str | int | Value) -> Value:
-        if isinstance(key, str) and _KEY.fullmatch(key) or type(key) is int and key >= 0:
+        if (isinstance(key, str) and _KEY.fullmatch(key)) or (type(key) is int and key >= 0):
             return Value(f"{_operand(self)}.{key}")
         return Value(f"{_operand(self)}[{_operand(key)}]")
 
@@ -60,21 +62,21 @@ class Value:
     __gt__ = _operator(">")
     __ge__ = _operator(">=")
     __and__ = _operator("and")
-    __rand__ = _operator("and", True)
+    __rand__ = _operator("and", is_reflected=True)
     __or__ = _operator("or")
-    __ror__ = _operator("or", True)
+    __ror__ = _operator("or", is_reflected=True)
     __add__ = _operator("+")
-    __radd__ = _operator("+", True)
+    __radd__ = _operator("+", is_reflected=True)
     __sub__ = _operator("-")
-    __rsub__ = _operator("-", True)
+    __rsub__ = _operator("-", is_reflected=True)
     __mul__ = _operator("*")
-    __rmul__ = _operator("*", True)
+    __rmul__ = _operator("*", is_reflected=True)
     __truediv__ = _operator("/")
-    __rtruediv__ = _operator("/", True)
+    __rtruediv__ = _operator("/", is_reflected=True)
     __floordiv__ = _operator("//")
-    __rfloordiv__ = _operator("//", True)
+    __rfloordiv__ = _operator("//", is_reflected=True)
     __mod__ = _operator("%")
-    __rmod__ = _operator("%", True)
+    __rmod__ = _operator("%", is_reflected=True)
 
     def __invert__(self) -> Value:
         return Value(f"not {_operand(self)}", is_term=False)
@@ -103,12 +105,14 @@ class Value:
 
 
 def template(value: Value) -> str:
+    """Returns the value as a `{{…}}` template."""
     # A space keeps a sign or a brace from joining the delimiters.
     space = "" if value._is_term else " "
     return "{{" + space + value._expression + space + "}}"
 
 
 def unmarked(text: str) -> str:
+    """Removes the marks that formatting has put after values. Raises `TypeError` if such a value was quoted."""
     if re.search(r"\| (str|repr) \}\}\\+x01", text):
         raise TypeError(
             "an f-string with a value of the process is a placeholder, so it cannot be quoted by !r, or inside a "
@@ -119,11 +123,12 @@ def unmarked(text: str) -> str:
 
 
 def as_source(text: str) -> str:
-    """For a string that is itself an expression, such as `when=f"{amount} > 5"`. Its values keep their types."""
+    """Converts a string that is itself an expression, such as `when=f"{amount} > 5"`. Values keep their types."""
     return _FORMATTED.sub(r"{{ \1 }}", unmarked(text))
 
 
 def _operand(value: object) -> str:
+    """Returns the source of a value, in parentheses if it needs them as an operand."""
     if isinstance(value, Value):
         return value._expression if value._is_term else f"({value._expression})"
     if isinstance(value, Decimal) and value.is_finite():
@@ -131,27 +136,28 @@ def _operand(value: object) -> str:
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(_operand, value))}]"
     if isinstance(value, Mapping):
-        return f"({{{', '.join(f'{_operand(key)}: {_operand(one)}' for key, one in value.items())}}})"
+        return f"({{{', '.join(f'{_operand(key)}: {_operand(item)}' for key, item in value.items())}}})"
     if isinstance(value, str):
         return _string(value)
-    if value is None or isinstance(value, int) or isinstance(value, float) and math.isfinite(value):
+    if value is None or isinstance(value, int) or (isinstance(value, float) and math.isfinite(value)):
         return json.dumps(value)
     raise TypeError(f"an expression cannot contain {value!r}; use strings, numbers, lists and dicts")
 
 
 def _string(text: str) -> str:
+    """Returns the source of a string. Values that an f-string has put into it are concatenated with `~`."""
     parts = []
     start = 0
     text = unmarked(text)
-    for found in _FORMATTED.finditer(text):
-        parts += [_literal(text[start : found.start()]), f"{found[1]} | {found[2]}"]
-        start = found.end()
+    for match in _FORMATTED.finditer(text):
+        parts += [_literal(text[start : match.start()]), f"{match[1]} | {match[2]}"]
+        start = match.end()
     return f"({' ~ '.join([*parts, _literal(text[start:])])})" if parts else _literal(text)
 
 
 def _literal(text: str) -> str:
     # JSON's \b and \f are not in the language.
-    return '"' + re.sub(r'["\\\x00-\x1f]', lambda found: f"\\u{ord(found[0]):04x}", text) + '"'
+    return '"' + re.sub(r'["\\\x00-\x1f]', lambda match: f"\\u{ord(match[0]):04x}", text) + '"'
 
 
 def of_decimal(number: Decimal) -> Value:

@@ -23,7 +23,10 @@ _SHORTEST_REQUEST = 2.0
 
 
 class ProcessHandle:
-    """Get one from `Processes.start` or `Processes.handle`. Each method waits for the worker's reply."""
+    """A reference to one durable process, to read it, wait for it and control it.
+
+    Get one from `Processes.start` or `Processes.handle`. Each method waits for the worker's reply.
+    """
 
     def __init__(self, id: str, requests: Requests) -> None:
         self.id = id
@@ -99,17 +102,19 @@ class ProcessHandle:
                     break
             pause = min(pause * 1.5, _LONGEST_PAUSE)
 
-    def _read(self, deadline: float, known: ProcessState | None) -> ProcessState:
+    def _read(self, deadline: float, last_state: ProcessState | None) -> ProcessState:
+        """Reads the state. During an outage it returns `last_state`, if there is one and time is left."""
         seconds = min(self._requests.timeout, max(deadline - time.monotonic(), _SHORTEST_REQUEST))
         try:
             return read_state(self._requests.send("state", self.id, seconds))
         except (ProcessError, OperationalError) as error:
-            if known is None or isinstance(error, ProcessNotFound) or time.monotonic() >= deadline:
+            if last_state is None or isinstance(error, ProcessNotFound) or time.monotonic() >= deadline:
                 raise
-            return known
+            return last_state
 
 
 def _output(state: ProcessState) -> Any:
+    """Returns the output of a process that has ended, or raises its failure."""
     # A completed process has a reason only if its output could not be evaluated.
     if state.status == "completed" and state.reason is None:
         return state.output

@@ -23,11 +23,13 @@ Reply = dict[str, Any]
 Send = Callable[[Any, str | None], None]
 
 _READY = ("SUCCESS", "FAILURE", "REVOKED")
-#: `chard -A` stores under this prefix if the app could not read its results. See `settings.backend.OWN_PREFIX`.
+#: `chard -A` stores under this prefix if the app could not read its results. See `_settings.backend.OWN_PREFIX`.
 _OWN_PREFIX = b"chard-own:"
 
 
 class Replies(Protocol):
+    """The way in which the worker's replies reach the client."""
+
     def call(self, task_id: str, send: Send, timeout: float) -> Reply:
         """Sends a request and returns its reply, or raises TimeoutError."""
 
@@ -36,8 +38,9 @@ class Replies(Protocol):
 
 
 def replies_of(app: Celery, url: str | None) -> Replies:
+    """Returns the reader for the result backend at `url`, or for the app's."""
     kind, location = by_url(url or app.backend_cls or app.conf.result_backend, app.loader)
-    ancestors = {f"{one.__module__}.{one.__name__}" for one in getattr(kind, "__mro__", ())}
+    ancestors = {f"{base.__module__}.{base.__name__}" for base in getattr(kind, "__mro__", ())}
     if "celery.backends.rpc.RPCBackend" in ancestors:
         return QueueReplies(app)
     if "celery.backends.redis.RedisBackend" in ancestors:
@@ -49,7 +52,10 @@ def replies_of(app: Celery, url: str | None) -> Replies:
 
 
 class RedisReplies:
-    """Polls, which needs no subscription and is safe in threads, greenlets and forked children."""
+    """Reads replies from a Redis result backend.
+
+    Polls, which needs no subscription and is safe in threads, greenlets and forked children.
+    """
 
     def __init__(self, app: Celery, backend: Any) -> None:
         self._app = app
@@ -78,14 +84,14 @@ class RedisReplies:
     def watch(self, task_id: str) -> Callable[[], bool]:
         keys = self._keys(task_id)
 
-        def look() -> bytes | None:
+        def read_stored() -> bytes | None:
             try:
                 return self._read(keys)
             except self._backend.connection_errors:
                 return None
 
-        before = look()
-        return lambda: look() != before
+        before = read_stored()
+        return lambda: read_stored() != before
 
     def _keys(self, task_id: str) -> list[bytes]:
         key: bytes = self._backend.get_key_for_task(task_id)
@@ -96,7 +102,7 @@ class RedisReplies:
 
 
 class QueueReplies:
-    """For rpc://. Each request has its own queue, so that the app's other results are not consumed."""
+    """Reads replies over rpc://. Each request has its own queue, so the app's other results are not consumed."""
 
     def __init__(self, app: Celery) -> None:
         self._app = app

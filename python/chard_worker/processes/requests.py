@@ -44,6 +44,8 @@ def checked_id(id: object) -> str:
 
 
 class Requests:
+    """Sends requests about processes to the worker, and waits for the replies."""
+
     def __init__(self, app: Celery, replies: Replies, timeout: float) -> None:
         self.app = app
         self.replies = replies
@@ -53,7 +55,9 @@ class Requests:
         """Returns the worker's reply. Fields that are None are left out."""
         seconds = self.timeout if timeout is None else timeout
         task_id = str(uuid4())
-        kwargs = {"action": action, "process": process} | {key: one for key, one in fields.items() if one is not None}
+        kwargs = {"action": action, "process": process} | {
+            key: value for key, value in fields.items() if value is not None
+        }
 
         def publish(producer: Any, reply_to: str | None) -> None:
             # Not `send_task`, which would ask the app's routers and subscribe to the result.
@@ -66,13 +70,16 @@ class Requests:
         try:
             reply = self.replies.call(task_id, publish, seconds)
         except TimeoutError as error:
-            raise RequestTimeout(_silence(action, process, seconds, error.__cause__), process) from error.__cause__
+            raise RequestTimeout(
+                _timeout_message(action, process, seconds, error.__cause__), process
+            ) from error.__cause__
+
         if reply["status"] != "SUCCESS":
             raise _error(reply, action, process)
         return dict(reply["result"])
 
 
-def _silence(action: str, process: str, seconds: float, cause: BaseException | None) -> str:
+def _timeout_message(action: str, process: str, seconds: float, cause: BaseException | None) -> str:
     if cause:
         return f"cannot read the reply to {action} for process {process}: {cause}"
     return (
@@ -83,12 +90,14 @@ def _silence(action: str, process: str, seconds: float, cause: BaseException | N
 
 
 def _error(reply: Reply, action: str, process: str) -> ProcessError:
+    """Returns the exception for a request that failed or expired."""
     if reply["status"] == "REVOKED":
         return RequestTimeout(
             f"the request {action} for process {process} expired before a worker carried it out. If this happens at "
             "once, synchronize the clocks of this machine and the worker",
             process,
         )
+
     kind = reply["result"].get("exc_type", "Exception")
     args = reply["result"].get("exc_message")
     text = " ".join(map(str, args)) if isinstance(args, list) else str(args)

@@ -18,6 +18,8 @@ class Signal:
 
 @dataclass(frozen=True)
 class StepState:
+    """One step of a process, with its result or its error."""
+
     status: str
     result: Any
     error: str | None
@@ -62,5 +64,7 @@ def read_summary(reply: Mapping[str, Any]) -> ProcessSummary:
 
 
 def read_state(reply: Mapping[str, Any]) -> ProcessState:
-    steps = {key: StepState(one["status"], one.get("result"), one.get("error")) for key, one in reply["steps"].items()}
+    steps = {
+        key: StepState(step["status"], step.get("result"), step.get("error")) for key, step in reply["steps"].items()
+    }
     return ProcessState(**vars(read_summary(reply)), input=reply["input"], output=reply.get("output"), steps=steps)

@@ -48,6 +48,7 @@ def setup(
         raise ValueError(f"signed messages need Celery 5.5 or later, not {celery.__version__}")
     if app.conf.task_protocol == 1 and app.conf.task_serializer != "auth":
         raise ValueError("task_protocol 1 cannot be signed this way; use protocol 2 or app.setup_security()")
+
     max_age = None if max_age is None else times.seconds(max_age)
     settings = SigningSettings.of(app, key, key_password, certificate, trusted, digest, max_age, events)
     # Only now, because `chard -A` imports this package for apps without `cryptography` too.
@@ -69,7 +70,10 @@ def current_settings() -> SigningSettings | None:
 
 
 def follow_celery() -> None:
-    """For `chard -A`, before the app is imported. Celery does not keep the paths that `setup_security` was given."""
+    """Makes `app.setup_security()` call `setup` too, because Celery does not keep the paths that it is given.
+
+    `chard -A` calls this before it imports the app.
+    """
     original = Celery.setup_security
 
     @functools.wraps(original)
@@ -92,7 +96,10 @@ def follow_celery() -> None:
 
 
 def follow_variables(app: Celery) -> bool:
-    """For `chard -A`, after the app is imported. Returns whether only the variables have turned signing on."""
+    """Turns signing on if only the `CHARD_SIGNING_` variables ask for it, and returns whether it did.
+
+    `chard -A` calls this after it has imported the app.
+    """
     if _settings or not variable("trusted"):
         return False
     setup(app)

@@ -20,6 +20,8 @@ from .settings import SigningSettings
 
 
 class Keys:
+    """This process's signing key and the certificates that it trusts."""
+
     def __init__(self, settings: SigningSettings) -> None:
         self.digest_name = settings.digest
         self._settings = settings
@@ -45,6 +47,7 @@ class Keys:
         return certificate.get_id().encode(), key.sign(data, self._digest)
 
     def verify(self, signer: str, data: bytes, signature: bytes) -> None:
+        """Raises `SecurityError` unless a trusted certificate of `signer` confirms the signature."""
         self._load_trusted()
         errors = [SecurityError(f"the certificate {signer!r} is not in {self._settings.trusted}")]
         for certificate in self._trusted.values():
@@ -71,12 +74,12 @@ class Keys:
 
     def _load_trusted(self) -> None:
         path = self._settings.trusted
-        found = {}
+        certificates = {}
         for name in glob.glob(os.path.join(path, "*") if os.path.isdir(path) else path):
             with contextlib.suppress(OSError, ValueError, SecurityError):
                 text = Path(name).read_text()
-                found[text] = self._trusted.get(text) or Certificate(text)
-        self._trusted = found or self._trusted
+                certificates[text] = self._trusted.get(text) or Certificate(text)
+        self._trusted = certificates or self._trusted
 
 
 class Serializer(SecureSerializer):  # type: ignore[misc]

@@ -32,16 +32,21 @@ _plain_publish = Producer._publish
 
 
 class Signer(Protocol):
+    """Signs data, and returns the signer's ID and the signature."""
+
     def sign(self, data: bytes) -> tuple[bytes, bytes]: ...
 
 
 def envelope(keys: Signer, body: bytes, content_type: str, encoding: str) -> bytes:
+    """Signs a body, and returns it in the format of Celery's `auth` serializer."""
     signer, signature = keys.sign(body)
     fields = b64encode(signer), b64encode(signature), content_type.encode(), encoding.encode(), body
     return b64encode(b"\0\1".join(fields))
 
 
 def install(keys: Signer, max_age: int, event_exchange: str, signs_events: bool) -> None:
+    """Patches kombu's producer to sign tasks, control commands and their replies, and optionally events."""
+
     def publish(
         producer: Any,
         body: Any,
@@ -82,6 +87,7 @@ def install(keys: Signer, max_age: int, event_exchange: str, signs_events: bool)
 
 
 def _wrapped(keys: Signer, body: bytes, content_type: str, encoding: str, method: str | None) -> bytes:
+    """Puts a body into a signed envelope. A compressed body is signed uncompressed, and then compressed again."""
     if not method:
         return envelope(keys, body, content_type, encoding)
     signed = envelope(keys, compression.decompress(body, method), content_type, encoding)
@@ -110,6 +116,7 @@ def _as_read_from_redis(headers: dict[str, Any], properties: dict[str, Any]) -> 
 def _table(
     body: bytes, headers: dict[str, Any], properties: dict[str, Any], exchange: str, routing_key: str, lifetime: int
 ) -> bytes:
+    """Returns the AMQP table that the headers' signature covers."""
     now = int(time.time())
     eta = headers.get("eta")
     reply_to = properties.get("reply_to")

@@ -13,6 +13,8 @@ _FLAGS = dict.fromkeys(("true", "yes", "on", "1"), True) | dict.fromkeys(("false
 
 @dataclass(frozen=True)
 class SigningSettings:
+    """The files and options with which this process signs and verifies."""
+
     #: None for a process that only verifies.
     key: str | None
     key_password: str | None = field(repr=False)
@@ -34,6 +36,7 @@ class SigningSettings:
         max_age: float | None,
         events: bool | None,
     ) -> "SigningSettings":
+        """Takes each setting from its argument, from its variable, or from the app, in that order."""
         conf = app.conf
         key = key or variable("key") or conf.security_key
         certificate = certificate or variable("certificate") or conf.security_certificate
@@ -41,9 +44,11 @@ class SigningSettings:
         only_verifies = not key and not certificate and variable("mode") == "optional"
         if not trusted or not (only_verifies or (key and certificate)):
             raise ValueError("signing needs a key, its certificate and the trusted certificates; set all three")
+
         password = key_password or variable("key_password") or conf.security_key_password
         if events is None:
             events = conf.event_serializer == "auth" or _flag(variable("events") or "false")
+
         return cls(
             key=os.path.abspath(key) if key else None,
             key_password=password.decode() if isinstance(password, bytes) else password,

@@ -27,7 +27,7 @@ _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 
 
 def remember_callers() -> None:
-    """For a call that moves to another thread."""
+    """Saves the app's stack in the context, for a call that moves to another thread."""
     _callers.set(_stack())
 
 
@@ -37,20 +37,24 @@ def is_instead(operation: Operation, other: Operation) -> bool | None:
         definition = definition_of(code, code.co_filename)
         if definition is None:
             return None
-        here = [one for one in _calls(definition.body) if one.lineno <= line <= (one.end_lineno or one.lineno)]
-        writes = [one for one in here if _is_write(one, operation)] if depth == 0 else []
-        path = _path(definition, (writes or here)[0]) if here else []
+        current_calls = [
+            call for call in _calls(definition.body) if call.lineno <= line <= (call.end_lineno or call.lineno)
+        ]
+        writes = [call for call in current_calls if _is_write(call, operation)] if depth == 0 else []
+        path = _path(definition, (writes or current_calls)[0]) if current_calls else []
         if not path:
             return None
         # A dict, a file or a model has methods of the same names.
         document = _receiver(writes[0]) if writes else None
-        rivals = {one for one in _calls(definition.body) if _is_write(one, other) and _receiver(one) == document}
-        elsewhere = set(_calls(_other_branches(path)))
-        if rivals & elsewhere:
-            return rivals <= elsewhere or None
-        if rivals:
-            return None if any(_depends_on(definition, path[-1], one) for one in rivals) else False
-        if elsewhere:
+        other_writes = {
+            call for call in _calls(definition.body) if _is_write(call, other) and _receiver(call) == document
+        }
+        alternative_calls = set(_calls(_other_branches(path)))
+        if other_writes & alternative_calls:
+            return other_writes <= alternative_calls or None
+        if other_writes:
+            return None if any(_depends_on(definition, path[-1], call) for call in other_writes) else False
+        if alternative_calls:
             # One of these calls may make the other write.
             return None
     return False
@@ -69,11 +73,14 @@ def _stack() -> Stack:
 
 
 def _calls(nodes: Iterable[ast.AST]) -> list[ast.Call]:
-    return [one for one in _own_nodes(nodes) if isinstance(one, ast.Call)]
+    return [node for node in _own_nodes(nodes) if isinstance(node, ast.Call)]
 
 
 def _own_nodes(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
-    """Without nested functions, which may be called from anywhere."""
+    """Yields the nodes and their descendants.
+
+    Without nested functions, which may be called from anywhere.
+    """
     for node in nodes:
         if not isinstance(node, _FUNCTIONS):
             yield node
@@ -81,7 +88,7 @@ def _own_nodes(nodes: Iterable[ast.AST]) -> Iterator[ast.AST]:
 
 
 def _is_write(call: ast.Call, operation: Operation) -> bool:
-    is_named = any(one.arg == "step" for one in call.keywords)
+    is_named = any(keyword.arg == "step" for keyword in call.keywords)
     return isinstance(call.func, ast.Attribute) and call.func.attr in (operation, f"{operation}_async") and not is_named
 
 
@@ -105,7 +112,7 @@ def _other_branches(path: list[ast.AST]) -> Iterator[ast.AST]:
         elif isinstance(parent, ast.IfExp) and child is not parent.test:
             yield parent.orelse if child is parent.body else parent.body
         elif isinstance(parent, ast.Match) and child is not parent.subject:
-            yield from (one for one in parent.cases if one is not child)
+            yield from (case for case in parent.cases if case is not child)
         elif isinstance(parent, ast.Try) and child in parent.body:
             yield from parent.handlers
         elif isinstance(parent, ast.Try) and child in parent.handlers:
@@ -133,27 +140,27 @@ def _leaving_branches(node: ast.AST, exits: tuple[type[ast.stmt], ...]) -> Itera
             # Making an exception is no write.
             yield from block[:-1] if isinstance(block[-1], ast.Raise) else block
         else:
-            for one in block:
-                yield from _leaving_branches(one, exits)
+            for statement in block:
+                yield from _leaving_branches(statement, exits)
 
 
 def _depends_on(definition: Definition, write: ast.AST, rival: ast.AST) -> bool:
     """Whether a separate `if` decides about `write` by a variable that the branch of `rival` tests or sets."""
-    around = [one for one in _path(definition, rival) if isinstance(one, ast.If) and not _path(one, write)]
-    names = {name for one in around for name in _names(one.test, ast.Load) | _names(one, ast.Store)}
+    around = [node for node in _path(definition, rival) if isinstance(node, ast.If) and not _path(node, write)]
+    names = {name for node in around for name in _names(node.test, ast.Load) | _names(node, ast.Store)}
     deciding = [
-        one
-        for one in _own_nodes(definition.body)
-        if isinstance(one, ast.If) and not _path(one, rival)
-        if _path(one, write) or any(isinstance(block[-1], ast.Return | ast.Continue) for block in _blocks(one))
+        node
+        for node in _own_nodes(definition.body)
+        if isinstance(node, ast.If) and not _path(node, rival)
+        if _path(node, write) or any(isinstance(block[-1], ast.Return | ast.Continue) for block in _blocks(node))
     ]
-    return any(names & _names(one.test, ast.Load) for one in deciding)
+    return any(names & _names(node.test, ast.Load) for node in deciding)
 
 
 def _names(node: ast.AST, use: type[ast.expr_context]) -> set[str]:
-    return {one.id for one in ast.walk(node) if isinstance(one, ast.Name) and isinstance(one.ctx, use)}
+    return {child.id for child in ast.walk(node) if isinstance(child, ast.Name) and isinstance(child.ctx, use)}
 
 
 def _blocks(node: ast.AST) -> list[list[Any]]:
     fields = (getattr(node, name, None) for name in ("body", "orelse", "handlers", "finalbody", "cases"))
-    return [one for one in fields if isinstance(one, list) and one]
+    return [block for block in fields if isinstance(block, list) and block]

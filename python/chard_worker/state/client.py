@@ -37,16 +37,19 @@ class State:
         self._connections: dict[bool, Connection] = {}
 
     def session(self, id: str | int | UUID, *, as_type: type[T] | None = None) -> Document[T]:
-        """With `as_type`, such as a dataclass, values are read and written as that type."""
+        """Returns a session. With `as_type`, such as a dataclass, its values are read and written as that type."""
         return self._document("session", checked_id(id), as_type)
 
     def agent(self, id: str | int | UUID, *, as_type: type[T] | None = None) -> Document[T]:
+        """Returns an agent's state. `as_type` is as for `session`."""
         return self._document("agent", checked_id(id), as_type)
 
     def weights(self, name: str) -> Weights:
+        """Returns the model weights with this name."""
         return Weights(checked_id(name), self._connection)
 
     def metric(self, service: str, name: str) -> Metric:
+        """Returns a service's metric. The name of the service must not contain a colon."""
         if ":" in checked_id(service):
             raise ValueError(f"the service name {service!r} must not contain a colon")
         return Metric(checked_id(f"{service}:{checked_id(name)}"), self._connection)
@@ -60,10 +63,12 @@ class State:
     watch_async = threads.method(watch)
 
     def close(self) -> None:
+        """Closes the connections to Redis. A later call opens them again."""
         for connection in self._connections.values():
             connection.close()
 
     def _document(self, kind: str, id: str, as_type: type[T] | None) -> Document[T]:
+        """Returns a document that goes through the worker inside its tasks, and directly to Redis elsewhere."""
         # For threads that the task passes the document to: Celery does not tell them about the task.
         creator = delivered_request()
         creating_job = current_job.get()
@@ -88,11 +93,11 @@ class State:
         job = current_job.get() if self._url is None else None
         job = job if job and job.context is None else None
         # Threads that a task has started have no job.
-        is_workers = job is not None or True in self._connections
-        if is_workers not in self._connections:
-            found = settings_of_worker(job) if job else settings.of_app(self._app, self._url)
-            self._connections.setdefault(is_workers, Connection(found))
-        return self._connections[is_workers]
+        uses_worker_settings = job is not None or True in self._connections
+        if uses_worker_settings not in self._connections:
+            state_settings = settings_of_worker(job) if job else settings.of_app(self._app, self._url)
+            self._connections.setdefault(uses_worker_settings, Connection(state_settings))
+        return self._connections[uses_worker_settings]
 
 
 def current_session(*, as_type: type[T] | None = None) -> Document[T]:

@@ -22,7 +22,7 @@ from .encoding import encode
 from .threads import threads
 from .watch import Watch
 
-_ATTEMPTS = 100
+_MAX_UPDATE_ATTEMPTS = 100
 StepName = str | int | UUID
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ class Document(Generic[T]):
         self._restore = restorer(as_type, f"the {kind} {id}")
 
     def read(self, *, fresh: bool = False) -> Versioned[T] | None:
-        """None if it does not exist. `fresh` bypasses the worker's cache."""
+        """Returns the value with its version, or None if it does not exist. `fresh` bypasses the worker's cache."""
         stored = self._access().read(bool(fresh))
         return self._restored(stored) if stored else None
 
@@ -70,7 +70,7 @@ class Document(Generic[T]):
         return Versioned(self._restore(value), stored.version)
 
     def create(self, value: T, *, ttl: TimeToLive = None, step: StepName = "") -> int:
-        """Returns the version, or raises `AlreadyExists`."""
+        """Creates the document and returns its version. Raises `AlreadyExists` if it exists."""
         return self._commit("create", self._encode(value), "none", ttl, step)
 
     def write(self, value: T, *, if_version: int | None = None, ttl: TimeToLive = None, step: StepName = "") -> int:
@@ -95,7 +95,7 @@ class Document(Generic[T]):
         """
         if self._skips_for_other_write("update", step):
             return self._after_skipped_update()
-        for attempt in range(_ATTEMPTS):
+        for attempt in range(_MAX_UPDATE_ATTEMPTS):
             raw = self._access().read(attempt > 0)
             stored = self._restored(raw) if raw else None
             if self._access().is_applied(_name(step), "update"):
@@ -104,26 +104,28 @@ class Document(Generic[T]):
             if stored is None and default is None:
                 raise NotFound(f"the {self._kind} {self.id} does not exist; create it, or pass default=")
             value = stored.value if stored else self._restore(json.loads(self._encode(default)))
-            known = self._known_fields(value) if raw and self._is_typed else None
+            known_fields = self._known_fields(value) if raw and self._is_typed else None
             try:
                 returned = change(value)
             except Exception:
                 # Only the current value may cause a failure, and the first read may be from the cache.
-                if attempt or not stored or (now := self.read(fresh=True)) and now.version == stored.version:
+                if attempt or not stored or ((now := self.read(fresh=True)) and now.version == stored.version):
                     raise
                 continue
             value = value if returned is None else returned
             text = self._encode(value)
-            if raw and known:
-                text = self._with_unknown_fields(raw.value, known, text, value)
+            if raw and known_fields:
+                text = self._with_unknown_fields(raw.value, known_fields, text, value)
             try:
                 return Versioned(value, self._commit("update", text, stored.version if stored else "none", ttl, step))
             except (VersionConflict, AlreadyExists, NotFound):
                 time.sleep(random.uniform(0, 0.0005 * 2 ** min(attempt, 7)))
-        raise VersionConflict(f"cannot update the {self._kind} {self.id}: all {_ATTEMPTS} attempts had conflicts")
+        raise VersionConflict(
+            f"cannot update the {self._kind} {self.id}: all {_MAX_UPDATE_ATTEMPTS} attempts had conflicts"
+        )
 
     def delete(self, *, if_version: int | None = None, step: StepName = "") -> bool:
-        """Returns whether it existed."""
+        """Deletes the document, and returns whether it existed."""
         write = Write("delete", _expected(if_version), step=_name(step))
         return self._skips_for_other_write("delete", step) or self._access().commit(write) > 0
 
@@ -136,7 +138,7 @@ class Document(Generic[T]):
         return self._access().is_applied(_name(step), None)
 
     def time_to_live(self) -> timedelta | None:
-        """None if it does not exist or never expires."""
+        """Returns the time until the document expires, or None if it does not exist or never expires."""
         connection = self._connection()
         key = connection.key(self._kind, self.id)
         with connection.use(key) as redis:
@@ -144,6 +146,7 @@ class Document(Generic[T]):
         return timedelta(milliseconds=left) if left >= 0 else None
 
     def watch(self) -> Watch:
+        """Returns an iterator of this document's changes."""
         return Watch(self._connection(), self._kind, self.id)
 
     read_async = threads.method(read)
@@ -163,12 +166,16 @@ class Document(Generic[T]):
         return text
 
     def _known_fields(self, value: T) -> str | None:
-        """None if the value cannot be stored as it is, which the update may be about to fix."""
+        """Returns the JSON of the fields that the type declares.
+
+        It returns None if the value cannot be stored as it is, which the update may be about to fix.
+        """
         with contextlib.suppress(TypeError, ValueError):
             return encode(to_plain(value), self.id)
         return None
 
     def _with_unknown_fields(self, stored: str, known: str, text: str, value: T) -> str:
+        """Adds the stored fields that the type does not declare to the new JSON `text`."""
         if stored == known or (merged := unknown_fields.keep(stored, known, text)) is text:
             return text
         # A field that the type reads under a former name would undo the update.
@@ -179,9 +186,9 @@ class Document(Generic[T]):
 
     def _skips_for_other_write(self, operation: Operation, step: StepName) -> bool:
         """Whether an earlier delivery has made another write instead of this one, which then counts as made."""
-        if _name(step) or not (found := self._access().other_write(operation)):
+        if _name(step) or not (earlier_write := self._access().other_write(operation)):
             return False
-        other, is_followed = found
+        other, is_followed = earlier_write
         is_instead = branches.is_instead(operation, other)
         if is_instead:
             self._skip(other, "")

@@ -13,6 +13,7 @@ _SHARED_TYPES = ("datetime", "date", "time", "decimal", "uuid", "bytes", "base64
 
 
 def encode(value: Any, id: str) -> str:
+    """Returns a document's JSON. Raises `ValueError` if it is too large, too deep, or not readable by all programs."""
     try:
         text: str = kombu_json.dumps(value)
         if len(text) > MAX_DOCUMENT_BYTES:
@@ -32,14 +33,18 @@ def encode(value: Any, id: str) -> str:
 def _check_structure(value: Any) -> None:
     level = [value]
     for _ in range(_MAX_DEPTH + 1):
-        containers = [one for one in level if isinstance(one, dict | list | tuple)]
+        containers = [item for item in level if isinstance(item, dict | list | tuple)]
         if not containers:
             return
-        if any(isinstance(one, dict) and one.keys() == _ENVELOPE for one in containers):
+        if any(isinstance(container, dict) and container.keys() == _ENVELOPE for container in containers):
             raise ValueError(
                 "it has a map with only the keys __type__ and __value__, which Celery reserves; rename a key"
             )
-        level = [item for one in containers for item in (one.values() if isinstance(one, dict) else one)]
+        level = [
+            item
+            for container in containers
+            for item in (container.values() if isinstance(container, dict) else container)
+        ]
     raise RecursionError
 
 

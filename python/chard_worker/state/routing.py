@@ -21,7 +21,7 @@ def find_id(name: str, task: Any, args: Sequence[Any] | None, kwargs: Any, heade
             return text
     if task is None or not args:
         return None
-    names = [one.name for one in parameters.positional(parameters.of_task(task))]
+    names = [parameter.name for parameter in parameters.positional(parameters.of_task(task))]
     return _text(dict(zip(names, args, strict=False)).get(name))
 
 
@@ -31,12 +31,12 @@ def _text(value: object) -> str | None:
 
 
 def _as_sent(id: object) -> str:
-    """`str` gives the name of an enum's member, but the message has its value."""
+    """Returns an ID as the message has it. For a member of an enum that is its value, not its name."""
     return str(id.value if isinstance(id, Enum) else id)
 
 
 class _Partition(Queue):  # type: ignore[misc]
-    """Declared by the sender, because a broker drops a message for a partition that does not exist yet."""
+    """A partition's queue. The sender declares it, because a broker drops messages for a missing queue."""
 
     def declare(self, nowait: bool = False, channel: Any = None) -> str:
         channel = channel or self.channel
@@ -50,9 +50,11 @@ class _Partition(Queue):  # type: ignore[misc]
     def _declare_on_rabbitmq(self, connection: Any) -> None:
         """Uses what exists as it is. A user who may only publish relies on the worker's declarations."""
         declarations: list[Callable[[Any], object]] = [
-            lambda one: one.exchange_declare(self.exchange.name, "direct", durable=True, auto_delete=False),
-            lambda one: one.queue_declare(self.name, durable=True, auto_delete=False, arguments=self.queue_arguments),
-            lambda one: one.queue_bind(self.name, self.exchange.name, self.routing_key),
+            lambda channel: channel.exchange_declare(self.exchange.name, "direct", durable=True, auto_delete=False),
+            lambda channel: channel.queue_declare(
+                self.name, durable=True, auto_delete=False, arguments=self.queue_arguments
+            ),
+            lambda channel: channel.queue_bind(self.name, self.exchange.name, self.routing_key),
         ]
         for declare in declarations:
             # An error closes its channel.
@@ -79,16 +81,19 @@ class PartitionRouter:
             raise ValueError(f"count must be at least 1, not {count}")
         if queue_type not in ("classic", "quorum"):
             raise ValueError(f"queue_type must be classic or quorum, not {queue_type!r}")
+
         # As in the worker's declaration, a classic queue has no type, so that the virtual host's default applies.
         self._arguments: dict[str, object] = {"x-single-active-consumer": True}
         if queue_type == "quorum":
             self._arguments["x-queue-type"] = queue_type
+
         self._routes = routes
         self._count = count
         self._exchange = exchange
         self._agent = agent
 
     def partition(self, id: str | int | UUID) -> int:
+        """Returns the number of the partition for a session or agent ID."""
         return int(hashlib.md5(_as_sent(id).encode(), usedforsecurity=False).hexdigest(), 16) % self._count
 
     def __call__(
@@ -109,6 +114,7 @@ class PartitionRouter:
                 f"{name} is an ordered task and needs the argument or header session_id or {self._agent}, "
                 "with a string, an integer or a UUID"
             )
+
         queue = f"{self._exchange}.{self.partition(id)}"
         entity = _Partition(queue, Exchange(self._exchange), queue, queue_arguments=self._arguments, no_declare=True)
         return {

@@ -17,6 +17,8 @@ _remembered: ContextVar[Any] = ContextVar("chard_delivered_request", default=Non
 
 
 class Call(NamedTuple):
+    """A running task with its request."""
+
     task: Any
     request: Any
 
@@ -24,24 +26,24 @@ class Call(NamedTuple):
 def calls() -> list[Call]:
     """The calls that Celery has recorded in this thread, outermost first."""
     seen: Counter[int] = Counter()
-    found = []
+    recorded = []
     for task in _state._task_stack.stack:
         requests = task.request_stack.stack
         index = seen[id(task)]
         seen[id(task)] += 1
         if index < len(requests):
-            found.append(Call(task, requests[index]))
-    return found
+            recorded.append(Call(task, requests[index]))
+    return recorded
 
 
 def delivered_request() -> Any:
     """The request that came from the broker, if any. An inline task is repeated with it, under a new task ID."""
-    delivered = (one.request for one in calls() if not one.request.called_directly and not one.request.is_eager)
+    delivered = (call.request for call in calls() if not call.request.called_directly and not call.request.is_eager)
     return next(delivered, _remembered.get())
 
 
 def remember_request() -> None:
-    """For a context that moves to another thread, which Celery's record of the running task does not follow."""
+    """Saves the delivered request in the context, because Celery's record of it does not follow to a thread."""
     _remembered.set(delivered_request())
 
 
@@ -53,6 +55,7 @@ def running_id(name: str) -> tuple[Any, str]:
             "no task is running in this thread; get the session in the task and pass it to the thread, "
             "or use State(app).session(id) or .agent(id)"
         )
+
     task = recorded[-1].task
     for inner, id, takes_id in _candidates(name, recorded):
         if id is not None:
@@ -75,7 +78,7 @@ def _candidates(name: str, recorded: list[Call]) -> Iterator[tuple[Any, str | No
     pending = [(_code(call.task), call) for call in recorded]
     for index, frame in enumerate(frames):
         code = frame.f_code
-        if sum(one.f_code is code for one in frames[index:]) > sum(one is code for one, _ in pending):
+        if sum(outer.f_code is code for outer in frames[index:]) > sum(call_code is code for call_code, _ in pending):
             arguments = _arguments(frame)
             yield bodies[code], find_id(name, None, (), arguments, None), name in arguments
             continue
@@ -89,6 +92,7 @@ def _candidates(name: str, recorded: list[Call]) -> Iterator[tuple[Any, str | No
 
 
 def _of_call(name: str, call: Call) -> tuple[Any, str | None, bool]:
+    """Returns a recorded call's task, its ID, and whether it takes an ID."""
     task, request = call
     # Older versions of Celery keep custom headers only as attributes.
     headers = {name: (request.headers or {}).get(name) or getattr(request, name, None)}

@@ -23,6 +23,8 @@ _ERRORS: dict[str, type[Exception]] = {
 
 
 class WorkerAccess:
+    """The `Access` that sends each operation to the worker."""
+
     def __init__(self, job: Job, kind: str, id: str) -> None:
         self._job = job
         self._document = {"kind": kind, "document": id, "within": enclosing_step(job)}
@@ -37,8 +39,8 @@ class WorkerAccess:
     def other_write(self, operation: Operation) -> tuple[Operation, bool] | None:
         if not may_repeat(self._job):
             return None
-        found = _call(self._job, action="other_write", operation=operation, **self._document)
-        return (found[0], found[1]) if found else None
+        reply = _call(self._job, action="other_write", operation=operation, **self._document)
+        return (reply[0], reply[1]) if reply else None
 
     def stop_comparing(self) -> None:
         _call(self._job, action="stop_comparing", **self._document)
@@ -48,6 +50,7 @@ class WorkerAccess:
 
 
 def may_repeat(job: Job) -> bool:
+    """Returns whether an earlier delivery of the job's message may have started."""
     # Not at the top, because a producer needs nothing of the worker.
     from .._protocol.channel import MAY_REPEAT
 

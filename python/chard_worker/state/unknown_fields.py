@@ -9,41 +9,51 @@ from typing import Any
 
 
 def keep(stored: str, known: str, new: str) -> str:
-    """Returns `new` itself if there is nothing to keep."""
+    """Returns the JSON `new`, with the fields that `stored` has and `known` lacks.
+
+    Returns `new` itself if there is nothing to keep.
+    """
     changed = json.loads(new)
     merged = _merge(json.loads(stored), json.loads(known), changed)
     return new if merged == changed else json.dumps(merged)
 
 
 def _merge(stored: Any, known: Any, new: Any) -> Any:
+    """Adds to `new`, at any depth, the fields that `stored` has and `known` lacks."""
     if stored == known or not type(stored) is type(known) is type(new):
         return new
     if isinstance(new, dict) and "__type__" not in stored:
         merged = {
-            key: _merge(stored[key], known[key], one) if key in stored and key in known else one
-            for key, one in new.items()
+            key: _merge(stored[key], known[key], item) if key in stored and key in known else item
+            for key, item in new.items()
         }
-        return merged | {key: one for key, one in stored.items() if key not in known and key not in new}
+        return merged | {key: item for key, item in stored.items() if key not in known and key not in new}
     if isinstance(new, list) and len(stored) == len(known) and not _is_reordered(stored, known):
         return [
-            one if origin is None else _merge(stored[origin], known[origin], one)
-            for one, origin in zip(new, _origins(new, known), strict=True)
+            item if origin is None else _merge(stored[origin], known[origin], item)
+            for item, origin in zip(new, _origins(new, known), strict=True)
         ]
     return new
 
 
 def _origins(new: list[Any], old: list[Any]) -> list[int | None]:
     """The former position of each item. That of a changed item is known only if no item has moved or was removed."""
-    kept = {index for index, (one, other) in enumerate(zip(new, old, strict=False)) if one == other}
+    kept = {index for index, (item, other) in enumerate(zip(new, old, strict=False)) if item == other}
     unused: defaultdict[str, list[int]] = defaultdict(list)
     for index in sorted(set(range(len(old))) - kept, reverse=True):
         unused[_text(old[index])].append(index)
-    found = [
-        index if index in kept else equal.pop() if (equal := unused[_text(one)]) else None
-        for index, one in enumerate(new)
-    ]
-    if len(new) < len(old) or any(origin not in (None, index) for index, origin in enumerate(found)):
-        return found
+
+    origins: list[int | None] = []
+    for index, item in enumerate(new):
+        if index in kept:
+            origins.append(index)
+        elif equal := unused[_text(item)]:
+            origins.append(equal.pop())
+        else:
+            origins.append(None)
+
+    if len(new) < len(old) or any(origin not in (None, index) for index, origin in enumerate(origins)):
+        return origins
     return [index if index < len(old) else None for index in range(len(new))]
 
 
@@ -51,7 +61,7 @@ def _is_reordered(stored: list[Any], known: list[Any]) -> bool:
     """Whether the type has changed the order of the items, as a set does."""
 
     def column(items: list[Any], key: str) -> list[str]:
-        return [_text(one.get(key) if isinstance(one, dict) else None) for one in items]
+        return [_text(item.get(key) if isinstance(item, dict) else None) for item in items]
 
     columns = ((column(stored, key), column(known, key)) for key in (known[0] if isinstance(known[0], dict) else ()))
     return any(before != after and sorted(before) == sorted(after) for before, after in columns)

@@ -22,11 +22,13 @@ from .._storage.values import FRAMES
 #: A watch needs one thread for as long as it waits, so it must not wait for the threads of other watches.
 _threads = Threads(sys.maxsize)
 #: Seconds until such a thread ends after its caller was cancelled.
-_TURN = 0.25
+_TURN_SECONDS = 0.25
 
 
 @dataclass(frozen=True)
 class Change:
+    """One change of a watched item."""
+
     #: created, updated, deleted, expiry or counted. After gap, changes may be missing, so read the current values.
     kind: str
     #: Empty for a gap. For a metric, `service:name`.
@@ -60,10 +62,10 @@ class Watch:
         return self._pending.popleft() if self._pending else None
 
     async def poll_async(self, timeout: float | timedelta) -> Change | None:
-        """No change is lost if the caller is cancelled."""
+        """`poll` for async code. No change is lost if the caller is cancelled."""
         deadline = time.monotonic() + seconds(timeout)
         while not self._pending and not self._is_closed:
-            await self._in_thread(lambda: self._receive(min(deadline - time.monotonic(), _TURN)))
+            await self._in_thread(lambda: self._receive(min(deadline - time.monotonic(), _TURN_SECONDS)))
             if time.monotonic() >= deadline:
                 break
         return self._pending.popleft() if self._pending else None
@@ -113,6 +115,7 @@ class Watch:
         await _threads.run(run)
 
     def _receive(self, timeout: float) -> None:
+        """Waits up to `timeout` seconds for a change to be pending. A reconnection adds a gap."""
         deadline = time.monotonic() + timeout
         while not self._pending and not self._is_closed:
             left = max(0, min(deadline - time.monotonic(), 1))
@@ -122,7 +125,7 @@ class Watch:
                     self._pending.appendleft(Change("gap"))
                     return
                 with self._connection.use(self._key):
-                    self._take(self._pubsub.get_message(timeout=left))
+                    self._handle_message(self._pubsub.get_message(timeout=left))
             except Unavailable:
                 self._disconnect()
                 time.sleep(min(left, 0.2))
@@ -130,6 +133,7 @@ class Watch:
                 break
 
     def _subscribe(self) -> None:
+        """Subscribes to the channels, and waits until Redis has confirmed each of them."""
         with self._connection.use(self._key) as redis:
             self._pubsub = redis.pubsub()
             self._prefixes = {channel.encode(): prefix for prefix, channel in self._channels(redis)}
@@ -143,7 +147,7 @@ class Watch:
                 if message["type"].endswith("subscribe"):
                     unconfirmed -= 1
                 else:
-                    self._take(message)
+                    self._handle_message(message)
 
     def _channels(self, redis: Any) -> Iterator[tuple[str, str]]:
         """The current and the former channels or patterns with their prefixes, as far as the user may use them."""
@@ -154,6 +158,7 @@ class Watch:
         prefixes = [current]
         if former != current and permits(redis, command, former + self._name):
             prefixes = [current, former] if permits(redis, "SUBSCRIBE", self._key) else [former]
+
         for prefix in prefixes:
             if self._id is not None:
                 yield from ((prefix, prefix + name) for name in [self._name, *self._bulk])
@@ -168,7 +173,8 @@ class Watch:
             self._pubsub.close()
             self._pubsub = None
 
-    def _take(self, message: dict[str, Any] | None) -> None:
+    def _handle_message(self, message: dict[str, Any] | None) -> None:
+        """Turns a Pub/Sub message into pending changes, unless it comes from another app."""
         if message is None or message["type"] not in ("message", "pmessage"):
             return
         prefix = self._prefixes[message["pattern"] or message["channel"]]
@@ -194,4 +200,6 @@ class Watch:
         database = self._connection.database
         namespace = self._connection.namespace
         is_former = prefix != namespace.prefix
-        return fields.get("db") not in (None, database) or is_former and fields.get("app") not in (None, namespace.mark)
+        return fields.get("db") not in (None, database) or (
+            is_former and fields.get("app") not in (None, namespace.mark)
+        )

@@ -47,7 +47,10 @@ class Step:
 
 
 class Chard:
-    """Within `with Chard() as chard:`, `task.apply()`, eager mode and direct calls need no worker and no server."""
+    """Replaces the worker, Redis and the outbox's database with memory, for one test.
+
+    Within `with Chard() as chard:`, `task.apply()`, eager mode and direct calls need no worker and no server.
+    """
 
     def __init__(self) -> None:
         #: Every checkpoint that a task has stored, oldest first, also after the task has succeeded.
@@ -66,7 +69,11 @@ class Chard:
     def steps(self) -> list[Step]:
         """The stored steps, in the order in which they began."""
         with self._store.connection.use("") as memory:
-            return [_step(one) for key, one in memory.values.items() if key.startswith("chard-once") and _is_step(one)]
+            return [
+                _step(stored)
+                for key, stored in memory.values.items()
+                if key.startswith("chard-once") and _is_step(stored)
+            ]
 
     def step(self, name: Name, *, tenant: object = None, client: object = None) -> Step:
         """Raises `LookupError` if the step is not stored for this tenant and client."""
@@ -81,6 +88,7 @@ class Chard:
         return State(current_app).session(id)
 
     def agent(self, id: Name) -> Document:
+        """The agent's state, to read it or to prepare it."""
         return State(current_app).agent(id)
 
     @property
@@ -110,6 +118,7 @@ class Chard:
             raise TypeError(f"pass exactly one of {', '.join([*steps, *counts])}")
         if any(count is not None and (type(count) is not int or count < 1) for count in counts.values()):
             raise ValueError(f"{plans[0][0]} must be the number of a checkpoint, counting from 1")
+
         self._plan = plans[0]
         try:
             with contextlib.suppress(Crash):
@@ -161,6 +170,9 @@ class Chard:
             self._prepare(task)
             return functools.partial(self._trace, task, build_tracer(name, task, *args, **options))
 
+        def call_as_job(task: Any, /, *args: Any, **kwargs: Any) -> Any:
+            return self._call(call, task, args, kwargs)
+
         def backend_of(app: Any) -> Any:
             is_redis = str(app.backend_cls or app.conf.result_backend).startswith(("redis", "sentinel", "socket"))
             return memory_backend(app) if is_redis else backend.__get__(app)
@@ -171,7 +183,7 @@ class Chard:
         self._patches.callback(current_job.set, current_job.get())
         self._begin_own_job()
         patch(trace, "build_tracer", build)
-        patch(Task, "__call__", functools.wraps(call)(lambda task, /, *a, **k: self._call(call, task, a, k)))
+        patch(Task, "__call__", functools.wraps(call)(call_as_job))
         patch(Celery, "backend", property(backend_of))
         patch(State, "_connection", connection_of)
         patch(Task, "signature_from_request", Task.signature_from_request)
@@ -186,11 +198,12 @@ class Chard:
             event_loop.reset()
 
     def _begin_own_job(self) -> None:
-        """For the test's own calls of `once`, and for functions that it calls without their task."""
+        """Starts a job for the test's own calls of `once`, and for functions that it calls without their task."""
         self._own = self._pool(None, {"id": self._own_id})
         current_job.set(self._own.job)
 
     def _prepare(self, task: Any) -> None:
+        """Checks the app's options, and makes the task await its awaitables until the test ends."""
         # Only before the outermost task, while the stacks are empty.
         if not _state._task_stack.top:
             if vars(task.app).get("_chard_checked_tasks") != len(task.app.tasks):
@@ -202,15 +215,18 @@ class Chard:
             self._patches.enter_context(mock.patch.object(task, "run", inline_calls.completing_items(task.run)))
 
     def _trace(self, task: Any, tracer: Callable[..., Any], id: str, args: Any, kwargs: Any, request: Any) -> Any:
+        """Runs the tracer of an eager task as a job of its own."""
         if (job := current_job.get()) and job.task:
             headers = dict(request.get("headers") or {})
             owner.inherit(job.context, headers)
             request = {**request, "headers": headers or None}
+
         # A worker's request has the custom headers as attributes too.
         request = {**(request.get("headers") or {}), "task": task.name, **request}
         if self._is_redelivering:
             self._is_redelivering = False
             request["delivery_info"]["redelivered"] = True
+
         pool = self._pool(task, request, args, kwargs)
         with self._running(pool):
             outcome = tracer(id, args, kwargs, request)
@@ -218,7 +234,10 @@ class Chard:
             return outcome
 
     def _call(self, call: Callable[..., Any], task: Any, args: Any, kwargs: Any) -> Any:
-        """A task that another one calls belongs to the job of its caller."""
+        """Runs a direct call of a task as a job of its own.
+
+        A task that another one calls belongs to the job of its caller.
+        """
         if (job := current_job.get()) and job.task:
             return call(task, *args, **kwargs)
         self._prepare(task)
@@ -248,6 +267,7 @@ class Chard:
 
     @contextlib.contextmanager
     def _running(self, pool: MemoryPool) -> Iterator[None]:
+        """Makes the pool's job the current one, and ends it if the block raises an exception."""
         token = current_job.set(pool.job)
         try:
             yield
@@ -267,16 +287,17 @@ class Chard:
         context = trace.Context(request, args=_copy(args), kwargs=_copy(kwargs))
         return MemoryPool(task, context, self._store, self._reach)
 
-    def _reach(self, place: str, subject: str) -> bool:
-        if place == "after_checkpoint":
+    def _reach(self, crash_point: str, subject: str) -> bool:
+        """Records that a task has reached a possible crash point, and returns whether it must crash there."""
+        if crash_point == "after_checkpoint":
             self.checkpoints.append(json.loads(subject))
-        if self._plan is None or self._plan[0] != place:
+        if self._plan is None or self._plan[0] != crash_point:
             return False
         target = self._plan[1]
         if target in (1, subject):
             self._plan = None
         elif isinstance(target, int):
-            self._plan = place, target - 1
+            self._plan = crash_point, target - 1
         return self._plan is None
 
 

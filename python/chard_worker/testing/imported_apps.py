@@ -10,9 +10,17 @@ from ..options import InvalidOptions, check_app
 
 
 def first_mistake() -> str | None:
-    modules = [one for name, one in sys.modules.copy().items() if type(one) is ModuleType and name != "celery._state"]
+    """Returns the message for the first app with invalid options, or None if all are valid."""
+    modules = [
+        module for name, module in sys.modules.copy().items() if type(module) is ModuleType and name != "celery._state"
+    ]
     # Not `isinstance`, which would evaluate lazy objects.
-    apps = {id(one): one for module in modules for one in vars(module).copy().values() if issubclass(type(one), Celery)}
+    apps = {
+        id(value): value
+        for module in modules
+        for value in vars(module).copy().values()
+        if issubclass(type(value), Celery)
+    }
     for app in apps.values():
         # An app that the tests have not configured cannot be finalized.
         with contextlib.suppress(Exception, SystemExit):

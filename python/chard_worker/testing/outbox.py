@@ -29,6 +29,8 @@ class Message:
 
 
 class Outbox:
+    """Keeps the enqueued messages, and follows the transaction of each."""
+
     def __init__(self) -> None:
         self._made: list[Message | None] = []
         #: Each message, with a function that returns whether its transaction was rolled back.
@@ -66,6 +68,7 @@ class Outbox:
 
 
 def _follow_django(using: str | None) -> Callable[[], bool]:
+    """Returns a function that says whether Django's current transaction has since been rolled back."""
     if "django.db" not in sys.modules:
         raise TypeError("Django is not in use; pass a SQLAlchemy session as session=")
     connection = sys.modules["django.db"].connections[using or "default"]
@@ -82,18 +85,20 @@ def _follow_django(using: str | None) -> Callable[[], bool]:
 
 
 def _follow_sqlalchemy(session: Any) -> Callable[[], bool]:
+    """Returns a function that says whether the session's current transaction has since been rolled back."""
     from sqlalchemy import event
 
     connection = session.connection() if callable(session.connection) else session
     if not connection.in_transaction():
         connection.begin()
+
     #: The savepoints that began after the message, and the first end of its transaction.
     later = 0
     ends = []
 
     def follow(name: str) -> None:
         nonlocal later
-        if name in ("commit", "rollback") or name == "rollback_savepoint" and not later:
+        if name in ("commit", "rollback") or (name == "rollback_savepoint" and not later):
             ends.append(name)
         later = later + 1 if name == "savepoint" else max(0, later - 1)
 

@@ -14,7 +14,10 @@ class Crash(BaseException):
 
 
 class MemoryPool(DirectPool):
-    """`reach` is called with each place where the task can crash, and returns whether it crashes there."""
+    """The pool of one job in a test, which can simulate a crash.
+
+    `reach` is called with each place where the task can crash, and returns whether it crashes there.
+    """
 
     def __init__(self, task: Any, request: Any, store: Store, reach: Callable[[str, str], bool]) -> None:
         super().__init__(task, request)
@@ -26,21 +29,23 @@ class MemoryPool(DirectPool):
         if self.crash:
             raise self.crash
         if fields["name"] == "checkpoint":
-            self._pass("before_checkpoint", fields["json"])
+            self._crash_if_planned("before_checkpoint", fields["json"])
         elif fields.get("action") == "finish":
-            self._pass("after_step", self._run.attempts[fields["attempt"]].name)
+            self._crash_if_planned("after_step", self._run.attempts[fields["attempt"]].name)
         reply = self._run.answer(fields)
         if fields["name"] == "checkpoint" and "error" not in reply:
-            self._pass("after_checkpoint", fields["json"])
+            self._crash_if_planned("after_checkpoint", fields["json"])
         elif reply.get("value") == {"state": "run"}:
-            self._pass("before_step", fields["step"])
+            self._crash_if_planned("before_step", fields["step"])
         return reply
 
     def end(self, state: str | None) -> None:
         super().end(None if self.crash else state)
 
-    def _pass(self, place: str, subject: str) -> None:
-        if self._reach(place, subject):
-            self.crash = Crash(f"{self.job.context.get('task') or 'the test'} crashed {place.replace('_', ' a ')}")
+    def _crash_if_planned(self, crash_point: str, subject: str) -> None:
+        if self._reach(crash_point, subject):
+            self.crash = Crash(
+                f"{self.job.context.get('task') or 'the test'} crashed {crash_point.replace('_', ' a ')}"
+            )
             self.job.interruption = 1
             raise self.crash

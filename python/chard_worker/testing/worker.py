@@ -19,7 +19,9 @@ _PR_SET_PDEATHSIG = 1
 
 
 class Worker:
-    """`with Worker("proj", "-c", "4"):` runs `chard -A proj worker -c 4`, on the app's broker and result backend.
+    """A context manager that runs a real worker in a subprocess.
+
+    `with Worker("proj", "-c", "4"):` runs `chard -A proj worker -c 4`, on the app's broker and result backend.
 
     The worker imports the app from this process's module path. It is ready when the block begins.
     """
@@ -44,9 +46,10 @@ class Worker:
                 "a real worker cannot be used with the fixture `chard`, `ChardMixin` or `with Chard():`, which keep "
                 "results, steps and sessions in the test's memory; use only one of the two in a test"
             )
+
         command = [_executable(), *self._arguments]
         prctl = ctypes.CDLL(None).prctl
-        path = os.pathsep.join(one or os.getcwd() for one in sys.path)
+        path = os.pathsep.join(folder or os.getcwd() for folder in sys.path)
         with tempfile.NamedTemporaryFile(prefix="chard-", suffix=".log", delete=False) as log:
             self._log_path = Path(log.name)
             self._process = subprocess.Popen(
@@ -58,6 +61,7 @@ class Worker:
                 # The worker also ends if the test's process is killed.
                 preexec_fn=lambda: prctl(_PR_SET_PDEATHSIG, int(signal.SIGKILL)),
             )
+
         try:
             self._wait_until_ready()
         except BaseException:
@@ -98,9 +102,12 @@ class Worker:
 
 
 def _executable() -> str:
-    """The command of the portable wheel explains what to install, and exits."""
+    """Returns the path of the bundled executable, or of `chard` on the PATH.
+
+    The command of the portable wheel explains what to install, and exits.
+    """
     bundled = Path(__file__).parents[1] / "bin" / "chard"
-    found = str(bundled) if bundled.exists() else shutil.which("chard")
-    if sys.platform != "linux" or not found:
+    path = str(bundled) if bundled.exists() else shutil.which("chard")
+    if sys.platform != "linux" or not path:
         raise RuntimeError("this test needs the chard executable; install the Linux wheel, or put chard on the PATH")
-    return found
+    return path

@@ -26,11 +26,13 @@ except ImportError:
     greenlet = None
 
 _TRACER_THREADS = 4
-#: None ends the thread.
+#: The work queue of a tracer thread. None ends the thread.
 _Inbox = queue.SimpleQueue[Callable[[], object] | None]
 
 
 class EventLoopPool(SharedPool):
+    """The pool for `async def` tasks: bodies run on the loop, and tracers on a few threads."""
+
     def __init__(self, channel: Channel, executor: Executor, connections: int, is_child: bool) -> None:
         super().__init__(channel, executor)
         self._connections = ConnectionLimit.of_django(connections)
@@ -49,6 +51,7 @@ class EventLoopPool(SharedPool):
             run()
 
     def _read(self) -> None:
+        """Reads the worker's orders until the socket closes, and then shuts the loop down."""
         try:
             super().serve()
             # A stopped task may still be cleaning up. The worker kills a child that takes too long.
@@ -72,13 +75,15 @@ class EventLoopPool(SharedPool):
         return inbox
 
     def start(self, job: Job) -> None:
+        """Starts the job's tracer in a greenlet on the next tracer thread, or without greenlet on a new thread."""
+
         def run() -> None:
             startup_context.apply()
             end = self._executor.run(job)
             if self._stopped and (stopped := self._stopped.pop(job, None)) and stopped.has_left_work:
                 self._channel.send_end(job.order.job, end, is_running=True)
                 self._suspend(self._loop.call_soon_threadsafe, self._when_stopped, stopped)
-            # Its exception refers to the job.
+            # Break a reference cycle: the run's exception refers to the job.
             job.run = None
             self.finish(job, end)
 
@@ -88,14 +93,14 @@ class EventLoopPool(SharedPool):
             threading.Thread(target=run, daemon=True).start()
 
     def enter(self, job: Job) -> None:
-        """Only a coroutine can be cancelled."""
+        """Does nothing: only the coroutine can be cancelled, and `wait` registers it."""
 
     def leave(self, job: Job) -> None: ...
 
     def interrupt(self, job: Job) -> None:
         if run := job.run:
             run.cancel(stops=job.interruption == STOP)
-        # The worker kills a child whose loop does not get here.
+        # Prove that the loop is not blocked. The worker kills a child that does not send this.
         self._loop.call_soon_threadsafe(self.send, job, {"name": "alive"})
 
     def wait(self, job: Job, body: Awaitable[Any], is_handler: bool = False) -> Any:
@@ -114,7 +119,7 @@ class EventLoopPool(SharedPool):
         return run.result(exception_type(job)() if run.is_interrupted else None)
 
     def _suspend(self, begin: Callable[..., object], *arguments: Any) -> None:
-        """`begin` gets a function that resumes this tracer, as its last argument."""
+        """Calls `begin` and suspends this tracer. The last argument of `begin` is a function that resumes it."""
         if greenlet:
             tracer = greenlet.getcurrent()
             inbox = self._thread.inbox
@@ -126,6 +131,7 @@ class EventLoopPool(SharedPool):
             done.wait()
 
     def _when_stopped(self, run: CoroutineRun, resume: Callable[[object], None]) -> None:
+        """Calls `resume` once the work that a stopped task left running has ended."""
         if run.has_left_work:
             self._loop.call_later(0.02, self._when_stopped, run, resume)
         else:

@@ -30,14 +30,15 @@ from ..execution import Executor
 from ..usage import ProcessMeter, ThreadMeter
 
 #: Celery's children raise an exception for these, unless the task has a handler of its own.
-_RAISING = signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1
+_RAISING_SIGNALS = signal.SIGTERM, signal.SIGHUP, signal.SIGQUIT, signal.SIGUSR1
 
 
 class ExclusivePool:
-    """The worker interrupts a task with a frame that names it, followed by a signal.
+    """Runs one job at a time, and interrupts it from signal handlers.
 
-    That is `READ_SOCKET`, or in the prefork pool the signal that the frame names. A service manager sends TERM and HUP
-    to every process, so these end a task only together with their frame.
+    The worker interrupts a task with a frame that names the job, followed by a signal. The signal is `READ_SOCKET`, or
+    in the prefork pool the one that the frame names. A service manager sends TERM and HUP to every process, so those
+    end a task only together with their frame.
     """
 
     is_exclusive = True
@@ -49,7 +50,7 @@ class ExclusivePool:
         #: The job whose code is running.
         self._job: Job | None = None
         #: Held while a task's code uses the socket, which the signal handler must then leave alone.
-        self._busy = threading.Lock()
+        self._socket_lock = threading.Lock()
         #: The thread that holds that lock.
         self.caller: int | None = None
         self._is_signalled = False
@@ -57,13 +58,13 @@ class ExclusivePool:
         self.exit_code = 0
         self._own_handlers: dict[int, Any] = {}
         self.is_child = False
-        #: Signals that have arrived without a frame. It may still be unread.
-        self._unexplained: set[int] = set()
+        #: Signals that arrived without a matching frame. The frame may still be unread.
+        self._unmatched_signals: set[int] = set()
 
     def serve(self) -> None:
         """Serves a child of the prefork pool."""
         self.is_child = True
-        for number in _RAISING:
+        for number in _RAISING_SIGNALS:
             if number in (signal.SIGUSR1, signal.SIGQUIT) or signal.getsignal(number) is not signal.SIG_IGN:
                 signal.signal(number, self._on_raising_signal)
         signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -73,11 +74,12 @@ class ExclusivePool:
             pass
 
     def begin(self) -> None:
+        """Installs the handler for `READ_SOCKET`, and reports to the worker that the pool is ready."""
         signal.signal(READ_SOCKET, self._on_signal)
         self._channel.send_ready()
 
     def run_next(self) -> bool:
-        """Waits for an order. Returns false when the worker has closed the socket."""
+        """Waits for an order and carries it out. Returns False when the worker has closed the socket."""
         if (order := self._channel.receive()) is None:
             return False
         if order.kind == RUN:
@@ -93,7 +95,7 @@ class ExclusivePool:
         return True
 
     def remember_handlers(self) -> None:
-        """Only a handler that is installed after this call counts as a task's own."""
+        """Records the current signal handlers. Only a handler installed later counts as a task's own."""
         self._own_handlers = {number: signal.getsignal(number) for number in signal.valid_signals()}
 
     def running(self, number: int) -> Job | None:
@@ -106,7 +108,7 @@ class ExclusivePool:
 
     def leave(self, job: Job) -> None:
         self._job = None
-        self._unexplained.clear()
+        self._unmatched_signals.clear()
 
     def post(self, job: Job, fields: dict[str, Any]) -> None:
         self._channel.post_call(job.order.job, fields)
@@ -123,13 +125,13 @@ class ExclusivePool:
             while order := self._channel.receive():
                 if order.kind == REPLY and (reply := order.value())["id"] == fields["id"]:
                     return dict(reply)
-                self._obey(order, job)
+                self._handle_interrupt(order, job)
             raise Stopped(1)
 
     @contextlib.contextmanager
     def _using_socket(self) -> Iterator[None]:
         try:
-            with self._busy:
+            with self._socket_lock:
                 try:
                     self.caller = threading.get_ident()
                     yield
@@ -141,48 +143,51 @@ class ExclusivePool:
                 signal.pthread_kill(threading.main_thread().ident or 0, READ_SOCKET)
 
     def _on_signal(self, _number: int, _frame: FrameType | None) -> None:
+        """Reads and handles the pending orders, unless the task's code is using the socket."""
         self._is_signalled = True
         job = self._job
-        if job is None or not self._busy.acquire(blocking=False):
+        if job is None or not self._socket_lock.acquire(blocking=False):
             return
         try:
             self._is_signalled = False
             orders = list(iter(lambda: self._channel.receive(wait=False), None))
         finally:
-            self._busy.release()
+            self._socket_lock.release()
         for order in orders:
-            self._obey(order, job)
+            self._handle_interrupt(order, job)
 
-    def _obey(self, order: Order, job: Job) -> None:
+    def _handle_interrupt(self, order: Order, job: Job) -> None:
+        """Interrupts the job if the order asks for it, through the task's own signal handler if it has one."""
         if order.kind != INTERRUPT or order.job != job.order.job:
             return
         number = _signal_of(order)
         if order.flags & SIGNAL and self.is_child:
             job.signals |= {number}
             self.post(job, {"name": "alive"})
-            if number in self._unexplained:
-                self._unexplained.discard(number)
+            if number in self._unmatched_signals:
+                self._unmatched_signals.discard(number)
                 os.kill(os.getpid(), number)
         elif signal.getsignal(number) not in (self._own_handlers[number], signal.SIG_DFL):
-            # The signal itself, because asyncio's handlers learn of it through a descriptor.
+            # Send a real signal, because asyncio's handlers are woken through a descriptor.
             os.kill(os.getpid(), number)
         else:
             raise _exception_for(number)
 
     def _on_raising_signal(self, number: int, _frame: FrameType | None) -> None:
-        self._unexplained.discard(number)
+        """Raises in the running task if the worker has announced this signal, and otherwise records it."""
+        self._unmatched_signals.discard(number)
         self._on_signal(READ_SOCKET, None)
         job = self._job
         if job and (number in job.signals or number == signal.SIGUSR1):
             job.signals -= {number}
             raise _exception_for(number)
-        self._unexplained.add(number)
-        if number == signal.SIGQUIT or number == signal.SIGTERM and not REMAP_SIGTERM:
+        self._unmatched_signals.add(number)
+        if number == signal.SIGQUIT or (number == signal.SIGTERM and not REMAP_SIGTERM):
             self._channel.post_signalled(job.order.job if job else 0)
 
 
 def _signal_of(order: Order) -> int:
-    """What Celery sends for this interruption."""
+    """Returns the signal that Celery would send for this interruption."""
     if order.flags & SIGNAL:
         return order.flags & ~SIGNAL
     return signal.SIGUSR1 if order.flags == SOFT_LIMIT else signal.SIGTERM

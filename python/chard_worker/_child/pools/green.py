@@ -13,6 +13,8 @@ from .shared import SharedPool, exception_type
 
 
 class GeventPool(SharedPool):
+    """Runs each job in a greenlet, and interrupts it by throwing an exception into that greenlet."""
+
     def __init__(self, channel: Channel, executor: Executor) -> None:
         super().__init__(channel, executor)
         # The app may have left threads unpatched.
@@ -35,5 +37,5 @@ class GeventPool(SharedPool):
         job.handle = None
 
     def interrupt(self, job: Job) -> None:
-        # From the hub, and only if the task's code is still running by then.
+        # Throw from the hub, and only if the task's code is still running by then.
         gevent.get_hub().loop.run_callback(lambda: job.handle and job.handle.throw(exception_type(job)()))

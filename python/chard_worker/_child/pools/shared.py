@@ -13,6 +13,8 @@ from ..execution import Executor
 
 
 class SharedPool(abc.ABC):
+    """The base class of concurrent pools. It reads the worker's orders and routes replies to their callers."""
+
     is_exclusive = False
 
     def __init__(self, channel: Channel, executor: Executor) -> None:
@@ -24,7 +26,7 @@ class SharedPool(abc.ABC):
 
     @abc.abstractmethod
     def start(self, job: Job) -> None:
-        """Has the job run somewhere else, and returns at once."""
+        """Starts the job on another thread or greenlet, and returns at once."""
 
     @abc.abstractmethod
     def interrupt(self, job: Job) -> None:
@@ -45,13 +47,14 @@ class SharedPool(abc.ABC):
             elif order.kind == INTERRUPT and (job := self._jobs.get(order.job)):
                 job.interruption = order.flags
                 self.interrupt(job)
-            elif order.kind == REPLY and (waiting := self._replies.get((reply := order.value())["id"])):
-                waiting.put(reply)
+            elif order.kind == REPLY and (inbox := self._replies.get((reply := order.value())["id"])):
+                inbox.put(reply)
 
     def running(self, number: int) -> Job | None:
         return self._jobs.get(number)
 
     def finish(self, job: Job, end: End, usage: bytes = b"") -> None:
+        """Forgets the job and sends its outcome to the worker."""
         del self._jobs[job.order.job]
         self._channel.send_end(job.order.job, end, usage)
 
@@ -62,14 +65,14 @@ class SharedPool(abc.ABC):
         self._channel.post_call(job.order.job, fields)
 
     def call(self, job: Job, fields: dict[str, Any]) -> dict[str, Any]:
-        waiting: queue.Queue[dict[str, Any]] = self._new_queue()
-        self._replies[fields["id"]] = waiting
+        inbox: queue.Queue[dict[str, Any]] = self._new_queue()
+        self._replies[fields["id"]] = inbox
         try:
             self.send(job, fields)
             # With a timeout, so that an interruption of this thread takes effect.
             while job.order.job in self._jobs:
                 try:
-                    return waiting.get(timeout=0.25)
+                    return inbox.get(timeout=0.25)
                 except queue.Empty:
                     pass
             raise Stopped(1)
@@ -78,6 +81,6 @@ class SharedPool(abc.ABC):
 
 
 def exception_type(job: Job) -> type[BaseException]:
-    """What an interrupted job raises."""
+    """Returns the exception class to raise in an interrupted job."""
     soft: type[BaseException] = SoftTimeLimitExceeded
     return soft if job.interruption == SOFT_LIMIT else Stopped

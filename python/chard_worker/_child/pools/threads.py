@@ -13,12 +13,15 @@ from ..execution import Executor
 from ..usage import ThreadMeter
 from .shared import SharedPool, exception_type
 
-#: None ends the thread.
+#: The job queue of one thread. None ends the thread.
 _Inbox = queue.SimpleQueue[Job | None]
 
 
 class ThreadPool(SharedPool):
-    """The worker limits how many jobs run. Threads are reused, because each may hold database connections."""
+    """Runs each job on a thread of its own.
+
+    The worker limits how many jobs run. Threads are reused, because each may hold database connections.
+    """
 
     def __init__(self, channel: Channel, executor: Executor) -> None:
         super().__init__(channel, executor)
@@ -44,7 +47,7 @@ class ThreadPool(SharedPool):
             if is_measured := job.order.flags & EVENTS:
                 meter.start(len(job.order.body))
             end = stacks.run_marked(self._executor.run, job)
-            # Before the worker can send the next job.
+            # Mark the thread idle before the worker can send the next job.
             self._idle.append(inbox)
             self.finish(job, end, meter.stop(len(end.result)) if is_measured else b"")
             del job, end
@@ -72,12 +75,19 @@ class _Withdrawn(BaseException):
 
 
 def _raise_in(thread: int, exception: type[BaseException]) -> bool:
-    """Raises at the thread's next Python instruction, so a blocking call is not cut short. False for no such thread."""
+    """Schedules an exception in a thread. Returns False if there is no such thread.
+
+    The exception is raised at the thread's next Python instruction, so a blocking call is not cut short.
+    """
     return bool(ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(exception)))
 
 
 def _withdraw(own_thread: int) -> None:
-    """Not with NULL: Python 3.11 then keeps looking for the exception, and hangs under a debugger or a tracer."""
+    """Cancels an exception that is scheduled for the current thread, by replacing it with `_Withdrawn`.
+
+    Passing NULL is the documented way, but Python 3.11 then keeps looking for the exception, and hangs under a debugger
+    or a tracer.
+    """
     with contextlib.suppress(_Withdrawn):
         while _raise_in(own_thread, _Withdrawn):
             pass
