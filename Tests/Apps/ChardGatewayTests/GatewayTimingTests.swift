@@ -56,11 +56,13 @@ struct GatewayTimingTests {
     }
 
     @Test func aWebhookIsAttemptedAgainAfterItsDelayOrItsLease() async throws {
-        func claim(at time: Int) async throws -> Int { try await run(WebhookScripts.claim, at: time, 10, 20_000) }
-        try await run(WebhookScripts.register, at: 0, "task:1", "url")
-        try await run(WebhookScripts.enqueue, at: 0, "task:1", "body")
+        func claim(at time: Int) async throws -> Int {
+            try await run(GatewayScripts.claimWebhookAttempts, at: time, 10, 20_000)
+        }
+        try await run(GatewayScripts.registerWebhooks, at: 0, "task:1", "url")
+        try await run(GatewayScripts.enqueueWebhook, at: 0, "task:1", "body")
         #expect(try await claim(at: 0) == 1)
-        try await run(WebhookScripts.settle, at: 100, "task:1", 1, "delivering", "HTTP 500", 5000)
+        try await run(GatewayScripts.settleWebhook, at: 100, "task:1", 1, "delivering", "HTTP 500", 5000)
         #expect(try await claim(at: 5099) == 0)
         #expect(try await claim(at: 5100) == 1)
         // The replica stops during this attempt.
@@ -70,10 +72,10 @@ struct GatewayTimingTests {
 
     @Test(arguments: [(0, 200), (30_000, 3000), (500_000, 10_000)])
     func aWebhooksTaskIsPolledAtATenthOfItsAge(age: Int, interval: Int) async throws {
-        try await run(WebhookScripts.register, at: 0, "task:1", "url")
-        #expect(try await run(WebhookScripts.check, at: age, 10) == 1)
-        #expect(try await run(WebhookScripts.check, at: age + interval - 1, 10) == 0)
-        #expect(try await run(WebhookScripts.check, at: age + interval, 10) == 1)
+        try await run(GatewayScripts.registerWebhooks, at: 0, "task:1", "url")
+        #expect(try await run(GatewayScripts.claimWebhookChecks, at: age, 10) == 1)
+        #expect(try await run(GatewayScripts.claimWebhookChecks, at: age + interval - 1, 10) == 0)
+        #expect(try await run(GatewayScripts.claimWebhookChecks, at: age + interval, 10) == 1)
     }
 
     /// Redis expires the key itself, so the test reads its expiry between two readings of Redis' clock.

@@ -33,14 +33,15 @@ import Testing
 struct LimitsInRedisTests {
     /// One client under a key prefix of its own, with a clock that the test sets.
     private struct Bench {
-        private static let script = RedisScript(
-            """
-            \(Limits.functions)
+        private static let source = """
+            -- include: count_usage
+            -- include: refund_usage
             local tasks = {}
             for i = 4, #ARGV do tasks[i - 3] = {id = ARGV[i], environment = '', queue = 'q'} end
-            return {(ARGV[1] == 'admit' and admit or refund)(KEYS[1], ARGV[2], tonumber(ARGV[3]), tasks)}
+            if ARGV[1] == 'refund' then return refund_usage(KEYS[1], tonumber(ARGV[3]), tasks) end
+            return {count_usage(KEYS[1], ARGV[2], tonumber(ARGV[3]), tasks)}
             """
-        )
+        private static let script = GatewayScripts.library.script(Array(source.utf8))
 
         let context: GatewayContext
         let client: GatewayClient

@@ -3,15 +3,6 @@ import ChardRedis
 
 /// The API keys that were created at run time: one Redis hash, by key ID.
 package struct APIKeyStore: Sendable {
-    /// Replaces the old key's record only if it is unchanged, so that a rotation cannot undo a revocation.
-    private static let rotateScript = RedisScript(
-        """
-        if redis.call('HGET', KEYS[1], ARGV[1]) ~= ARGV[2] then return 0 end
-        redis.call('HSET', KEYS[1], ARGV[1], ARGV[3], ARGV[4], ARGV[5])
-        return 1
-        """
-    )
-
     private let redis: RedisClient
     private let hash: String
 
@@ -56,7 +47,7 @@ package struct APIKeyStore: Sendable {
         let lifetime = lifetime ?? old.lifetime.map { .milliseconds($0) }
         let new = APIKey.make(client: old.client, note: old.note, lifetime: lifetime)
         let reply = try await redis.evaluate(
-            Self.rotateScript,
+            GatewayScripts.rotateAPIKey,
             keys: [hash],
             arguments: [id, json, old.json, new.key.id, new.key.json]
         )

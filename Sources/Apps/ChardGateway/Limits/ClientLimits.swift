@@ -8,7 +8,7 @@ struct ClientLimits: Sendable {
     let quota: Int?
     let maxInFlight: Int?
     let inFlightTimeout: Duration
-    /// The limits as `Limits.functions` reads them, with 0 for no limit. Empty if there is none at all.
+    /// The limits as `count_usage.lua` reads them, with 0 for no limit. Empty if there is none at all.
     let argument: String
 
     init(reading reader: SettingsReader) {

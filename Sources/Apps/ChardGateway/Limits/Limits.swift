@@ -64,24 +64,27 @@ final class Limits: GatewayPart {
     /// Called for every authenticated request except those that send tasks, before its handler.
     func admit(_ request: GatewayRequest, to endpoint: Endpoint) async throws {
         let client = request.client
-        if client.limits.rate != nil { try await run("request", limits: client.limits.argument, for: client) }
+        guard client.limits.rate != nil else { return }
+        try await count(with: GatewayScripts.countRequest, limits: client.limits.argument, for: client)
     }
 
     /// Counts a durable process against the quota. Its request has been counted against the rate already.
     func start(by client: GatewayClient) async throws {
-        if let quota = client.limits.quota { try await run("start", limits: "0 0 \(quota) 0", for: client) }
+        guard let quota = client.limits.quota else { return }
+        try await count(with: GatewayScripts.countProcess, limits: "0 0 \(quota) 0", for: client)
     }
 
     /// Undoes `start(by:)` for a process that was not started. If this fails, the client only loses one unit of quota.
     func refundStart(by client: GatewayClient) async {
-        if client.limits.quota != nil { try? await run("refund", limits: "", for: client) }
+        guard client.limits.quota != nil else { return }
+        _ = try? await context.redis.evaluate(GatewayScripts.refundProcess, keys: [context.prefix(of: client.name)])
     }
 
-    private func run(_ operation: String, limits: String, for client: GatewayClient) async throws {
+    private func count(with script: RedisScript, limits: String, for client: GatewayClient) async throws {
         let reply = try await context.redis.evaluate(
-            Self.script,
+            script,
             keys: [context.prefix(of: client.name)],
-            arguments: [limits, operation]
+            arguments: [limits]
         )
         guard let refusal = reply.array, let reason = refusal.first?.text else { return }
         throw problem(reason, retryAfter: .milliseconds(refusal.last?.integer ?? 1000), client: client)

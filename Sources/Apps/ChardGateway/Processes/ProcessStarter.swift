@@ -17,15 +17,6 @@ struct ProcessStarter: Sendable {
         "the idempotency key has started a process with a different request; use a new key"
     )
 
-    /// Returns 1 if the key is new or belongs to the same request.
-    private static let claimKey = RedisScript(
-        """
-        local known = redis.call('GET', KEYS[1])
-        if not known then redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) end
-        return (not known or known == ARGV[1]) and 1 or 0
-        """
-    )
-
     init(_ request: GatewayRequest) throws {
         let client = request.client
         let body = request.body
@@ -101,7 +92,11 @@ struct ProcessStarter: Sendable {
         let context = request.gateway.context
         let fingerprint = IdempotencyKey(id, body: request.body).fingerprint
         let arguments: [any RedisArgument] = [fingerprint, Int(context.settings.retention / .milliseconds(1))]
-        let reply = try await context.redis.evaluate(Self.claimKey, keys: [redisKey], arguments: arguments)
+        let reply = try await context.redis.evaluate(
+            GatewayScripts.claimProcessKey,
+            keys: [redisKey],
+            arguments: arguments
+        )
         guard reply.integer == 1 else { throw Self.keyReused }
     }
 

@@ -12,32 +12,11 @@ package enum GatewayReplicas {
         package let warning: String?
     }
 
-    /// The arguments are empty, or the ID and the report of a replica. Returns the reports of the last 20 s.
-    private static let script = RedisScript(
-        """
-        local now, live = tonumber(redis.call('TIME')[1]), {}
-        if ARGV[1] then
-          redis.call('HSET', KEYS[1], ARGV[1], now .. ' ' .. ARGV[2])
-          redis.call('EXPIRE', KEYS[1], 60)
-        end
-        local all = redis.call('HGETALL', KEYS[1])
-        for i = 1, #all, 2 do
-          local time, report = string.match(all[i + 1], '^(%d+) (.*)$')
-          if time and now - time <= 20 then
-            live[#live + 1] = report
-          elseif ARGV[1] then
-            redis.call('HDEL', KEYS[1], all[i])
-          end
-        end
-        return live
-        """
-    )
-
     /// Empty without Redis.
     package static func all(_ celery: Celery) async throws -> [Replica] {
         guard let results = celery.results else { return [] }
         let key = results.commands.globalPrefix + "chard:gateway:replicas"
-        let reports = try await results.client.evaluate(script, keys: [key]).array ?? []
+        let reports = try await results.client.evaluate(GatewayScripts.listReplicas, keys: [key]).array ?? []
         return reports.compactMap(\.bytes).compactMap { try? JSONParser.parse($0) }.map {
             Replica(
                 name: $0["name"]?.stringValue ?? "",
@@ -61,7 +40,11 @@ package enum GatewayReplicas {
                 "name": .string(source.name), "problem": problem.map(CeleryValue.string) ?? .null,
                 "warning": gateway.tasks.warning.map(CeleryValue.string) ?? .null,
             ]
-            _ = try await context.redis.evaluate(script, keys: [key], arguments: [id, JSONWriter.bytes(report)])
+            _ = try await context.redis.evaluate(
+                GatewayScripts.reportReplica,
+                keys: [key],
+                arguments: [id, JSONWriter.bytes(report)]
+            )
             return nil
         }.run()
         _ = await Task { try await context.redis.send(RedisCommand("HDEL", key: key, id)) }.result

@@ -9,28 +9,6 @@ import ChardServices
 struct ExpiryWatch: Sendable {
     private static let batch = 200
 
-    /// Arguments: the milliseconds until the next check, and for each task its ID, its delay and its lifetime.
-    private static let register = RedisScript(
-        """
-        local now = redis.call('TIME')[1] * 1000
-        for at = 2, #ARGV, 3 do
-          redis.call('ZADD', KEYS[1], 'NX', string.format('%d', now + ARGV[1] + ARGV[at + 1]), ARGV[at])
-          if redis.call('PTTL', KEYS[1]) < tonumber(ARGV[at + 2]) then redis.call('PEXPIRE', KEYS[1], ARGV[at + 2]) end
-        end
-        """
-    )
-
-    /// Returns the tasks that are due, and schedules their next checks. Arguments: the milliseconds until then, a limit.
-    private static let claim = RedisScript(
-        """
-        local time = redis.call('TIME')
-        local now = time[1] * 1000 + math.floor(time[2] / 1000)
-        local ids = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', string.format('%d', now), 'LIMIT', 0, ARGV[2])
-        for _, id in ipairs(ids) do redis.call('ZADD', KEYS[1], string.format('%d', now + ARGV[1]), id) end
-        return ids
-        """
-    )
-
     let context: GatewayContext
     /// The shortest time for which a result is kept, if it is known.
     let resultLifetime: @Sendable () -> Duration?
@@ -46,7 +24,11 @@ struct ExpiryWatch: Sendable {
             let delay = entry.lifetime - context.settings.retention
             arguments += [entry.id, delay.milliseconds, entry.lifetime.milliseconds] as [any RedisArgument]
         }
-        _ = try await context.redis.evaluate(Self.register, keys: [key(client)], arguments: arguments)
+        _ = try await context.redis.evaluate(
+            GatewayScripts.scheduleExpiryChecks,
+            keys: [key(client)],
+            arguments: arguments
+        )
     }
 
     func run(in gateway: Gateway) async {
@@ -63,7 +45,11 @@ struct ExpiryWatch: Sendable {
     /// - Returns: Whether more tasks may be due.
     private func check(_ client: String, every interval: Duration, in gateway: Gateway) async throws -> Bool {
         let arguments = [interval.milliseconds, Self.batch]
-        let reply = try await context.redis.evaluate(Self.claim, keys: [key(client)], arguments: arguments)
+        let reply = try await context.redis.evaluate(
+            GatewayScripts.claimExpiryChecks,
+            keys: [key(client)],
+            arguments: arguments
+        )
         let ids = (reply.array ?? []).compactMap(\.text)
         // Reading a task records its end.
         let views = try await gateway.tasks.views(of: ids, client: client, in: gateway)

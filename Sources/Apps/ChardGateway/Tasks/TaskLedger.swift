@@ -3,7 +3,19 @@ import ChardCrypto
 import ChardIO
 import ChardRedis
 
-/// The record of each client's tasks and idempotency keys. `TaskScripts` describes the keys.
+/// Records the tasks and idempotency keys of each client in Redis.
+///
+/// A client's keys share a hash tag, so a script finds them all on the node of its declared key. After the client's
+/// prefix, they are:
+///
+/// * `task:ID` is `CREATED ENVIRONMENT NAME`, and on a second line the FAILURE or REVOKED that was reported, if any.
+/// * `succeeded:ID` exists if SUCCESS was reported. It is not in the record, where earlier releases would read a
+///   result.
+/// * `void:TOKEN` marks an abandoned request. A request's token is the ID that it made for its first task.
+/// * `tasks` is a sorted set of `CREATED ID`, all with score 0, so that a member is an exact position for a cursor.
+/// * `key:HASH` is a hash: the body's `fingerprint`, the `tasks` as `ID:ENVIRONMENT`, `created`, the last `attempt`,
+///   its `token`, the end of its `lease`, and a `state` of `sending`, `confirmed` or `failed`. A failed attempt may
+///   still have reached the broker, so the IDs are kept for the next one.
 final class TaskLedger: Sendable {
     struct Entry: Sendable {
         var id: String
@@ -55,7 +67,11 @@ final class TaskLedger: Sendable {
             let due = Int(entry.due.microsecondsSince1970 / 1000)
             arguments += [entry.id, entry.environment, entry.task, lifetime, entry.queue, due] as [any RedisArgument]
         }
-        let reply = try await context.redis.evaluate(TaskScripts.admit, keys: [prefix + "tasks"], arguments: arguments)
+        let reply = try await context.redis.evaluate(
+            GatewayScripts.admitTasks,
+            keys: [prefix + "tasks"],
+            arguments: arguments
+        )
         let values = reply.array ?? []
         switch values.first?.text {
         case "mismatch": return .mismatch
@@ -81,7 +97,8 @@ final class TaskLedger: Sendable {
     func confirm(_ admission: Admission, key: IdempotencyKey, client: String) async throws -> Bool {
         let name = context.prefix(of: client) + "key:" + key.name
         let created = admission.records[0].created
-        return try await context.redis.evaluate(TaskScripts.confirm, keys: [name], arguments: [created]).integer == 1
+        return try await context.redis.evaluate(GatewayScripts.confirmTasks, keys: [name], arguments: [created]).integer
+            == 1
     }
 
     /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits. It is safe to repeat,
@@ -99,7 +116,11 @@ final class TaskLedger: Sendable {
     ) async throws {
         let prefix = context.prefix(of: client)
         let arguments: [any RedisArgument] = [prefix, limits, key?.name ?? "", isUnsent ? 1 : 0] + ids
-        _ = try await context.redis.evaluate(TaskScripts.abandon, keys: [prefix + "tasks"], arguments: arguments)
+        _ = try await context.redis.evaluate(
+            GatewayScripts.abandonTasks,
+            keys: [prefix + "tasks"],
+            arguments: arguments
+        )
     }
 
     /// Records the new environments of tasks that are not confirmed yet.
@@ -108,10 +129,14 @@ final class TaskLedger: Sendable {
     /// - Returns: False if a later request has taken the key over.
     func move(_ entries: [Entry], token: String, key: IdempotencyKey?, client: String) async throws -> Bool {
         let prefix = context.prefix(of: client)
-        var arguments: [any RedisArgument] = [prefix, "", key?.name ?? "", token, lease.wholeMilliseconds]
+        var arguments: [any RedisArgument] = [prefix, key?.name ?? "", token, lease.wholeMilliseconds]
         for entry in entries { arguments += [entry.id, entry.environment, entry.queue] }
-        return try await context.redis.evaluate(TaskScripts.move, keys: [prefix + "tasks"], arguments: arguments)
-            .integer
+        return try await context.redis.evaluate(
+            GatewayScripts.moveTasks,
+            keys: [prefix + "tasks"],
+            arguments: arguments
+        )
+        .integer
             == 1
     }
 
@@ -134,7 +159,11 @@ final class TaskLedger: Sendable {
             }
             arguments += [views[place].record.id, end] as [any RedisArgument]
         }
-        let reply = try await context.redis.evaluate(TaskScripts.settle, keys: [prefix + "tasks"], arguments: arguments)
+        let reply = try await context.redis.evaluate(
+            GatewayScripts.settleTasks,
+            keys: [prefix + "tasks"],
+            arguments: arguments
+        )
         var views = views
         for (place, end) in zip(places, reply.array ?? []) {
             var record = views[place].record

@@ -52,17 +52,17 @@ struct WebhookQueue: Sendable {
 
     /// Repeating it never causes a second delivery.
     func register(_ hooks: [(subject: WebhookSubject, url: String)]) async throws {
-        _ = try await run(WebhookScripts.register, hooks.flatMap { [$0.subject.member, $0.url] })
+        _ = try await run(GatewayScripts.registerWebhooks, hooks.flatMap { [$0.subject.member, $0.url] })
     }
 
     /// Returns the subjects whose state should be read now, and schedules their next check.
     func subjectsToCheck(limit: Int) async throws -> [WebhookSubject] {
-        Self.subjects(try await run(WebhookScripts.check, [limit]))
+        Self.subjects(try await run(GatewayScripts.claimWebhookChecks, [limit]))
     }
 
     /// Stores the body, so that every attempt sends the same one even after the result has expired.
     func enqueue(_ subject: WebhookSubject, body: [UInt8]) async throws {
-        _ = try await run(WebhookScripts.enqueue, [subject.member, body])
+        _ = try await run(GatewayScripts.enqueueWebhook, [subject.member, body])
     }
 
     /// Removes the waiting webhooks of subjects that do not exist.
@@ -70,12 +70,12 @@ struct WebhookQueue: Sendable {
     /// - Parameter age: Spares webhooks that were registered less long ago, whose request may still be running.
     /// - Returns: The removed ones.
     func drop(_ subjects: [WebhookSubject], olderThan age: Duration) async throws -> [WebhookSubject] {
-        Self.subjects(try await run(WebhookScripts.drop, [Self.milliseconds(age)] + subjects.map { $0.member }))
+        Self.subjects(try await run(GatewayScripts.dropWebhooks, [Self.milliseconds(age)] + subjects.map { $0.member }))
     }
 
     /// Another replica repeats an attempt whose lease ends without `settle`.
     func claim(limit: Int, lease: Duration) async throws -> [Attempt] {
-        let rows = try await run(WebhookScripts.claim, [limit, Self.milliseconds(lease)]).array ?? []
+        let rows = try await run(GatewayScripts.claimWebhookAttempts, [limit, Self.milliseconds(lease)]).array ?? []
         return rows.compactMap(\.array).compactMap { row in
             guard row.count == 4, let subject = row[0].text.flatMap(WebhookSubject.init(member:)),
                 let url = row[1].text, let body = row[2].bytes, let number = row[3].integer
@@ -87,7 +87,10 @@ struct WebhookQueue: Sendable {
     /// - Parameter delay: The time until the next attempt, if `state` is `delivering`.
     func settle(_ attempt: Attempt, as state: State, error: String = "", delay: Duration = .zero) async throws {
         let time = Self.milliseconds(state == .delivering ? delay : retention)
-        _ = try await run(WebhookScripts.settle, [attempt.subject.member, attempt.number, state.rawValue, error, time])
+        _ = try await run(
+            GatewayScripts.settleWebhook,
+            [attempt.subject.member, attempt.number, state.rawValue, error, time]
+        )
     }
 
     func status(of subject: WebhookSubject) async throws -> Status? {
