@@ -1,4 +1,4 @@
-/// Why the gateway cannot start, with the fix.
+/// A failure of the gateway that is not a response to a client, such as a setting that prevents its start.
 package struct GatewayError: Error, Sendable, CustomStringConvertible {
     package let description: String
 

@@ -169,7 +169,7 @@ struct RequestInputTests {
         #expect(Set(Endpoints.all.map(\.id)).count == Endpoints.all.count)
         for endpoint in Endpoints.all {
             let named = endpoint.path.split(separator: "/").filter { $0.hasPrefix("{") }.map(String.init)
-            #expect(named == endpoint.parameters.filter { $0.place == .path }.map { "{\($0.name)}" })
+            #expect(named == endpoint.parameters.filter { $0.location == .path }.map { "{\($0.name)}" })
         }
         let schemas = OpenAPI.document()["components"]?["schemas"]
         #expect(schemas?["TaskRequest"]?["additionalProperties"] == false)

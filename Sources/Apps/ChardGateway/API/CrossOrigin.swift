@@ -1,13 +1,19 @@
-/// CORS. Credentials are bearer tokens and never cookies, so `Access-Control-Allow-Credentials` is not sent.
+/// Implements CORS, which lets web pages of the allowed origins call the gateway.
+///
+/// Credentials are bearer tokens and never cookies, so `Access-Control-Allow-Credentials` is not sent.
 struct CrossOrigin: Sendable {
-    /// In lower case, or `*`.
+    private static let allowedHeaders =
+        "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, Prefer, "
+        + "X-Request-ID, traceparent, tracestate"
+
+    /// The allowed origins in lower case, or `*`.
     let origins: [String]
 
     static func isValid(_ origin: String) -> Bool {
         origin == "*" || origin.wholeMatch(of: /[A-Za-z][A-Za-z0-9+.\-]*:\/\/[A-Za-z0-9._:\[\]\-]+/) != nil
     }
 
-    /// Nil unless the request is a preflight.
+    /// The response to a preflight request, or nil for any other request.
     func preflight(_ head: RequestHead, methods: String) -> Reply? {
         guard head.method == "OPTIONS", head.header("Origin") != nil,
             head.header("Access-Control-Request-Method") != nil
@@ -15,14 +21,11 @@ struct CrossOrigin: Sendable {
         guard allowedOrigin(of: head) != nil else {
             return Problem(.forbidden, "the origin is not in gateway.cors_origins").reply(requestID: head.id)
         }
+
         var reply = Reply(204)
         reply.headers = [
             ("Access-Control-Allow-Methods", methods),
-            (
-                "Access-Control-Allow-Headers",
-                "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, Prefer, "
-                    + "X-Request-ID, traceparent, tracestate"
-            ),
+            ("Access-Control-Allow-Headers", Self.allowedHeaders),
             ("Access-Control-Max-Age", "7200"),
         ]
         return reply

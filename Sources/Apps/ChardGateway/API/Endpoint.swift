@@ -34,7 +34,7 @@ final class Endpoint: Sendable {
     let parameters: [Parameter]
     let body: Schema?
     let responses: [Response]
-    /// Those beyond the ones that every endpoint can have.
+    /// The errors of this endpoint, beyond those that every endpoint can return.
     let problems: [Problem.Kind]
     let handler: Handler
 
@@ -59,38 +59,4 @@ final class Endpoint: Sendable {
         self.problems = problems
         self.handler = handler
     }
-}
-
-/// A value in the path, the query or a header.
-struct Parameter: Sendable {
-    enum Place: String, Sendable { case path, query, header }
-
-    let place: Place
-    let name: String
-    let description: String
-    let schema: Schema
-
-    static func path(_ name: String, _ description: String, _ schema: Schema = .string(length: 1...200)) -> Self {
-        Self(place: .path, name: name, description: description, schema: schema)
-    }
-
-    static func query(_ name: String, _ description: String, _ schema: Schema = .string(length: 1...200)) -> Self {
-        Self(place: .query, name: name, description: description, schema: schema)
-    }
-
-    static func header(_ name: String, _ description: String, _ schema: Schema = .string(length: 1...255)) -> Self {
-        Self(place: .header, name: name, description: description, schema: schema)
-    }
-
-    static let idempotencyKey = header(
-        "Idempotency-Key",
-        "Makes the request safe to repeat: the same key and body return the same resource."
-    )
-    static let prefer = header(
-        "Prefer",
-        "`wait=SECONDS` holds the response until the work has finished, for at most that long.",
-        .string()
-    )
-    static let cursor = query("cursor", "The `next_cursor` of the previous page.", .string(length: 1...1000))
-    static let limit = query("limit", "The most items on a page. Default: 50.", .integer(1...200))
 }

@@ -1,9 +1,4 @@
-/// Every operation below `/v1`.
+/// The table of all operations below `/v1`, from which the routes and the OpenAPI document are made.
 enum Endpoints {
-    static let all: [Endpoint] = [
-        TaskEndpoints.all, ProcessEndpoints.all, SessionEndpoints.all, WebhookEndpoints.all,
-    ].flatMap { $0 }
-
-    /// The requests that the gateway sends, by event type.
-    static let webhooks: [(name: String, summary: String, body: Schema)] = WebhookEndpoints.events
+    static let all: [Endpoint] = TaskEndpoints.all + ProcessEndpoints.all + SessionEndpoints.all + WebhookEndpoints.all
 }

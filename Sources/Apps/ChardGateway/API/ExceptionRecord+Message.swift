@@ -9,16 +9,19 @@ extension ExceptionRecord {
         return ExceptionRecord(module: module, type: name, message: arguments)
     }
 
-    /// The message for a client in any language. Python prints several arguments as a tuple, and so does `pythonString`.
+    /// The message for a client in any language. Unlike `pythonString`, it does not print several arguments as a tuple.
     var plainMessage: String {
         let parts = message.map(PythonRepr.str)
         switch (module, type) {
         case ("billiard.exceptions", "TimeLimitExceeded"):
-            return "the task exceeded its time limit" + (message.first?.doubleValue == nil ? "" : " of \(parts[0]) s")
-        case ("billiard.exceptions", "SoftTimeLimitExceeded"): return "the task exceeded its soft time limit"
+            guard message.first?.doubleValue != nil else { return "the task exceeded its time limit" }
+            return "the task exceeded its time limit of \(parts[0]) s"
+        case ("billiard.exceptions", "SoftTimeLimitExceeded"):
+            return "the task exceeded its soft time limit"
         case ("builtins", _) where parts.count == 2 && message[0].intValue != nil && Self.osErrors.contains(type):
             return "[Errno \(parts[0])] \(parts[1])"
-        default: return parts.count > 1 ? parts.joined(separator: ", ") : pythonString
+        default:
+            return parts.count > 1 ? parts.joined(separator: ", ") : pythonString
         }
     }
 

@@ -1,40 +1,20 @@
 import CeleryWorker
-import NIOCore
 import NIOHTTP1
-
-/// A request before its client is known.
-final class RequestHead: Sendable {
-    /// The client's `X-Request-ID`, or a new one.
-    let id: String
-    let method: String
-    /// Without the query, and not decoded.
-    let path: String
-    let headers: HTTPHeaders
-    /// The other end of the connection, which may be a proxy.
-    let peer: SocketAddress?
-
-    init(id: String, method: String, path: String, headers: HTTPHeaders, peer: SocketAddress?) {
-        self.id = id
-        self.method = method
-        self.path = path
-        self.headers = headers
-        self.peer = peer
-    }
-
-    func header(_ name: String) -> String? { headers.first(name: name) }
-}
 
 /// An authenticated request whose parameters and body match the endpoint's declaration.
 ///
 /// Like the other values that a request passes around, it is a class: each copy of a large struct would stay in the async
 /// frames of a waiting request.
 final class GatewayRequest: Sendable {
+    /// The limit of the W3C's Trace Context. A longer `tracestate` is not passed on.
+    private static let maxTraceStateBytes = 512
+
     let gateway: Gateway
     let head: RequestHead
     let client: GatewayClient
     /// The declared parameters that are present, by name, with the types of their schemas.
     let parameters: [String: CeleryValue]
-    /// Null if the endpoint takes no body.
+    /// The validated JSON body, or null if the endpoint takes none.
     let body: CeleryValue
     let waits: Waits
 
@@ -61,14 +41,15 @@ final class GatewayRequest: Sendable {
         return try await Task(executorPreference: waits.executor, operation: body).value
     }
 
-    /// A path parameter.
+    /// The value of a string parameter, or an empty string if it is absent.
     subscript(name: String) -> String { parameters[name]?.stringValue ?? "" }
 
     var idempotencyKey: String? { parameters[Parameter.idempotencyKey.name]?.stringValue }
 
+    /// The size of a page.
     var limit: Int { parameters[Parameter.limit.name]?.intValue ?? 50 }
 
-    /// The `next` of the previous `Reply.page`. Throw `Cursor.invalid` if it is not a position.
+    /// The `next` of the previous `Reply.page`. A handler throws `Cursor.invalid` if that is not one of its positions.
     var cursor: String? {
         get throws { try parameters[Parameter.cursor.name]?.stringValue.map(Cursor.decode) }
     }
@@ -92,7 +73,9 @@ final class GatewayRequest: Sendable {
         var headers = [("chard_request_id", head.id), ("chard_client", client.name)]
         if let parent = head.header("traceparent"), TraceParent.isValid(parent) {
             headers.append(("traceparent", parent))
-            if let state = head.header("tracestate"), state.utf8.count <= 512 { headers.append(("tracestate", state)) }
+            if let state = head.header("tracestate"), state.utf8.count <= Self.maxTraceStateBytes {
+                headers.append(("tracestate", state))
+            }
         }
         return headers
     }

@@ -3,6 +3,7 @@ import ChardWeb
 
 /// Makes the OpenAPI 3.1 document from the table of endpoints.
 package struct OpenAPI {
+    /// The named schemas that the document has referred to so far.
     private var components = CeleryMap()
 
     package static func document() -> CeleryValue {
@@ -14,15 +15,17 @@ package struct OpenAPI {
             let fields = api.operation(endpoint)
             writer.add(method, endpoint.path, id: endpoint.id, summary: endpoint.summary, tag: tag, fields)
         }
+
         var webhooks: CeleryMap = [:]
-        for hook in Endpoints.webhooks {
+        for event in WebhookEndpoints.events {
             let post: CeleryValue = [
-                "summary": .string(hook.summary),
-                "requestBody": OpenAPIWriter.body(api.value(hook.body), as: "application/json", isRequired: true),
+                "summary": .string(event.summary),
+                "requestBody": OpenAPIWriter.body(api.value(event.body), as: "application/json", isRequired: true),
                 "responses": ["2XX": ["description": "The receiver has accepted the event."]],
             ]
-            webhooks[hook.name] = ["post": post]
+            webhooks[event.name] = ["post": post]
         }
+
         api.components.sort()
         return writer.document(
             title: "Chard gateway",
@@ -33,28 +36,37 @@ package struct OpenAPI {
     }
 
     private mutating func operation(_ endpoint: Endpoint) -> CeleryMap {
-        let parameters = endpoint.parameters.map {
-            let place = $0.place
-            let schema = value($0.schema, isInput: true)
-            return OpenAPIWriter.parameter(
-                $0.name,
-                in: place.rawValue,
-                isRequired: place == .path,
-                $0.description,
-                schema
+        let parameters = endpoint.parameters.map { parameter in
+            OpenAPIWriter.parameter(
+                parameter.name,
+                in: parameter.location.rawValue,
+                isRequired: parameter.location == .path,
+                parameter.description,
+                value(parameter.schema, isInput: true)
             )
         }
         var operation: CeleryMap = ["parameters": .array(parameters)]
-        var problems: [Problem.Kind] = [
-            .malformed, .unauthenticated, .forbidden, .invalid, .rateLimited, .headersTooLarge, .unavailable,
-        ]
-        if endpoint.parameters.contains(where: { $0.place == .path }) { problems.append(.notFound) }
+
         if let body = endpoint.body {
             let schema = value(body, isInput: true)
             let isRequired = body.violation(in: [:]) != nil
             operation["requestBody"] = OpenAPIWriter.body(schema, as: "application/json", isRequired: isRequired)
-            problems += [.requestTimeout, .tooLarge, .unsupportedMediaType]
         }
+        operation["responses"] = .map(responses(of: endpoint))
+        return operation
+    }
+
+    /// All errors that the endpoint can return.
+    private static func problems(of endpoint: Endpoint) -> Set<Problem.Kind> {
+        var problems: Set<Problem.Kind> = [
+            .malformed, .unauthenticated, .forbidden, .invalid, .rateLimited, .headersTooLarge, .unavailable,
+        ]
+        if endpoint.parameters.contains(where: { $0.location == .path }) { problems.insert(.notFound) }
+        if endpoint.body != nil { problems.formUnion([.requestTimeout, .tooLarge, .unsupportedMediaType]) }
+        return problems.union(endpoint.problems)
+    }
+
+    private mutating func responses(of endpoint: Endpoint) -> CeleryMap {
         var responses: CeleryMap = [:]
         for response in endpoint.responses {
             let schema = response.schema.map { value($0) }
@@ -64,57 +76,54 @@ package struct OpenAPI {
                 as: response.contentType
             )
         }
-        let byStatus = Dictionary(grouping: Set(problems + endpoint.problems), by: \.status)
+
+        let byStatus = Dictionary(grouping: Self.problems(of: endpoint), by: \.status)
         for (status, kinds) in byStatus.sorted(by: { $0.key < $1.key }) {
             let text = kinds.map { "`\($0.code)`: \($0.title)." }.sorted().joined(separator: " ")
             responses["\(status)"] = OpenAPIWriter.response(text, value(Problem.schema), as: "application/problem+json")
         }
-        operation["responses"] = .map(responses)
-        return operation
+        return responses
     }
 
     private mutating func value(_ schema: Schema, isInput: Bool = false) -> CeleryValue {
         .map(json(schema, isInput: isInput))
     }
 
+    /// Writes a schema as JSON Schema, and adds the named schemas in it to `components`.
+    ///
     /// - Parameter isInput: Whether unknown properties are rejected. Responses may gain properties in later versions.
     private mutating func json(_ schema: Schema, isInput: Bool) -> CeleryMap {
-        func typed(_ type: String, _ least: String, _ most: String, _ range: ClosedRange<Int>?) -> CeleryMap {
-            var map: CeleryMap = ["type": .string(type)]
-            if let range { map[least] = .int(range.lowerBound) }
-            if let range, range.upperBound < .max { map[most] = .int(range.upperBound) }
-            return map
-        }
         switch schema {
-        case .any: return [:]
-        case .boolean: return ["type": "boolean"]
-        case .integer(let range): return typed("integer", "minimum", "maximum", range)
-        case .number(nil): return ["type": "number"]
+        case .any:
+            return [:]
+        case .boolean:
+            return ["type": "boolean"]
+        case .integer(let range):
+            return Self.bounded("integer", to: range, minKey: "minimum", maxKey: "maximum")
+        case .number(nil):
+            return ["type": "number"]
         case .number(let range?):
             return ["type": "number", "minimum": .double(range.lowerBound), "maximum": .double(range.upperBound)]
-        case .string(let length): return typed("string", "minLength", "maxLength", length)
-        case .time: return ["type": "string", "format": "date-time"]
-        case .choice(let words): return ["type": "string", "enum": .array(words.map(CeleryValue.string))]
+        case .string(let length):
+            return Self.bounded("string", to: length, minKey: "minLength", maxKey: "maxLength")
+        case .time:
+            return ["type": "string", "format": "date-time"]
+        case .choice(let words):
+            return ["type": "string", "enum": .array(words.map(CeleryValue.string))]
         case .array(let item, let count):
-            var map = typed("array", "minItems", "maxItems", count)
-            map["items"] = .map(json(item, isInput: isInput))
+            var map = Self.bounded("array", to: count, minKey: "minItems", maxKey: "maxItems")
+            map["items"] = value(item, isInput: isInput)
             return map
-        case .map(.any): return ["type": "object", "additionalProperties": true]
-        case .map(let value): return ["type": "object", "additionalProperties": .map(json(value, isInput: isInput))]
+        case .map(.any):
+            return ["type": "object", "additionalProperties": true]
+        case .map(let item):
+            return ["type": "object", "additionalProperties": value(item, isInput: isInput)]
         case .object(let properties):
-            var described: CeleryMap = [:]
-            for property in properties {
-                let schema = isInput && property.omitsNull ? .nullable(property.schema) : property.schema
-                var entry = json(schema, isInput: isInput)
-                entry["description"] = .string(property.description)
-                described[property.name] = .map(entry)
-            }
-            let required = properties.filter(\.isRequired).map { CeleryValue.string($0.name) }
-            var map: CeleryMap = ["type": "object", "properties": .map(described), "required": .array(required)]
-            if isInput { map["additionalProperties"] = false }
-            return map
-        case .nullable(let schema): return ["anyOf": [.map(json(schema, isInput: isInput)), ["type": "null"]]]
-        case .oneOf(let schemas): return ["oneOf": .array(schemas.map { .map(json($0, isInput: isInput)) })]
+            return object(properties, isInput: isInput)
+        case .nullable(let schema):
+            return ["anyOf": [value(schema, isInput: isInput), ["type": "null"]]]
+        case .oneOf(let schemas):
+            return ["oneOf": .array(schemas.map { value($0, isInput: isInput) })]
         case .named(let name, let description, let schema):
             if isInput || components[name] == nil {
                 var entry = json(schema, isInput: isInput)
@@ -123,5 +132,33 @@ package struct OpenAPI {
             }
             return ["$ref": .string("#/components/schemas/\(name)")]
         }
+    }
+
+    private mutating func object(_ properties: [Schema.Property], isInput: Bool) -> CeleryMap {
+        var described: CeleryMap = [:]
+        for property in properties {
+            let schema = isInput && property.omitsNull ? .nullable(property.schema) : property.schema
+            var entry = json(schema, isInput: isInput)
+            entry["description"] = .string(property.description)
+            described[property.name] = .map(entry)
+        }
+
+        let required = properties.filter(\.isRequired).map { CeleryValue.string($0.name) }
+        var map: CeleryMap = ["type": "object", "properties": .map(described), "required": .array(required)]
+        if isInput { map["additionalProperties"] = false }
+        return map
+    }
+
+    private static func bounded(
+        _ type: String,
+        to range: ClosedRange<Int>?,
+        minKey: String,
+        maxKey: String
+    ) -> CeleryMap {
+        var map: CeleryMap = ["type": .string(type)]
+        guard let range else { return map }
+        map[minKey] = .int(range.lowerBound)
+        if range.upperBound < .max { map[maxKey] = .int(range.upperBound) }
+        return map
     }
 }

@@ -2,14 +2,17 @@ import NIOHTTP1
 
 /// `If-Match` and `If-None-Match` (RFC 9110, section 13), for a resource whose entity tag is its version.
 struct Preconditions: Sendable {
+    /// The value of one of the two headers.
     private enum Tags {
         case any
         case versions([Int])
 
         func contains(_ version: Int?) -> Bool {
             guard let version else { return false }
-            guard case .versions(let versions) = self else { return true }
-            return versions.contains(version)
+            switch self {
+            case .any: return true
+            case .versions(let versions): return versions.contains(version)
+            }
         }
     }
 
@@ -33,6 +36,8 @@ struct Preconditions: Sendable {
         guard headers.contains(name: name) else { return nil }
         let tags = headers[canonicalForm: name]
         if tags == ["*"] { return .any }
+
+        // An empty header is invalid, like an empty tag. A quoted tag that is not a number matches no version.
         var versions: [Int] = []
         for tag in tags.isEmpty ? [""] : tags {
             let isWeak = tag.hasPrefix("W/")
@@ -49,13 +54,18 @@ struct Preconditions: Sendable {
 }
 
 extension Endpoint {
-    /// Rejects a condition that the endpoint would ignore. One that only saves a download may be ignored.
+    /// Rejects a conditional header that the endpoint would ignore. One that only saves a download may be ignored.
     func checkConditions(of head: RequestHead) throws(Problem) {
-        for (name, _) in head.headers where name.utf8.starts(with: "if".utf8, by: { $0 | 0x20 == $1 }) {
-            let lower = name.lowercased()
-            let guards =
-                lower == "if-match" || lower == "if-unmodified-since" || lower == "if-none-match" && method != .get
-            guard guards, !parameters.contains(where: { $0.name.lowercased() == lower }) else { continue }
+        let lowercaseBit: UInt8 = 0x20
+        for (name, _) in head.headers where name.utf8.starts(with: "if".utf8, by: { $0 | lowercaseBit == $1 }) {
+            let lowercased = name.lowercased()
+            let mustBeHonoured =
+                switch lowercased {
+                case "if-match", "if-unmodified-since": true
+                case "if-none-match": method != .get
+                default: false
+                }
+            guard mustBeHonoured, !parameters.contains(where: { $0.name.lowercased() == lowercased }) else { continue }
             throw Problem(.invalid, "this endpoint does not support the header \(name); remove it")
         }
     }

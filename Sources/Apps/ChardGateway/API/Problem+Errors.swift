@@ -2,13 +2,19 @@ import CeleryWorker
 import ChardPostgres
 import ChardRedis
 
-/// An error that knows its response.
+/// An error of another module that has a fixed response.
 protocol ProblemConvertible: Error {
     var problem: Problem { get }
 }
 
 extension Problem {
-    /// Nil unless a server is unavailable.
+    /// Returns nil unless the error is a `Problem` or `ProblemConvertible`.
+    init?(converting error: any Error) {
+        guard let problem = error as? Problem ?? (error as? any ProblemConvertible)?.problem else { return nil }
+        self = problem
+    }
+
+    /// The response to an error that means that a server is unavailable. Returns nil for any other error.
     init?(outage error: any Error) {
         let reason: String
         switch error {

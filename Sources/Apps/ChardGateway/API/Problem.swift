@@ -2,9 +2,10 @@ import CeleryWorker
 
 /// An error response (RFC 9457). Handlers throw it.
 struct Problem: Error, Sendable {
+    /// A class of errors, which the OpenAPI document lists for each endpoint.
     struct Kind: Sendable, Hashable {
         let status: Int
-        /// Stable, for programs.
+        /// The name that programs test for. It never changes.
         let code: String
         let title: String
 
@@ -45,15 +46,20 @@ struct Problem: Error, Sendable {
 
     func reply(requestID: String) -> Reply {
         var body: CeleryMap = [
-            "type": .string("urn:chard:problem:\(kind.code)"), "title": .string(kind.title),
-            "status": .int(kind.status), "code": .string(kind.code), "detail": .string(detail),
+            "type": .string("urn:chard:problem:\(kind.code)"),
+            "title": .string(kind.title),
+            "status": .int(kind.status),
+            "code": .string(kind.code),
+            "detail": .string(detail),
             "request_id": .string(requestID),
         ]
         if let pointer { body["pointer"] = .string(pointer) }
+
         var reply = Reply(kind.status, .map(body))
         reply.contentType = "application/problem+json"
         if let retryAfter {
-            reply.headers.append(("Retry-After", String(max(1, Int((retryAfter / .seconds(1)).rounded(.up))))))
+            let seconds = max(1, Int((retryAfter / .seconds(1)).rounded(.up)))
+            reply.headers.append(("Retry-After", String(seconds)))
         }
         if kind.status == 401 { reply.headers.append(("WWW-Authenticate", "Bearer")) }
         return reply

@@ -5,7 +5,8 @@ import ChardWeb
 struct Reply: Sendable {
     enum Body: Sendable {
         case bytes([UInt8])
-        /// Runs until the stream is complete. It is cancelled when the client leaves or the gateway shuts down.
+        /// A function that writes server-sent events until the stream is complete. It is cancelled when the client
+        /// leaves or the gateway shuts down.
         case events(@Sendable (EventStream) async throws -> Void)
     }
 
@@ -14,6 +15,7 @@ struct Reply: Sendable {
     var headers: [(String, String)] = []
     var body: Body
 
+    /// A response with a JSON body.
     init(_ status: Int, _ value: CeleryValue, location: String? = nil) {
         self.init(status, bytes: StrictJSON.bytes(value), contentType: "application/json")
         if let location { headers = [("Location", location)] }
@@ -25,18 +27,22 @@ struct Reply: Sendable {
         body = .bytes(bytes)
     }
 
-    /// Server-sent events.
+    /// A stream of server-sent events.
     init(events: @escaping @Sendable (EventStream) async throws -> Void) {
         status = 200
         contentType = "text/event-stream"
         body = .events(events)
-        // Otherwise nginx holds events back.
+        // Without this header, nginx buffers the events.
         headers = [("X-Accel-Buffering", "no")]
     }
 
-    /// - Parameter next: The position after the last item, which the next request reads as `cursor`. Nil on the last page.
+    /// One page of a list.
+    ///
+    /// - Parameter next: The position after the last item, which the next request reads as `cursor`. Nil on the last
+    ///   page.
     static func page(_ items: [CeleryValue], next: String?) -> Reply {
-        Reply(200, ["items": .array(items), "next_cursor": next.map { .string(Cursor.encode($0)) } ?? .null])
+        let cursor: CeleryValue = next.map { .string(Cursor.encode($0)) } ?? .null
+        return Reply(200, ["items": .array(items), "next_cursor": cursor])
     }
 }
 
@@ -47,7 +53,8 @@ struct EventStream: Sendable {
 
     /// - Parameter id: What the client sends as `Last-Event-ID` to resume after this event.
     func send(_ event: String, _ data: CeleryValue, id: String? = nil) async throws {
-        let head = (id.map { "id: \($0)\n" } ?? "") + "event: \(event)\ndata: "
+        let idLine = id.map { "id: \($0)\n" } ?? ""
+        let head = idLine + "event: \(event)\ndata: "
         try await write(Array(head.utf8) + StrictJSON.bytes(data) + "\n\n".utf8)
     }
 }

@@ -1,8 +1,9 @@
 /// Finds the endpoint of a request.
 struct Routes: Sendable {
     enum Match {
-        /// With the path parameters, not decoded.
+        /// The endpoint, and the values of its path parameters, which are not decoded yet.
         case endpoint(Endpoint, [String: Substring])
+        /// The path exists, but only with these methods.
         case otherMethods([String])
         case nothing
     }
@@ -25,21 +26,23 @@ struct Routes: Sendable {
 
     func match(_ method: String, _ path: String) -> Match {
         let parts = Self.split(path)
-        let wanted = method == "HEAD" ? "GET" : method
+        let endpointMethod = method == "HEAD" ? "GET" : method
         var methods: [String] = []
         for (segments, endpoint) in routes where segments.count == parts.count {
-            guard let arguments = Self.arguments(parts, segments) else { continue }
-            if endpoint.method.rawValue == wanted { return .endpoint(endpoint, arguments) }
+            guard let arguments = Self.arguments(in: parts, matching: segments) else { continue }
+            if endpoint.method.rawValue == endpointMethod { return .endpoint(endpoint, arguments) }
             methods += endpoint.method == .get ? ["GET", "HEAD"] : [endpoint.method.rawValue]
         }
         return methods.isEmpty ? .nothing : .otherMethods(methods)
     }
 
-    private static func arguments(_ parts: [Substring], _ segments: [Segment]) -> [String: Substring]? {
+    /// The values of the path parameters, or nil if the path does not match the segments.
+    private static func arguments(in parts: [Substring], matching segments: [Segment]) -> [String: Substring]? {
         var arguments: [String: Substring] = [:]
         for (part, segment) in zip(parts, segments) {
             switch segment {
-            case .literal(let text): guard part.utf8.elementsEqual(text.utf8) else { return nil }
+            case .literal(let text):
+                guard part.utf8.elementsEqual(text.utf8) else { return nil }
             case .parameter(let name):
                 guard !part.isEmpty else { return nil }
                 arguments[name] = part

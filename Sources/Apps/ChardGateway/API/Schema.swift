@@ -4,10 +4,11 @@ indirect enum Schema: Sendable {
     case boolean
     case integer(ClosedRange<Int>? = nil)
     case number(ClosedRange<Double>? = nil)
-    /// The length counts Unicode scalars.
+    /// A string, whose length is counted in Unicode scalars.
     case string(length: ClosedRange<Int>? = nil)
     /// An RFC 3339 time.
     case time
+    /// One of these strings.
     case choice([String])
     case array(Schema, count: ClosedRange<Int>? = nil)
     /// An object with any keys.
@@ -17,9 +18,11 @@ indirect enum Schema: Sendable {
     case nullable(Schema)
     /// Objects that differ in their first property, which must be required, or scalars of different types.
     case oneOf([Schema])
-    /// An entry of `components/schemas`. Name every object and choice, so that generated clients have good type names.
+    /// An entry of `components/schemas`, with its name and its description. Name every object and choice, so that
+    /// generated clients have good type names.
     case named(String, String, Schema)
 
+    /// One key of an object.
     struct Property: Sendable {
         let name: String
         let schema: Schema

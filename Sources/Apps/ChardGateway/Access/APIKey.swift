@@ -4,25 +4,24 @@ import ChardWeb
 
 /// An API key as Redis stores it. The secret is shown once, and only its digest is kept.
 package struct APIKey: Sendable, Hashable {
-    private static let mark = "chard_"
+    private static let secretPrefix = "chard_"
     private static let idLength = 12
     private static let secretLength = 64
 
-    /// Public, and part of the secret, so that a leaked key can be found and revoked.
+    /// The key's public name. It is part of the secret, so that a leaked key can be found and revoked.
     package let id: String
     package let client: String
     package let note: String
     package let created: Timestamp
     package var expires: Timestamp?
-    /// In milliseconds, as it was created. A rotation shortens `expires`, but not this.
+    /// The lifetime that the key was created with, in milliseconds. A rotation shortens `expires`, but not this.
     let lifetime: Int?
     let digest: TokenDigest
 
     /// Makes a key of the form `chard_ID_SECRET`, which secret scanners can recognize.
     static func make(client: String, note: String, lifetime: Duration?) -> (key: APIKey, secret: String) {
-        func random(_ digits: Int) -> String { Digest.hex((0..<digits / 2).map { _ in UInt8.random(in: 0...255) }) }
-        let id = random(idLength)
-        let secret = "\(mark)\(id)_\(random(secretLength))"
+        let id = randomHex(digits: idLength)
+        let secret = "\(secretPrefix)\(id)_\(randomHex(digits: secretLength))"
         let key = APIKey(
             id: id,
             client: client,
@@ -35,17 +34,26 @@ package struct APIKey: Sendable, Hashable {
         return (key, secret)
     }
 
-    /// The ID inside a secret; nil if the text does not have the form of one.
-    package static func id(in secret: String) -> String? {
-        guard secret.utf8.count == mark.utf8.count + idLength + 1 + secretLength, secret.utf8.starts(with: mark.utf8)
-        else { return nil }
-        return String(decoding: secret.utf8.dropFirst(mark.utf8.count).prefix(idLength), as: UTF8.self)
+    private static func randomHex(digits: Int) -> String {
+        Digest.hex((0..<digits / 2).map { _ in UInt8.random(in: 0...255) })
     }
 
-    package var hasExpired: Bool { expires.map { $0.microsecondsSince1970 <= WallClock.microseconds } ?? false }
+    /// The ID inside a secret, or nil if the string does not have the form of a secret.
+    package static func id(in secret: String) -> String? {
+        let prefix = secretPrefix.utf8
+        let length = prefix.count + idLength + "_".utf8.count + secretLength
+        guard secret.utf8.count == length, secret.utf8.starts(with: prefix) else { return nil }
+        return String(decoding: secret.utf8.dropFirst(prefix.count).prefix(idLength), as: UTF8.self)
+    }
+
+    package var hasExpired: Bool {
+        guard let expires else { return false }
+        return expires.microsecondsSince1970 <= WallClock.microseconds
+    }
 }
 
 extension APIKey {
+    /// Parses a stored key. Returns nil if the record is damaged.
     init?(id: String, json: [UInt8]) {
         guard let value = try? JSONParser.parse(json), let client = value["client"]?.stringValue,
             let created = value["created"]?.intValue,
@@ -62,9 +70,12 @@ extension APIKey {
         )
     }
 
+    /// The key's record in Redis.
     var json: [UInt8] {
         let value: CeleryValue = [
-            "client": .string(client), "digest": .string(digest.setting), "note": .string(note),
+            "client": .string(client),
+            "digest": .string(digest.setting),
+            "note": .string(note),
             "created": .int(Int(created.microsecondsSince1970)),
             "expires": expires.map { .int(Int($0.microsecondsSince1970)) } ?? .null,
             "lifetime": lifetime.map(CeleryValue.int) ?? .null,

@@ -5,6 +5,10 @@ import NIOHTTP1
 
 /// Decides who a caller is and what it may do.
 final class Access: GatewayPart {
+    /// The audit log keeps at most this many bytes of a request's method and path, and of a problem's detail.
+    private static let maxRequestBytes = 300
+    private static let maxDetailBytes = 600
+
     let clock: any EngineClock
     private let authenticator: Authenticator
     private let proxies: TrustedProxies
@@ -17,10 +21,13 @@ final class Access: GatewayPart {
         }
         clock = context.clock
         let keys = APIKeyStore(context)
-        authenticator = Authenticator(settings, logger: context.logger, timeout: context.settings.timeout, clock: clock)
-        {
-            try await keys.find($0)
-        }
+        authenticator = Authenticator(
+            settings,
+            logger: context.logger,
+            timeout: context.settings.timeout,
+            clock: clock,
+            findKey: { try await keys.find($0) }
+        )
         proxies = TrustedProxies(settings.proxies, setting: "gateway.proxies", logger: context.logger)
         denials = DenialLog(context.celery)
     }
@@ -32,18 +39,22 @@ final class Access: GatewayPart {
         }
     }
 
-    /// Called for every request below `/v1`, before its body is read.
+    /// Finds the client of a request. It is called for every request below `/v1`, before the body is read.
     func authenticate(_ head: RequestHead) async throws -> GatewayClient {
         try await authenticator.client(for: head.header("Authorization"), now: clock.seconds)
     }
 
-    /// Why a request's credentials are no longer valid. Nil if they are, or if an outage prevents the check.
-    func lapse(of head: RequestHead) async -> Problem? {
-        do { _ = try await authenticate(head) } catch { return error as? Problem }
-        return nil
+    /// Why a waiting request's credentials are no longer valid. Nil if they are, or if an outage prevents the check.
+    func credentialFailure(of head: RequestHead) async -> Problem? {
+        do {
+            _ = try await authenticate(head)
+            return nil
+        } catch {
+            return error as? Problem
+        }
     }
 
-    /// Called for every task before it is routed. It adds the client's tenant.
+    /// Checks a task against its client's policy before it is routed, and adds the client's tenant.
     func authorize(_ submission: inout TaskSubmission, of request: GatewayRequest) throws {
         let policy = request.client.policy
         try policy.authorize(&submission.call, tenant: submission.tenant)
@@ -57,7 +68,7 @@ final class Access: GatewayPart {
         )
     }
 
-    /// Called for every 401, 403, 413 and 429 response.
+    /// Records a request that got 401, 403, 413 or 429.
     func noteDenial(_ problem: Problem, of head: RequestHead, client: GatewayClient?) {
         let forwarded = head.headers["X-Forwarded-For"]
         let address = proxies.client(
@@ -68,9 +79,12 @@ final class Access: GatewayPart {
             DenialTally.Denial(
                 client: client?.name,
                 address: address,
-                request: String(decoding: "\(head.method) \(head.path)".utf8.prefix(300), as: UTF8.self),
+                request: String(
+                    decoding: "\(head.method) \(head.path)".utf8.prefix(Self.maxRequestBytes),
+                    as: UTF8.self
+                ),
                 status: problem.kind.status,
-                detail: String(decoding: problem.detail.utf8.prefix(600), as: UTF8.self)
+                detail: String(decoding: problem.detail.utf8.prefix(Self.maxDetailBytes), as: UTF8.self)
             )
         )
     }

@@ -5,8 +5,11 @@ import ChardWeb
 struct AccessSettings: Sendable {
     static let keys = ConfigKeys.GatewayAccess.all
 
+    /// The clients by name.
     private(set) var clients: [String: GatewayClient] = [:]
+    /// The client of each static key.
     private(set) var tokens: [TokenDigest: GatewayClient] = [:]
+    /// The client of each JWT subject.
     private(set) var subjects: [String: GatewayClient] = [:]
     private(set) var jwt: JWTSettings?
     private(set) var proxies = ProxySettings()
@@ -19,6 +22,7 @@ struct AccessSettings: Sendable {
         jwt = JWTSettings(reading: gateway.section(keys.jwt, known: ConfigKeys.GatewayJWT.all))
         proxies = ProxySettings(reading: gateway, key: keys.proxies)
         let tenantTasks = gateway.routes(keys.tenantTasks)
+
         for name in section.names {
             if !Self.isClientName(name) {
                 let rule = "use at most 64 letters, digits, hyphens and underscores"
@@ -27,21 +31,22 @@ struct AccessSettings: Sendable {
             let reader = section.section(named: name, known: ConfigKeys.Clients.all)
             let client = GatewayClient(name: name, reading: reader, tenantTasks: tenantTasks)
             clients[name] = client
-            addTokens(of: client, reader)
-            addSubjects(of: client, reader)
+            addTokens(of: client, reading: reader)
+            addSubjects(of: client, reading: reader)
         }
+
         if jwt != nil, subjects.isEmpty {
             gateway.problem("would reject every token; list a client's JWT subjects in its `subjects`", keys.jwt)
         }
     }
 
-    /// The name is part of Redis keys and of metric labels.
+    /// A client's name is part of Redis keys and of metric labels, so it may have only simple characters.
     private static func isClientName(_ name: String) -> Bool {
         (1...64).contains(name.utf8.count)
             && name.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "-" || $0 == "_") }
     }
 
-    private mutating func addTokens(of client: GatewayClient, _ reader: SettingsReader) {
+    private mutating func addTokens(of client: GatewayClient, reading reader: SettingsReader) {
         let key = ConfigKeys.Clients.token
         for value in reader.values(key) ?? [] {
             guard let digest = TokenDigest(setting: value.text) else {
@@ -54,7 +59,7 @@ struct AccessSettings: Sendable {
         }
     }
 
-    private mutating func addSubjects(of client: GatewayClient, _ reader: SettingsReader) {
+    private mutating func addSubjects(of client: GatewayClient, reading reader: SettingsReader) {
         let key = ConfigKeys.Clients.subjects
         let values = reader.values(key) ?? []
         if jwt == nil, !values.isEmpty { reader.problem("requires gateway.jwt", key) }
@@ -63,22 +68,6 @@ struct AccessSettings: Sendable {
                 reader.problem("\(value.quoted) is also a subject of \(other.name); list it only once", key, at: value)
             }
         }
-    }
-}
-
-/// `gateway.jwt`.
-struct JWTSettings: Sendable {
-    let trust: JWTTrust
-    let subjectClaim: String
-    let maxLifetime: Duration
-
-    /// Returns nil if the section is missing or invalid.
-    init?(reading reader: SettingsReader) {
-        let keys = ConfigKeys.GatewayJWT.self
-        subjectClaim = reader.text(keys.subjectClaim)?.text ?? "sub"
-        maxLifetime = reader.duration(keys.maxLifetime, in: .seconds(60) ... .seconds(30 * 86_400)) ?? .seconds(3600)
-        guard let trust = JWTTrust(reading: reader) else { return nil }
-        self.trust = trust
     }
 }
 

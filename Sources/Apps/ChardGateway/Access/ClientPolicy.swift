@@ -3,10 +3,11 @@ import ChardWeb
 
 /// What a client may do. Everything that its settings do not name is denied.
 struct ClientPolicy: Sendable {
+    /// The tenants that a client may act for.
     enum Tenant: Sendable, Hashable {
         case nobody
         case anyone
-        /// An integer or a string.
+        /// One tenant, whose ID is an integer or a string.
         case only(CeleryValue)
     }
 
@@ -16,7 +17,8 @@ struct ClientPolicy: Sendable {
     private static let builtInTenantTasks = Set(
         ["ingest", "query", "index", "search", "delete_tenant"].map { "data.processing.\($0)" }
     )
-    /// For built-in tasks that use a session: the positional arguments that come before its ID.
+    /// For each built-in task that uses a session, the number of positional arguments that come before the session's
+    /// ID.
     private static let maxPositional = ["ai.inference.chat": 8]
 
     private let client: String
@@ -24,6 +26,7 @@ struct ClientPolicy: Sendable {
     private let processes: [GlobPattern]
     private let queues: [GlobPattern]
     private let headers: Set<String>
+    /// The patterns of `gateway.tenant_tasks`.
     private let tenantTasks: [GlobPattern]
     let sessions: [GlobPattern]
     let tenant: Tenant
@@ -36,8 +39,13 @@ struct ClientPolicy: Sendable {
         processes = reader.routes(keys.processes)
         sessions = reader.routes(keys.sessions)
         queues = reader.routes(keys.queues)
-        headers = Self.exactNames(keys.headers, reader)
+        headers = Self.exactNames(keys.headers, reading: reader)
         tenant = reader.text(keys.tenant).map { Self.tenant($0.text) } ?? .nobody
+        rejectReservedNames(reader)
+    }
+
+    private func rejectReservedNames(_ reader: SettingsReader) {
+        let keys = ConfigKeys.Clients.self
         for pattern in tasks where ReservedNames.needsExactName(task: pattern.text) {
             if ReservedNames.isForbidden(task: pattern.text) {
                 reader.problem("\(pattern) could run any task or durable process; remove it", keys.tasks)
@@ -50,7 +58,7 @@ struct ClientPolicy: Sendable {
         }
     }
 
-    private static func exactNames(_ key: ConfigKey, _ reader: SettingsReader) -> Set<String> {
+    private static func exactNames(_ key: ConfigKey, reading reader: SettingsReader) -> Set<String> {
         let values = reader.values(key) ?? []
         for value in values where value.text.contains("*") {
             reader.problem("\(value.quoted) is a pattern; list exact names", key, at: value)
@@ -81,11 +89,15 @@ struct ClientPolicy: Sendable {
     func allows(session: String) -> Bool { sessions.contains { $0.matches(session) } }
 
     func authorize(process: String) throws(Problem) {
-        guard allows(process: process) else { throw denial("start the process", process, ConfigKeys.Clients.processes) }
+        guard allows(process: process) else {
+            throw denial("start the process", process, setting: ConfigKeys.Clients.processes)
+        }
     }
 
     func authorize(session: String) throws(Problem) {
-        guard allows(session: session) else { throw denial("use the session", session, ConfigKeys.Clients.sessions) }
+        guard allows(session: session) else {
+            throw denial("use the session", session, setting: ConfigKeys.Clients.sessions)
+        }
     }
 
     /// Checks the tenant and the session that a durable process's input or a signal's payload names.
@@ -100,21 +112,25 @@ struct ClientPolicy: Sendable {
     /// - Parameter named: The tenant that the request names beside the arguments.
     func authorize(_ call: inout TaskCall, tenant named: CeleryValue? = nil) throws(Problem) {
         let keys = ConfigKeys.Clients.self
-        guard allows(task: call.name) else { throw denial("send the task", call.name, keys.tasks) }
+        guard allows(task: call.name) else { throw denial("send the task", call.name, setting: keys.tasks) }
         if let queue = call.options.queue, !allows(queue: queue) {
-            throw denial("choose the queue", queue, keys.queues)
+            throw denial("choose the queue", queue, setting: keys.queues)
         }
         if let name = call.options.headers.keys.first(where: { !headers.contains($0) }) {
-            throw denial("set the header", name, keys.headers)
+            throw denial("set the header", name, setting: keys.headers)
         }
-        if let most = Self.maxPositional[call.name], call.args.count > most {
-            throw Problem(.forbidden, "\(call.name) takes at most \(most) positional arguments here; use kwargs")
+        if let maxArguments = Self.maxPositional[call.name], call.args.count > maxArguments {
+            throw Problem(
+                .forbidden,
+                "\(call.name) takes at most \(maxArguments) positional arguments here; use kwargs"
+            )
         }
         try authorize(arguments: &call.kwargs)
         try addTenant(to: &call, named: named)
     }
 
-    /// Also checks spellings such as `tenantID`, which is the default for a property of a Swift task.
+    /// Checks the tenant and the session among keyword arguments. It also checks spellings such as `tenantID`, which is
+    /// the default for a property of a Swift task.
     private func authorize(arguments: inout CeleryMap) throws(Problem) {
         for (name, value) in arguments {
             if Self.isSpelling(name, of: Self.tenantKey) {
@@ -128,14 +144,15 @@ struct ClientPolicy: Sendable {
         }
     }
 
-    /// Null is denied too, because a task may take it to mean all tenants.
+    /// Returns the tenant to use if the client may act for the given one. Null is denied too, because a task may take
+    /// it to mean all tenants.
     private func authorized(tenant value: CeleryValue) throws(Problem) -> CeleryValue {
         let text = AgentID.text(value)
         switch tenant {
         case .anyone: return value
         case .only(let own) where text == AgentID.text(own): return own
         case .only, .nobody:
-            throw denial("act for the tenant", text ?? value.pythonTypeName, ConfigKeys.Clients.tenant)
+            throw denial("act for the tenant", text ?? value.pythonTypeName, setting: ConfigKeys.Clients.tenant)
         }
     }
 
@@ -145,6 +162,7 @@ struct ClientPolicy: Sendable {
         if case .only(let own) = tenant { tenants.append(own) }
         for (name, value) in call.kwargs where Self.isSpelling(name, of: Self.tenantKey) { tenants.append(value) }
         if let named { tenants.append(try authorized(tenant: named)) }
+
         guard let first = tenants.first else { return nil }
         guard tenants.allSatisfy({ AgentID.text($0) == AgentID.text(first) }) else {
             throw Problem(.invalid, "the request names different tenants in tenant or tenant_id; send only one")
@@ -152,20 +170,26 @@ struct ClientPolicy: Sendable {
         return AgentID.text(first) == nil ? nil : first
     }
 
+    /// Whether an argument's name is a spelling of `tenant_id` or `session_id`. Comparing the length first is cheaper
+    /// than normalizing every name.
     private static func isSpelling(_ name: String, of key: String) -> Bool {
         (8...10).contains(name.utf8.count) && NamePattern.normal(name.utf8).elementsEqual(key.utf8)
     }
 
+    /// Puts the tenant into the task's headers, and for a tenant task also into its keyword arguments.
     private func addTenant(to call: inout TaskCall, named: CeleryValue?) throws(Problem) {
-        let acting = try actingTenant(of: call, named: named)
-        if let acting, let text = AgentID.text(acting) {
+        let tenantID = try actingTenant(of: call, named: named)
+        if let tenantID, let text = AgentID.text(tenantID) {
             // An AMQP header cannot hold a UUID.
-            call.options.headers[Self.tenantKey] = acting.intValue == nil ? .string(text) : acting
+            call.options.headers[Self.tenantKey] = tenantID.intValue == nil ? .string(text) : tenantID
         }
-        guard Self.builtInTenantTasks.contains(call.name) || tenantTasks.contains(where: { $0.matches(call.name) })
-        else { return }
+
+        let isTenantTask = Self.builtInTenantTasks.contains(call.name) || tenantTasks.contains { $0.matches(call.name) }
+        guard isTenantTask else { return }
         if tenant != .anyone {
-            guard acting != nil else { throw denial("send the tenant task", call.name, ConfigKeys.Clients.tenant) }
+            guard tenantID != nil else {
+                throw denial("send the tenant task", call.name, setting: ConfigKeys.Clients.tenant)
+            }
             // The gateway does not know which positional argument is the tenant.
             guard call.args.isEmpty else {
                 throw Problem(
@@ -174,10 +198,10 @@ struct ClientPolicy: Sendable {
                 )
             }
         }
-        if let acting { call.kwargs[Self.tenantKey] = acting }
+        if let tenantID { call.kwargs[Self.tenantKey] = tenantID }
     }
 
-    private func denial(_ action: String, _ subject: String, _ key: ConfigKey) -> Problem {
+    private func denial(_ action: String, _ subject: String, setting key: ConfigKey) -> Problem {
         let shown = String(String.UnicodeScalarView(subject.unicodeScalars.prefix(200)))
         return Problem(
             .forbidden,

@@ -19,7 +19,7 @@ extension ConfigKeys {
         static let all = [clients, jwt, tenantTasks, proxies]
     }
 
-    /// `gateway.jwt`.
+    /// The keys of `gateway.jwt`.
     enum GatewayJWT {
         static let subjectClaim = ConfigKey(
             "subject_claim",
@@ -32,7 +32,7 @@ extension ConfigKeys {
         static let all = JWTTrustKeys.all + [subjectClaim, maxLifetime]
     }
 
-    /// One of `gateway.clients`.
+    /// The keys of each client in `gateway.clients`.
     enum Clients {
         static let token = ConfigKey(
             "token",

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Writes denials to the log, and to Redis for the monitor's audit log. A request never waits for it.
 final class DenialLog: Sendable {
-    /// Entries that are kept while Redis is unavailable. Older ones are then only in the log.
+    /// The most records that are kept while Redis is unavailable. Older ones are then only in the log.
     private static let maxUnsent = 1000
 
     private let celery: Celery
@@ -20,22 +20,25 @@ final class DenialLog: Sendable {
             try await self.write(isFinal: false)
             return nil
         }.run()
-        // This task is cancelled by now, and a new one is not.
+
+        // The last write needs a new task, because this one is cancelled by now.
         _ = await Task { try await write(isFinal: true) }.result
     }
 
     private func write(isFinal: Bool) async throws {
-        let new = tally.withLock { $0.take(now: celery.clock.seconds, isFinal: isFinal) }
-        for deed in new {
-            let repeats = deed.details.isEmpty ? "" : " (\(deed.details))"
-            let text = "denied \(deed.subject) to \(deed.who) (\(deed.address ?? "")): \(deed.outcome)\(repeats)"
+        let dueRecords = tally.withLock { $0.take(now: celery.clock.seconds, isFinal: isFinal) }
+        for record in dueRecords {
+            let repeats = record.details.isEmpty ? "" : " (\(record.details))"
+            let text =
+                "denied \(record.subject) to \(record.who) (\(record.address ?? "")): \(record.outcome)\(repeats)"
             celery.logger.warning("gateway: \(LogText.line(text))")
         }
-        var entries = unsent.withLock { ($0 + new).suffix(Self.maxUnsent) }
-        defer { unsent.withLock { $0 = Array(entries) } }
-        while let deed = entries.first {
-            try await celery.audit(deed, in: .denials)
-            entries.removeFirst()
+
+        var pending = unsent.withLock { ($0 + dueRecords).suffix(Self.maxUnsent) }
+        defer { unsent.withLock { $0 = Array(pending) } }
+        while let record = pending.first {
+            try await celery.audit(record, in: .denials)
+            pending.removeFirst()
         }
     }
 }

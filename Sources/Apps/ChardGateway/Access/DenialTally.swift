@@ -1,9 +1,7 @@
 import CeleryWorker
 import ChardServices
 
-/// Turns denials into a bounded number of audit entries, in which every denial is counted.
-///
-/// The first denial of its kind in a minute gets an entry at once. Its repeats share one entry at the end of the minute.
+/// One kind of denial. Equal values count as repeats.
 struct DenialTally {
     struct Denial: Hashable {
         /// Nil if the caller is not authenticated.
@@ -15,17 +13,20 @@ struct DenialTally {
         var detail: String
     }
 
-    /// Per client and minute. Further kinds are only counted by their status.
+    /// The most kinds of denials that are listed per client and minute. Further kinds are only counted by their status.
     static let maxKinds = 20
-    private static let window = 60.0
+    private static let windowSeconds = 60.0
 
+    /// How often each denial was repeated in the current minute.
     private var repeats: [Denial: Int] = [:]
+    /// The number of different denials of each client in the current minute.
     private var kinds: [String?: Int] = [:]
     private var due: [AuditRecord] = []
+    /// The end of the current minute, or nil before its first denial.
     private var windowEnd: Double?
 
     mutating func add(_ denial: Denial, now: Double) {
-        windowEnd = windowEnd ?? now + Self.window
+        windowEnd = windowEnd ?? now + Self.windowSeconds
         if let count = repeats[denial] {
             repeats[denial] = count + 1
         } else if kinds[denial.client, default: 0] < Self.maxKinds {
@@ -49,6 +50,7 @@ struct DenialTally {
         var entries = due
         due = []
         guard let end = windowEnd, isFinal || now >= end else { return entries }
+
         for (denial, count) in repeats where count > 0 {
             entries.append(Self.entry(denial, details: "\(count) more within a minute", now: now))
         }
@@ -59,7 +61,7 @@ struct DenialTally {
     }
 
     private static func entry(_ denial: Denial, details: String, now: Double) -> AuditRecord {
-        var deed = AuditRecord(
+        var record = AuditRecord(
             who: denial.client ?? "unauthenticated",
             action: AuditRecord.denialAction,
             subject: denial.request,
@@ -67,8 +69,8 @@ struct DenialTally {
             outcome: "\(denial.status): \(denial.detail)",
             isError: true
         )
-        deed.time = now
-        deed.address = denial.address
-        return deed
+        record.time = now
+        record.address = denial.address
+        return record
     }
 }

@@ -6,9 +6,10 @@ final class GatewayClient: Sendable {
     let policy: ClientPolicy
     let limits: ClientLimits
     let processAccess: ProcessAccess
-    /// Nil if it may not use webhooks.
+    /// Nil if the client may not use webhooks.
     let webhooks: WebhookPolicy?
     let maxBodyBytes: Int
+    /// The deepest nesting of a request's JSON body.
     let maxDepth: Int
 
     init(name: String, reading reader: SettingsReader, tenantTasks: [GlobPattern]) {

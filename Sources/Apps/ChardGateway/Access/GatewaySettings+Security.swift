@@ -12,15 +12,16 @@ extension GatewaySettings {
             isLocal: HostName.isLoopback(address),
             exposed: "API keys, tokens and task arguments"
         )
-        return [transport]
-            + clientNames.filter { access.clients[$0]?.policy.allowsEveryTask == true }.map {
-                SecurityFinding(
-                    .note,
-                    "gateway.clients.\($0)",
-                    "the client can send every task of your application",
-                    fix: "list the tasks that it needs instead of *; see docs/extras/gateway-access.md"
-                )
-            }
-    }
 
+        let unrestrictedClients = clientNames.filter { access.clients[$0]?.policy.allowsEveryTask == true }
+        let permissions = unrestrictedClients.map { name in
+            SecurityFinding(
+                .note,
+                "gateway.clients.\(name)",
+                "the client can send every task of your application",
+                fix: "list the tasks that it needs instead of *; see docs/extras/gateway-access.md"
+            )
+        }
+        return [transport] + permissions
+    }
 }

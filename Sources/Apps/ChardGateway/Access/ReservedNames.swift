@@ -7,7 +7,7 @@ enum ReservedNames {
         task.utf8.starts(with: "chard.".utf8) || isForbidden(task: task)
     }
 
-    /// These run other tasks or drive any durable process, so no client can be given them.
+    /// Whether the task runs other tasks or drives any durable process, so that no client may be allowed to send it.
     static func isForbidden(task: String) -> Bool {
         task.utf8.starts(with: "celery.".utf8) || task.utf8.starts(with: "chard.process.".utf8)
     }
@@ -18,13 +18,14 @@ enum ReservedNames {
             || queue.hasSuffix(".dead") || queue.hasSuffix(".pidbox")
     }
 
-    /// On Redis, a queue's name is a key. A list under one of these would break workers or results, or belong to another queue.
+    /// Whether a queue's name is already a key on a Redis broker. A list under such a name would break workers or
+    /// results, or belong to another queue.
     static func isKey(_ queue: String, in redis: RedisBrokerSettings) -> Bool {
         let prefixes = ["chard:", "chard-", "_kombu.", "celery-task-meta-", "celery-taskset-meta-", "chord-unlock-"]
-        let suffixes = redis.prioritySteps.filter { $0 > 0 }.map { redis.separator + String($0) }
+        let prioritySuffixes = redis.prioritySteps.filter { $0 > 0 }.map { redis.separator + String($0) }
         return [redis.unackedKey, redis.unackedIndexKey, "unacked_mutex"].contains(queue)
             || prefixes.contains { queue.utf8.starts(with: $0.utf8) }
-            || suffixes.contains { queue.utf8.reversed().starts(with: $0.utf8.reversed()) }
+            || prioritySuffixes.contains { queue.utf8.reversed().starts(with: $0.utf8.reversed()) }
     }
 
     /// Whether Celery, Chard or RabbitMQ acts on a header of this name.

@@ -34,33 +34,43 @@ struct EnvironmentRoute: Sendable {
         Keys.environment, Keys.clients, Keys.tasks, Keys.minTaskPriority, Keys.weight, Keys.priority, Keys.failover,
     ]
 
-    /// As in `GatewayEnvironment.name`.
+    /// The name of the destination, as in `GatewayEnvironment.name`.
     let environment: String
+    /// The percentage of the matching tasks that take the route.
     let weight: Double
     let priority: Int
+    /// Whether the route is skipped while its broker is unavailable.
     let failsOver: Bool
-    /// Nil for all.
+    /// The clients that the route applies to, or nil for all.
     private let clients: Set<String>?
+    /// The tasks that the route applies to, or nil for all.
     private let tasks: [GlobPattern]?
     private let minTaskPriority: Int?
 
     /// Returns nil, and records a problem, if the route has no valid environment.
-    init?(reading reader: SettingsReader, clients known: [String], environments: [String], own: String) {
-        let named = reader.values(Keys.clients)
-        for client in named ?? [] where !known.contains(client.text) {
-            let hint = Suggestion.text(for: client.text, among: known)
+    ///
+    /// - Parameters:
+    ///   - validClients: The names in `gateway.clients`.
+    ///   - own: The name of the gateway's own environment.
+    init?(reading reader: SettingsReader, clients validClients: [String], environments: [String], own: String) {
+        let listedClients = reader.values(Keys.clients)
+        for client in listedClients ?? [] where !validClients.contains(client.text) {
+            let hint = Suggestion.text(for: client.text, among: validClients)
             reader.problem("\(client.quoted) is not in gateway.clients; \(hint)", Keys.clients, at: client)
         }
-        clients = named.map { Set($0.map(\.text)) }
+        clients = listedClients.map { values in Set(values.map(\.text)) }
         let patterns = reader.routes(Keys.tasks)
         tasks = reader.has(Keys.tasks) ? patterns : nil
-        for (key, isEmpty) in [(Keys.clients, clients?.isEmpty), (Keys.tasks, tasks?.isEmpty)] where isEmpty == true {
-            reader.problem("is empty, so the route matches nothing; remove the key to match all", key)
-        }
+
+        let emptyList = "is empty, so the route matches nothing; remove the key to match all"
+        if clients?.isEmpty == true { reader.problem(emptyList, Keys.clients) }
+        if tasks?.isEmpty == true { reader.problem(emptyList, Keys.tasks) }
+
         minTaskPriority = reader.integer(Keys.minTaskPriority, in: 1...255)
         weight = reader.number(Keys.weight, in: 0...100) ?? 100
         priority = reader.integer(Keys.priority, in: -1000...1000) ?? 0
         failsOver = reader.flag(Keys.failover) ?? false
+
         guard let value = reader.text(Keys.environment) else {
             reader.problem("is missing; set it to one of \(environments.joined(separator: ", "))", Keys.environment)
             return nil
@@ -74,8 +84,12 @@ struct EnvironmentRoute: Sendable {
     }
 
     func matches(_ work: RoutingSettings.Work) -> Bool {
-        guard clients?.contains(work.client) ?? true, weight == 100 || !work.hasState else { return false }
+        if let clients, !clients.contains(work.client) { return false }
+        // Work with state must always reach the same environment, so it cannot take a route by chance.
+        if work.hasState, weight != 100 { return false }
+
         guard let task = work.task else { return tasks == nil && minTaskPriority == nil }
-        return work.priority >= (minTaskPriority ?? .min) && tasks?.contains { $0.matches(task) } ?? true
+        if let minTaskPriority, work.priority < minTaskPriority { return false }
+        return tasks?.contains { $0.matches(task) } ?? true
     }
 }

@@ -9,8 +9,9 @@ struct GatewayEnvironment: Sendable {
 
 /// The environments behind the gateway, and the choice between them.
 final class Environments: GatewayPart {
-    /// The gateway's own comes first.
+    /// All environments, with the gateway's own first.
     let all: [GatewayEnvironment]
+    /// Whether any route can move a task to another environment.
     let hasFailover: Bool
     private let routing: RoutingSettings
 
@@ -21,10 +22,10 @@ final class Environments: GatewayPart {
         routing = context.settings.routing
         hasFailover = routing.routes.contains(where: \.failsOver)
         let own = context.celery.configuration
-        let others = try routing.configurations(from: own).map {
+        let others = try routing.configurations(from: own).map { configuration in
             GatewayEnvironment(
-                name: $0.environment.name ?? "",
-                celery: Celery(configuration: $0, logger: context.logger)
+                name: configuration.environment.name ?? "",
+                celery: Celery(configuration: configuration, logger: context.logger)
             )
         }
         all = [GatewayEnvironment(name: own.environment.name ?? "", celery: context.celery)] + others
@@ -32,22 +33,26 @@ final class Environments: GatewayPart {
 
     subscript(name: String) -> GatewayEnvironment? { all.first { $0.name == name } }
 
-    /// Where a client's sessions and durable processes are.
+    /// The environment that holds a client's sessions and durable processes.
     func base(client: String) -> GatewayEnvironment {
-        routing.choose(.init(client: client, hasState: true), roll: 0) { _ in true }.flatMap { self[$0] } ?? home
+        let work = RoutingSettings.Work(client: client, hasState: true)
+        let chosen = routing.choose(work, roll: 0, isAvailable: { _ in true })
+        return chosen.flatMap { self[$0] } ?? home
     }
 
-    /// Called for every authorized task. A repeated request keeps the environment that was recorded.
+    /// Chooses the environment of an authorized task. A repeated request keeps the environment that was recorded
+    /// instead.
     ///
     /// - Throws: `Problem` if the client asks for an environment that no route gives it.
     func route(_ submission: TaskSubmission, of request: GatewayRequest) throws -> GatewayEnvironment {
         if routing.routes.isEmpty, submission.environment == nil { return home }
         let work = RoutingSettings.Work(submission.call, client: request.client.name)
-        guard let wanted = submission.environment else {
+        guard let requested = submission.environment else {
             let chosen = routing.choose(work, roll: .random(in: 0..<100)) { request.gateway.tasks.isAvailable($0) }
             return chosen.flatMap { self[$0] } ?? home
         }
-        let name = wanted == RoutingSettings.ownName ? home.name : wanted
+
+        let name = requested == RoutingSettings.ownName ? home.name : requested
         // An unknown name gets the same response, so that a client cannot list the environments.
         guard let environment = self[name], routing.allows(name, for: work, own: home.name) else {
             throw Problem(
@@ -62,10 +67,10 @@ final class Environments: GatewayPart {
     /// Where a task goes instead of an environment whose broker has failed. Nil if it may not, or cannot, go elsewhere.
     func fallback(for submission: TaskSubmission, of request: GatewayRequest, from failed: String) -> String? {
         let work = RoutingSettings.Work(submission.call, client: request.client.name)
-        guard submission.environment == nil, !work.hasState,
-            routing.routes.contains(where: { $0.failsOver && $0.environment == failed && $0.matches(work) }),
-            let next = try? route(submission, of: request).name
-        else { return nil }
+        guard submission.environment == nil, !work.hasState else { return nil }
+
+        let mayFailOver = routing.routes.contains { $0.failsOver && $0.environment == failed && $0.matches(work) }
+        guard mayFailOver, let next = try? route(submission, of: request).name else { return nil }
         return next != failed && request.gateway.tasks.isAvailable(next) ? next : nil
     }
 
@@ -101,11 +106,10 @@ extension WorkerConfiguration {
 
 extension RoutingSettings.Work {
     init(_ call: TaskCall, client: String) {
+        func names(_ key: String) -> Bool { (call.options.headers[key] ?? call.kwargs[key] ?? .null) != .null }
+
         let hasState =
-            call.options.agentID != nil || call.options.sessionID != nil
-            || ["session_id", "agent_id"].contains { name in
-                (call.options.headers[name] ?? call.kwargs[name] ?? .null) != .null
-            }
+            call.options.agentID != nil || call.options.sessionID != nil || names("session_id") || names("agent_id")
         self.init(client: client, task: call.name, priority: Int(call.options.priority), hasState: hasState)
     }
 }

@@ -1,6 +1,6 @@
 import CeleryWorker
 
-/// `gateway.environments` and `gateway.routes`.
+/// The settings `gateway.environments` and `gateway.routes`, which decide where the gateway sends work.
 struct RoutingSettings: Sendable {
     /// Another environment behind the gateway.
     struct Target: Sendable, Hashable {
@@ -24,7 +24,8 @@ struct RoutingSettings: Sendable {
             "Policies that choose an environment, by name. Work that matches none stays in the gateway's own.",
             isScalar: false
         )
-        static let servers = [
+        /// The keys of an environment, each with the path of the setting that it overrides.
+        static let servers: [(key: ConfigKey, path: String)] = [
             (ConfigKey("broker", "The environment's broker URL. Default: `broker.url`."), "broker.url"),
             (ConfigKey("result_backend", "Its Redis URL. Default: `result_backend.url`."), "result_backend.url"),
             (ConfigKey("state", "Its Redis URL for sessions. Default: `state.url`."), "state.url"),
@@ -43,12 +44,13 @@ struct RoutingSettings: Sendable {
         let own = gateway.context.deployment.name
         let list = gateway.section(Keys.environments, known: nil)
         targets = list.names.map { Self.target($0, in: list) }
+
         // Workers of every environment may read this file, so its validity must not depend on `own`.
-        let known = targets.map(\.name) + [Self.ownName]
+        let environments = targets.map(\.name) + [Self.ownName]
         let section = gateway.section(Keys.routes, known: nil)
         routes = section.names.compactMap { name in
             let reader = section.section(named: name, known: EnvironmentRoute.keys)
-            return EnvironmentRoute(reading: reader, clients: clients, environments: known, own: own ?? "")
+            return EnvironmentRoute(reading: reader, clients: clients, environments: environments, own: own ?? "")
         }
         routes.sort { $0.priority > $1.priority }
     }
@@ -56,7 +58,7 @@ struct RoutingSettings: Sendable {
     private static func target(_ name: String, in list: SettingsReader) -> Target {
         let key = ConfigKey(name, "An environment.", isScalar: false)
         if let objection = DeploymentEnvironment.objection(to: name) { list.problem(objection, key) }
-        let reader = list.section(key, known: Keys.servers.map(\.0))
+        let reader = list.section(key, known: Keys.servers.map(\.key))
         var target = Target(name: name)
         for (key, path) in Keys.servers { target.overrides[path] = reader.text(key)?.text }
         return target
@@ -64,13 +66,14 @@ struct RoutingSettings: Sendable {
 }
 
 extension RoutingSettings {
-    /// What the routes may look at.
+    /// The properties of a task, a session or a durable process that routes can match.
     struct Work: Sendable {
         var client: String
-        /// Nil for a session or a durable process.
+        /// The task's name, or nil for a session or a durable process.
         var task: String?
         var priority = 0
-        /// State must be found again, so its environment may depend on neither chance nor an outage.
+        /// Whether the work uses stored state. That state must be found again, so its environment may depend on neither
+        /// chance nor an outage.
         var hasState = false
     }
 
@@ -81,22 +84,22 @@ extension RoutingSettings {
     ///   - roll: A number in `0..<100`. The weights of the matching routes share that range, in their order.
     ///   - isAvailable: Whether an environment accepts tasks now.
     func choose(_ work: Work, roll: Double, isAvailable: (String) -> Bool) -> String? {
-        var covered = 0.0
+        var totalWeight = 0.0
         for route in routes where route.matches(work) {
             if route.failsOver, !work.hasState, !isAvailable(route.environment) { continue }
-            covered += route.weight
-            if roll < covered { return route.environment }
+            totalWeight += route.weight
+            if roll < totalWeight { return route.environment }
         }
         return nil
     }
 
     /// Whether `choose` can return this environment for the work. A client may ask for no other.
     func allows(_ environment: String, for work: Work, own: String) -> Bool {
-        var covered = 0.0
+        var totalWeight = 0.0
         for route in routes where route.matches(work) {
             if route.environment == environment { return true }
-            if !route.failsOver || work.hasState { covered += route.weight }
-            if covered >= 100 { return false }
+            if !route.failsOver || work.hasState { totalWeight += route.weight }
+            if totalWeight >= 100 { return false }
         }
         return environment == own
     }

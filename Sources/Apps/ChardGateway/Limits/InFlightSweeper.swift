@@ -8,6 +8,7 @@ import ChardStores
 /// It reads the result backend, and only when the client is at its limit. Workers therefore do nothing for it, and it
 /// works for every way in which a task can end, also on a Python worker.
 actor InFlightSweeper {
+    /// Finds an environment by its name. It returns nil if the environment was removed from the settings.
     typealias Backends = @Sendable (_ environment: String) -> Celery?
     /// The progress of tasks whose states only the app can read. Nil if their environment has none of those.
     typealias AppStates = @Sendable (_ environment: String, _ ids: [String]) async throws -> [InFlightTask.Progress]?
@@ -19,12 +20,16 @@ actor InFlightSweeper {
     private static let maxWait = Duration.milliseconds(250)
 
     private let redis: RedisClient
+    /// The Redis key of the hash of the client's tasks in flight.
     private let key: String
+    /// The client's `in_flight_timeout`.
     private let timeout: Duration
     private let clock: any EngineClock
+    /// The sweep that was scheduled last.
     private var latest: Task<Void, any Error>?
     /// Whether `latest` has yet to begin. Only then does it see every task that ended before a caller's request.
     private var isPending = false
+    /// The earliest start of the next sweep.
     private var notBefore = ContinuousClock.now
 
     init(_ redis: RedisClient, key: String, timeout: Duration, clock: any EngineClock) {
@@ -45,7 +50,7 @@ actor InFlightSweeper {
                 _ = await previous?.result
                 try await Task.sleep(until: notBefore)
                 isPending = false
-                let count = try await releaseAll(backends, inApp)
+                let count = try await releaseAll(backends: backends, inApp: inApp)
                 notBefore = .now + Self.minPause + Self.pausePerTask * count
             }
         }
@@ -53,19 +58,24 @@ actor InFlightSweeper {
         return true
     }
 
+    /// Removes the tasks that no longer count from the hash.
+    ///
     /// - Returns: The number of tasks that remain in flight.
-    private func releaseAll(_ backends: Backends, _ inApp: AppStates) async throws -> Int {
+    private func releaseAll(backends: Backends, inApp: AppStates) async throws -> Int {
         var cursor = "0"
         var remaining = 0
         repeat {
             let reply = try await redis.send(RedisCommand("HSCAN", key: key, cursor, "COUNT", 1000)).array ?? []
             cursor = reply.first?.text ?? "0"
-            let fields = reply.last?.array ?? []
-            let tasks = stride(from: 1, to: fields.count, by: 2).map {
-                InFlightTask(id: fields[$0 - 1].text ?? "", entry: fields[$0].text ?? "")
+            let idsAndEntries = reply.last?.array ?? []
+            let tasks = stride(from: 1, to: idsAndEntries.count, by: 2).map { index in
+                InFlightTask(id: idsAndEntries[index - 1].text ?? "", entry: idsAndEntries[index].text ?? "")
             }
+
             for (environment, tasks) in Dictionary(grouping: tasks, by: \.environment) {
-                let ids = try await over(tasks, in: backends(environment), known: inApp(environment, tasks.map(\.id)))
+                let celery = backends(environment)
+                let progressInApp = try await inApp(environment, tasks.map(\.id))
+                let ids = try await releasableIDs(of: tasks, in: celery, progressInApp: progressInApp)
                 remaining += tasks.count - ids.count
                 if !ids.isEmpty { _ = try await redis.send(RedisCommand("HDEL", key: key, arguments: ids)) }
             }
@@ -74,33 +84,44 @@ actor InFlightSweeper {
     }
 
     /// The IDs of the tasks that no longer count. That is all of them if their environment was removed.
-    private func over(
-        _ tasks: [InFlightTask],
+    private func releasableIDs(
+        of tasks: [InFlightTask],
         in celery: Celery?,
-        known: [InFlightTask.Progress]?
+        progressInApp: [InFlightTask.Progress]?
     ) async throws -> [String] {
         guard let celery, let results = celery.results else { return tasks.map(\.id) }
-        async let purges = celery.purgeTimes()
-        let progress = if let known { known } else { try await Self.progress(of: tasks, in: celery, results) }
-        let purged = try await purges
+
+        async let purgeTimes = celery.purgeTimes()
+        let progress: [InFlightTask.Progress]
+        if let progressInApp {
+            progress = progressInApp
+        } else {
+            progress = try await Self.progress(of: tasks, in: celery, results: results)
+        }
+        let purgeTimeByQueue = try await purgeTimes
+
         let now = Int(clock.wallTime / 1000)
-        return zip(tasks, progress).filter { task, progress in
-            task.isOver(progress, purged: purged[task.queue], timeout: timeout, now: now)
-        }.map { $0.0.id }
+        return zip(tasks, progress).compactMap { task, progress in
+            task.isOver(progress, purged: purgeTimeByQueue[task.queue], timeout: timeout, now: now) ? task.id : nil
+        }
     }
 
     private static func progress(
         of tasks: [InFlightTask],
         in celery: Celery,
-        _ results: RedisResults
+        results: RedisResults
     ) async throws -> [InFlightTask.Progress] {
-        // A result can be large, and its state comes first.
+        // A result can be large, and its first 32 bytes usually contain the state.
         let heads = try await results.client.pipeline(
             tasks.map { RedisCommand("GETRANGE", key: results.commands.key(of: $0.id), 0, 31) }
         )
-        let known = heads.map { progress(head: $0.bytes ?? []) }
-        let ends = try await celery.finalStates(of: zip(tasks, known).filter { $1 == nil }.map { $0.0.id })
-        return zip(tasks, known).map { $1 ?? (ends[$0.id] == nil ? .running : .ended) }
+        let progressInHeads = heads.map { progress(head: $0.bytes ?? []) }
+
+        let undecidedIDs = zip(tasks, progressInHeads).compactMap { task, progress in progress == nil ? task.id : nil }
+        let finalStates = try await celery.finalStates(of: undecidedIDs)
+        return zip(tasks, progressInHeads).map { task, progress in
+            progress ?? (finalStates[task.id] == nil ? .running : .ended)
+        }
     }
 
     /// Nil if the start of a stored result does not show its state, for example because it is compressed.

@@ -1,9 +1,12 @@
 import CeleryWorker
 import ChardRedis
 
-/// The limits of each client, across all replicas. A client without limits costs no Redis command.
+/// Enforces the limits of each client across all replicas. A client without limits costs no Redis command.
+///
+/// Requests that send tasks are counted by `TaskLedger`, in the script that records the tasks.
 final class Limits: GatewayPart {
     private let context: GatewayContext
+    /// A sweeper for each client that has `max_in_flight`, by the client's name.
     private let sweepers: [String: InFlightSweeper]
 
     init(_ context: GatewayContext) {
@@ -18,18 +21,16 @@ final class Limits: GatewayPart {
         }
     }
 
-    /// The client's limits for the scripts. Empty if it has none.
-    func argument(for client: GatewayClient) -> String { client.limits.argument }
-
-    /// Releases the client's ended tasks if `admit` has found too many in flight.
+    /// Stops counting the client's ended tasks as in flight.
     ///
-    /// - Returns: Whether to call `admit` again.
-    func makeRoom(after reason: String, for client: GatewayClient, in gateway: Gateway) async throws -> Bool {
-        guard reason == "flight", let sweeper = sweepers[client.name] else { return false }
+    /// - Returns: Whether a sweep has run, so that a denied request is worth another attempt.
+    func releaseEndedTasks(of client: GatewayClient, in gateway: Gateway) async throws -> Bool {
+        guard let sweeper = sweepers[client.name] else { return false }
         let inApp: InFlightSweeper.AppStates = { environment, ids in
             guard (try? gateway.tasks.backend(named: environment))?.states.needsApp == true else { return nil }
-            return try await gateway.tasks.views(of: ids, client: client.name, in: gateway).map { view in
-                view?.meta == nil ? .unknown : view?.hasEnded == true ? .ended : .running
+            return try await gateway.tasks.views(of: ids, client: client.name).map { view in
+                guard let view, view.meta != nil else { return .unknown }
+                return view.hasEnded ? .ended : .running
             }
         }
         return try await withDeadline(context.settings.timeout, "counting the tasks in flight", clock: context.clock) {
@@ -37,33 +38,8 @@ final class Limits: GatewayPart {
         }
     }
 
-    /// The response to a reason that `admit` has returned.
-    func problem(_ reason: String, retryAfter: Duration, client: GatewayClient) -> Problem {
-        let limits = client.limits
-        switch reason {
-        case "batch":
-            let most = [limits.rate.map { _ in limits.burst }, limits.quota, limits.maxInFlight].compactMap { $0 }.min()
-            return Problem(
-                .tooLarge,
-                "the limits of \(client.name) allow at most \(most ?? 0) tasks at once; split the batch"
-            )
-        case "quota":
-            let detail = "\(client.name) would exceed its quota of \(limits.quota ?? 0) per day; it resets at 00:00 UTC"
-            return Problem(.quotaExceeded, detail, retryAfter: retryAfter)
-        case "flight":
-            let detail =
-                "\(client.name) may have \(limits.maxInFlight ?? 0) tasks in flight; wait for one to end, or cancel one"
-            return Problem(.tooManyInFlight, detail, retryAfter: retryAfter)
-        default:
-            let detail =
-                "\(client.name) has exceeded its rate of \(limits.rate?.description ?? ""); send fewer requests"
-            return Problem(.rateLimited, detail, retryAfter: retryAfter)
-        }
-    }
-
-    /// Called for every authenticated request except those that send tasks, before its handler.
-    func admit(_ request: GatewayRequest, to endpoint: Endpoint) async throws {
-        let client = request.client
+    /// Counts an authenticated request that sends no task against the rate, and throws if it exceeds the rate.
+    func admitRequest(by client: GatewayClient) async throws {
         guard client.limits.rate != nil else { return }
         try await count(with: GatewayScripts.countRequest, limits: client.limits.argument, for: client)
     }
@@ -86,12 +62,8 @@ final class Limits: GatewayPart {
             keys: [context.prefix(of: client.name)],
             arguments: [limits]
         )
-        guard let refusal = reply.array, let reason = refusal.first?.text else { return }
-        throw problem(reason, retryAfter: .milliseconds(refusal.last?.integer ?? 1000), client: client)
+        guard let denial = reply.array, let reason = denial.first?.text else { return }
+        let retryAfter = Duration.milliseconds(denial.last?.integer ?? 1000)
+        throw ExceededLimit(reason: reason).problem(for: client, retryAfter: retryAfter)
     }
-}
-
-extension Problem.Kind {
-    static let quotaExceeded = Self(429, "quota-exceeded", "The client has used its daily quota")
-    static let tooManyInFlight = Self(429, "too-many-in-flight", "The client has too many unfinished tasks")
 }

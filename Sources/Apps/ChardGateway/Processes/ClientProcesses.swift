@@ -10,10 +10,14 @@ struct ClientProcesses: Sendable {
     let timeout: Duration
     let clock: any EngineClock
 
+    /// The response for an unknown process, and also for a process of another client.
     static let missing = Problem(.notFound, "the client has no process with this ID")
 
+    /// Returns nil unless the process exists and the client can see it.
     func details(_ id: String) async throws -> ProcessDetails? {
-        try await reading(or: nil) { try await $0.process(id) }.flatMap { owns($0.summary) ? $0 : nil }
+        let details = try await reading(or: nil) { try await $0.process(id) }
+        guard let details, owns(details.summary) else { return nil }
+        return details
     }
 
     /// - Throws: `missing`, also for another client's process.
@@ -23,10 +27,12 @@ struct ClientProcesses: Sendable {
     }
 
     func summaries(of ids: [String]) async throws -> [String: ProcessSummary] {
-        try await reading(or: [:]) { try await $0.summaries(of: ids) }.filter { owns($0.value) }
+        let summaries = try await reading(or: [:]) { try await $0.summaries(of: ids) }
+        return summaries.filter { owns($0.value) }
     }
 
-    /// The newest first.
+    /// One page of the client's processes, with the newest first. The cursor is the ID of the last process of the
+    /// previous page.
     func list(_ filter: ProcessFilter, after cursor: String?, limit: Int) async throws -> [ProcessSummary] {
         var last: ProcessSummary?
         if let cursor {
@@ -41,8 +47,8 @@ struct ClientProcesses: Sendable {
         }
     }
 
-    /// Runs `body` within `gateway.timeout`.
-    func asking<Value: Sendable>(
+    /// Runs `body` within `gateway.timeout`, and turns a value that PostgreSQL rejects into a `Problem`.
+    func withEngine<Value: Sendable>(
         _ body: @escaping @Sendable (ProcessEngine) async throws -> Value
     ) async throws -> Value {
         do {
@@ -52,12 +58,16 @@ struct ClientProcesses: Sendable {
         }
     }
 
-    /// - Parameter empty: The result while nothing is published, and so there are no tables.
+    /// Runs a query.
+    ///
+    /// - Parameter empty: The result before the first definition is published, when the tables do not exist yet.
     private func reading<Value: Sendable>(
         or empty: Value,
         _ body: @escaping @Sendable (ProcessEngine) async throws -> Value
     ) async throws -> Value {
-        do { return try await asking(body) } catch let error as PostgresError where error.isMissingTable {
+        do {
+            return try await withEngine(body)
+        } catch let error as PostgresError where error.isMissingTable {
             return empty
         }
     }
@@ -68,7 +78,9 @@ struct ClientProcesses: Sendable {
 }
 
 extension PostgresError {
+    /// Whether a value caused the error. SQLSTATE class 22 is "data exception".
     fileprivate var isAboutValue: Bool {
-        if case .invalid = kind { true } else { sqlState?.hasPrefix("22") == true }
+        if case .invalid = kind { return true }
+        return sqlState?.hasPrefix("22") == true
     }
 }

@@ -13,6 +13,7 @@ struct ProcessAccess: Sendable {
     )
 
     let project: String
+    /// The patterns of the roles whose approval steps the client may decide.
     private let roles: [String]
 
     init(client name: String, reading reader: SettingsReader) {

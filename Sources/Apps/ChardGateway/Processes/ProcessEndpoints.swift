@@ -1,14 +1,14 @@
 import CeleryWorker
 import ProcessEngine
 
-/// `/v1/processes`: durable processes.
+/// The endpoints below `/v1/processes`, which start, read, follow and control durable processes.
 enum ProcessEndpoints {
     static let all = [start, list, get, events, signal, decide, cancel]
 
     private static let id = Parameter.path("id", "The ID of the process.", .string(length: 1...255))
     private static let name = Schema.string(length: 1...200)
     private static let note = Schema.string(length: 1...10_000)
-    private static let afterwards = [Endpoint.Response(200, "The process afterwards.", ProcessResource.schema)]
+    private static let commandResponses = [Endpoint.Response(200, "The process afterwards.", ProcessResource.schema)]
 
     private static let start = Endpoint(
         .post,
@@ -33,7 +33,8 @@ enum ProcessEndpoints {
         problems: [.notFound, .keyReused]
     ) { request in
         let starter = try ProcessStarter(request)
-        let details = try await awaited(try await starter.start(), request, starter.processes)
+        let started = try await starter.start()
+        let details = try await waitForEnd(of: started, in: starter.processes, for: request)
         let status = details.summary.status.isOver ? 200 : 202
         return Reply(status, ProcessResource.full(details), location: "/v1/processes/\(details.summary.id)")
     }
@@ -45,7 +46,9 @@ enum ProcessEndpoints {
         summary: "List the client's durable processes, newest first",
         parameters: [
             .query("process", "Only processes with this name."),
-            .query("status", "Only processes with this status.", ProcessResource.status), .cursor, .limit,
+            .query("status", "Only processes with this status.", ProcessResource.status),
+            .cursor,
+            .limit,
         ],
         responses: [.init(200, "One page.", .page("ProcessPage", of: ProcessResource.summarySchema))],
         problems: [.notFound]
@@ -53,11 +56,13 @@ enum ProcessEndpoints {
         var filter = ProcessFilter()
         filter.name = request.parameters["process"]?.stringValue
         if let status = ProcessState.Status(rawValue: request["status"]) { filter.statuses = [status] }
-        let found = try await request.processes.list(filter, after: try request.cursor, limit: request.limit + 1)
-        let page = found.prefix(request.limit)
+
+        // One extra process shows whether there is a next page.
+        let summaries = try await request.processes.list(filter, after: try request.cursor, limit: request.limit + 1)
+        let page = summaries.prefix(request.limit)
         return .page(
             page.map { .map(ProcessResource.summary($0)) },
-            next: found.count > page.count ? page.last?.id : nil
+            next: summaries.count > page.count ? page.last?.id : nil
         )
     }
 
@@ -71,7 +76,9 @@ enum ProcessEndpoints {
         problems: [.notFound]
     ) { request in
         let processes = try request.processes
-        return Reply(200, ProcessResource.full(try await awaited(processes.require(request["id"]), request, processes)))
+        let current = try await processes.require(request["id"])
+        let details = try await waitForEnd(of: current, in: processes, for: request)
+        return Reply(200, ProcessResource.full(details))
     }
 
     private static let events = Endpoint(
@@ -88,16 +95,17 @@ enum ProcessEndpoints {
     ) { request in
         let processes = try request.processes
         let first = try await processes.require(request["id"])
-        let resumed = request["Last-Event-ID"]
-        if first.summary.status.isOver, resumed == first.eventID { return Reply(204) }
+        let lastEventID = request["Last-Event-ID"]
+        if first.summary.status.isOver, lastEventID == first.eventID { return Reply(204) }
+
         return Reply(events: { stream in
             var changes = processes.watch.changes(after: first.summary).makeAsyncIterator()
             var details = first
-            var sent = resumed
+            var sentEventID = lastEventID
             while true {
-                if details.eventID != sent {
+                if details.eventID != sentEventID {
                     try await stream.send("state", ProcessResource.full(details), id: details.eventID)
-                    sent = details.eventID
+                    sentEventID = details.eventID
                 }
                 guard !details.summary.status.isOver, await changes.next() != nil else { return }
                 details = try await processes.require(first.summary.id)
@@ -119,7 +127,7 @@ enum ProcessEndpoints {
                 .optional("value", .any, "The result of the step that receives it."),
             ])
         ),
-        responses: afterwards,
+        responses: commandResponses,
         problems: [.notFound, .conflict]
     ) { request in
         var value = request.body["value"] ?? .null
@@ -127,7 +135,7 @@ enum ProcessEndpoints {
         let name = request.body["name"]?.stringValue ?? ""
         return try await perform(request) { details in
             let signals = details.definition.steps.filter { $0.kind == "signal" }.compactMap(\.target)
-            guard signals.contains(name) else { throw unknown("signal", known: signals, pointer: "/name") }
+            guard signals.contains(name) else { throw unknown("signal", choices: signals, pointer: "/name") }
             return .signal(name, value, id: request.idempotencyKey.map { "\(request.client.name) \($0)" })
         }
     }
@@ -147,14 +155,15 @@ enum ProcessEndpoints {
                 .optional("comment", note, "Recorded with the decision."),
             ])
         ),
-        responses: afterwards,
+        responses: commandResponses,
         problems: [.notFound, .conflict]
     ) { request in
-        let (step, comment) = (request.body["step"]?.stringValue ?? "", request.body["comment"]?.stringValue)
+        let step = request.body["step"]?.stringValue ?? ""
+        let comment = request.body["comment"]?.stringValue
         return try await perform(request) { details in
             guard case .approval(let role) = details.definition[step]?.work else {
                 let steps = details.definition.steps.filter { $0.kind == "approval" }.map(\.name)
-                throw unknown("approval step", known: steps, pointer: "/step")
+                throw unknown("approval step", choices: steps, pointer: "/step")
             }
             guard request.client.processAccess.mayDecide(role: role) else {
                 throw Problem(
@@ -174,7 +183,7 @@ enum ProcessEndpoints {
         id: "cancel_process",
         summary: "Cancel a durable process and compensate its finished steps",
         parameters: [id, .query("reason", "Recorded in the history of the process.", .string(length: 1...1000))],
-        responses: afterwards,
+        responses: commandResponses,
         problems: [.notFound, .conflict]
     ) { request in
         try await perform(request) { details in
@@ -183,7 +192,9 @@ enum ProcessEndpoints {
         }
     }
 
-    /// - Parameter command: Returns nil if the process already is as the client wants it.
+    /// Applies a command to the request's process, and responds with the process afterwards.
+    ///
+    /// - Parameter command: Returns nil if the process is already in the requested state.
     private static func perform(
         _ request: GatewayRequest,
         _ command: (ProcessDetails) throws -> ProcessCommand?
@@ -191,10 +202,11 @@ enum ProcessEndpoints {
         let processes = try request.processes
         let before = try await processes.require(request["id"])
         guard let command = try command(before) else { return Reply(200, ProcessResource.full(before)) }
+
         do {
-            _ = try await processes.asking { try await $0.perform(command, on: before.summary.id) }
-        } catch let refusal as ProcessRefusal {
-            throw Problem(.conflict, "\(refusal)")
+            _ = try await processes.withEngine { try await $0.perform(command, on: before.summary.id) }
+        } catch let rejection as ProcessRefusal {
+            throw Problem(.conflict, "\(rejection)")
         } catch is ProcessMissing {
             throw ClientProcesses.missing
         }
@@ -202,25 +214,27 @@ enum ProcessEndpoints {
     }
 
     /// The process after the time of `Prefer: wait`, or after its end if that comes first.
-    private static func awaited(
-        _ details: ProcessDetails,
-        _ request: GatewayRequest,
-        _ processes: ClientProcesses
+    private static func waitForEnd(
+        of details: ProcessDetails,
+        in processes: ClientProcesses,
+        for request: GatewayRequest
     ) async throws -> ProcessDetails {
         let summary = details.summary
         guard request.wait != nil, !summary.status.isOver else { return details }
         _ = try await request.waiting { await processes.watch.changes(after: summary).contains { $0.status.isOver } }
+
         // The process is stored, so a failure now must not turn the response into an error.
         return (try? await processes.details(summary.id)) ?? details
     }
 
-    private static func unknown(_ kind: String, known: [String], pointer: String) -> Problem {
-        let advice = known.isEmpty ? "" : "; use \(known.joined(separator: ", "))"
+    private static func unknown(_ kind: String, choices: [String], pointer: String) -> Problem {
+        let advice = choices.isEmpty ? "" : "; use \(choices.joined(separator: ", "))"
         return Problem(.invalid, "the process has no such \(kind)\(advice)", pointer: pointer)
     }
 }
 
 extension GatewayRequest {
+    /// The durable processes that the request's client can see.
     var processes: ClientProcesses {
         get throws(Problem) { try gateway.processes.of(client, in: gateway) }
     }
@@ -230,5 +244,6 @@ extension GatewayRequest {
 }
 
 extension ProcessDetails {
+    /// The ID of the server-sent event for this state, which is the number of the latest change.
     fileprivate var eventID: String { String(changes.last?.number ?? 0) }
 }

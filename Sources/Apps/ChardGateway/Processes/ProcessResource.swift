@@ -9,7 +9,7 @@ enum ProcessResource {
         .choice(ProcessState.Status.allCases.map(\.rawValue))
     )
 
-    private static let head: [Schema.Property] = [
+    private static let summaryProperties: [Schema.Property] = [
         .required("id", .string(), "The ID of the process."),
         .required("process", .string(), "The name of its definition."),
         .required("version", .string(), "The version of its definition."),
@@ -40,13 +40,17 @@ enum ProcessResource {
         ])
     )
 
-    static let summarySchema = Schema.named("ProcessSummary", "A durable process in a list.", .object(head))
+    static let summarySchema = Schema.named(
+        "ProcessSummary",
+        "A durable process in a list.",
+        .object(summaryProperties)
+    )
 
     static let schema = Schema.named(
         "Process",
         "A durable process.",
         .object(
-            head + [
+            summaryProperties + [
                 .required("input", .jsonObject, "Its input."),
                 .required("output", .any, "Its output, or null until it has completed."),
                 .required("error_type", .nullable(.string()), "The type of the error that failed it."),
@@ -56,33 +60,46 @@ enum ProcessResource {
         )
     )
 
+    /// The process as a `summarySchema`.
     static func summary(_ process: ProcessSummary) -> CeleryMap {
         [
-            "id": .string(process.displayID), "process": .string(process.name), "version": .string(process.version),
-            "status": .string(process.status.rawValue), "done": .bool(process.status.isOver),
-            "reason": text(process.reason),
-            "created_at": .string(process.started.iso), "ended_at": text(process.ended?.iso),
+            "id": .string(process.displayID),
+            "process": .string(process.name),
+            "version": .string(process.version),
+            "status": .string(process.status.rawValue),
+            "done": .bool(process.status.isOver),
+            "reason": stringOrNull(process.reason),
+            "created_at": .string(process.started.iso),
+            "ended_at": stringOrNull(process.ended?.iso),
         ]
     }
 
+    /// The process as a `schema`.
     static func full(_ details: ProcessDetails) -> CeleryValue {
         var fields = summary(details.summary)
         fields["input"] = .map(details.state.input)
         fields["output"] = details.state.output
-        fields["error_type"] = text(details.state.errorType?.name)
+        fields["error_type"] = stringOrNull(details.state.errorType?.name)
         fields["steps"] = .array(
-            details.steps.map {
+            details.steps.map { step in
                 [
-                    "name": .string($0.name), "kind": .string($0.definition.kind),
-                    "status": .string($0.state.job.status.rawValue),
+                    "name": .string(step.name),
+                    "kind": .string(step.definition.kind),
+                    "status": .string(step.state.job.status.rawValue),
                 ]
             }
         )
         fields["approvals"] = .array(
-            details.approvals.map { ["step": .string($0.step), "role": text($0.role), "until": text($0.until?.iso)] }
+            details.approvals.map { approval in
+                [
+                    "step": .string(approval.step),
+                    "role": stringOrNull(approval.role),
+                    "until": stringOrNull(approval.until?.iso),
+                ]
+            }
         )
         return .map(fields)
     }
 
-    private static func text(_ text: String?) -> CeleryValue { text.map(CeleryValue.string) ?? .null }
+    private static func stringOrNull(_ text: String?) -> CeleryValue { text.map(CeleryValue.string) ?? .null }
 }

@@ -4,8 +4,15 @@ import Synchronization
 
 /// The process database of each environment. It connects on first use.
 final class ProcessService: GatewayPart {
-    private let databases = Mutex<[String: (engine: ProcessEngine, watch: ProcessWatch)]>([:])
+    private struct Database {
+        let engine: ProcessEngine
+        let watch: ProcessWatch
+    }
 
+    /// The databases that have been used, by the name of their environment.
+    private let databases = Mutex<[String: Database]>([:])
+
+    /// The processes that a client can see, in the environment that holds its state.
     func of(_ client: GatewayClient, in gateway: Gateway) throws(Problem) -> ClientProcesses {
         let environment = gateway.environments.base(client: client.name)
         let database = databases.withLock { databases in
@@ -13,7 +20,7 @@ final class ProcessService: GatewayPart {
                 let url = environment.celery.configuration.section(ProcessSettings.self).url
             {
                 let engine = ProcessEngine(environment.celery, url)
-                databases[environment.name] = (engine, ProcessWatch(engine))
+                databases[environment.name] = Database(engine: engine, watch: ProcessWatch(engine))
             }
             return databases[environment.name]
         }
@@ -29,9 +36,15 @@ final class ProcessService: GatewayPart {
         )
     }
 
+    /// Waits until it is cancelled, and then closes the databases. `close()` cannot do that, because it is synchronous.
     func run(in gateway: Gateway) async {
         while !Task.isCancelled { try? await Task.sleep(for: .seconds(3600)) }
+
+        // Closing needs a new task, because this one is cancelled.
         let engines = databases.withLock { $0.values.map(\.engine) }
-        await Task { for engine in engines { await engine.close() } }.value
+        let closing = Task {
+            for engine in engines { await engine.close() }
+        }
+        await closing.value
     }
 }

@@ -17,6 +17,7 @@ struct ProcessStarter: Sendable {
         "the idempotency key has started a process with a different request; use a new key"
     )
 
+    /// Checks the request against the client's policy.
     init(_ request: GatewayRequest) throws {
         let client = request.client
         let body = request.body
@@ -24,6 +25,7 @@ struct ProcessStarter: Sendable {
         var input = body["input"] ?? [:]
         try client.policy.authorize(process: name)
         try client.policy.authorize(input: &input)
+
         process = ProcessStart(name, input: input.mapValue ?? [:], project: client.processAccess.project)
         if let text = body["version"]?.stringValue {
             process.version = VersionRange(text)
@@ -35,6 +37,7 @@ struct ProcessStarter: Sendable {
                 )
             }
         }
+
         webhook = body["webhook"]?.stringValue
         if let webhook { try request.gateway.webhooks.check(webhook, of: request) }
         id = request.idempotencyKey.map { TaskID.named("gateway \(client.name) \($0)") } ?? TaskID.make()
@@ -42,6 +45,7 @@ struct ProcessStarter: Sendable {
         self.request = request
     }
 
+    /// Starts the process, or returns the one that an earlier request with the same idempotency key has started.
     func start() async throws -> ProcessDetails {
         let gateway = request.gateway
         let client = request.client
@@ -54,14 +58,16 @@ struct ProcessStarter: Sendable {
             }
             try await claimKey()
         }
+
         do {
             try await gateway.limits.start(by: client)
         } catch let denial as Problem {
             await forgetKey()
             throw denial
         }
+
         do {
-            // First, so that no process exists without its webhook.
+            // The webhook is stored first, so that no process exists without it.
             if let webhook { try await gateway.webhooks.queue(of: client).register([(subject, webhook)]) }
             try await submit()
         } catch {
@@ -80,7 +86,7 @@ struct ProcessStarter: Sendable {
 
     private func submit() async throws {
         do {
-            _ = try await processes.asking { try await $0.start(process, id: id) }
+            _ = try await processes.withEngine { try await $0.start(process, id: id) }
         } catch is ProcessConflict {
             throw Self.keyReused
         } catch let error where error is ProcessRefusal || error is TemplateError {
@@ -88,6 +94,7 @@ struct ProcessStarter: Sendable {
         }
     }
 
+    /// Binds the idempotency key to this request's body, and throws if it belongs to another body.
     private func claimKey() async throws {
         let context = request.gateway.context
         let fingerprint = IdempotencyKey(id, body: request.body).fingerprint

@@ -7,16 +7,19 @@ import ChardServices
 /// It does nothing unless results expire before `gateway.retention`. Each client has a sorted set `unfinished` of task
 /// IDs, whose scores are the times of their next checks.
 struct ExpiryWatch: Sendable {
-    private static let batch = 200
+    private static let batchSize = 200
 
     let context: GatewayContext
     /// The shortest time for which a result is kept, if it is known.
     let resultLifetime: @Sendable () -> Duration?
 
+    /// The time between two checks of a task, or nil if results outlast the retention.
     private var interval: Duration? {
-        resultLifetime().flatMap { $0 < context.settings.retention ? max($0 / 4, .milliseconds(100)) : nil }
+        guard let lifetime = resultLifetime(), lifetime < context.settings.retention else { return nil }
+        return max(lifetime / 4, .milliseconds(100))
     }
 
+    /// Schedules the first check of new tasks.
     func add(_ entries: [(id: String, lifetime: Duration)], of client: String) async throws {
         guard let interval else { return }
         var arguments: [any RedisArgument] = [interval.milliseconds]
@@ -35,27 +38,32 @@ struct ExpiryWatch: Sendable {
         await BackgroundLoop("reading results before they expire", every: .seconds(1), for: context.celery) { _ in
             guard let interval else { return nil }
             var hasMore = false
-            for client in context.settings.clientNames where try await check(client, every: interval, in: gateway) {
-                hasMore = true
+            for client in context.settings.clientNames {
+                if try await check(client, every: interval, in: gateway) { hasMore = true }
             }
             return hasMore ? .zero : min(interval, .seconds(5))
         }.run()
     }
 
+    /// Reads the client's tasks whose check is due.
+    ///
     /// - Returns: Whether more tasks may be due.
     private func check(_ client: String, every interval: Duration, in gateway: Gateway) async throws -> Bool {
-        let arguments = [interval.milliseconds, Self.batch]
+        let arguments = [interval.milliseconds, Self.batchSize]
         let reply = try await context.redis.evaluate(
             GatewayScripts.claimExpiryChecks,
             keys: [key(client)],
             arguments: arguments
         )
         let ids = (reply.array ?? []).compactMap(\.text)
-        // Reading a task records its end.
-        let views = try await gateway.tasks.views(of: ids, client: client, in: gateway)
-        let over = zip(ids, views).filter { $1?.hasEnded != false }.map(\.0)
-        if !over.isEmpty { _ = try await context.redis.send(RedisCommand("ZREM", key: key(client), arguments: over)) }
-        return ids.count == Self.batch
+
+        // Reading a task stores its final state in the ledger.
+        let views = try await gateway.tasks.views(of: ids, client: client)
+        let finishedIDs = zip(ids, views).compactMap { id, view in view?.hasEnded == false ? nil : id }
+        if !finishedIDs.isEmpty {
+            _ = try await context.redis.send(RedisCommand("ZREM", key: key(client), arguments: finishedIDs))
+        }
+        return ids.count == Self.batchSize
     }
 
     private func key(_ client: String) -> String { context.prefix(of: client) + "unfinished" }

@@ -7,11 +7,16 @@ import Synchronization
 
 /// The states of one environment's tasks. They come from Redis, or from the app if only it can read them.
 final class TaskStates: Sendable {
+    /// A database reads one task at a time, so each call to the app gets only this many, and the whole timeout.
+    private static let tasksPerAppCall = 25
+
     private let results: RedisResults
     private let app: AppProcess?
+    /// Whether the app stores its results in the gateway's Redis, in a format that the gateway can read.
     private let sharesBackend: Bool
     private let subscriber: RedisSubscriber
     private let context: GatewayContext
+    /// The number of requests that are polling the app for a state.
     private let pollers = Atomic(0)
     private var timeout: Duration { context.settings.timeout }
 
@@ -31,19 +36,24 @@ final class TaskStates: Sendable {
     /// The app, if it reads this task's state.
     func reader(of task: String) -> AppProcess? {
         guard let description = app?.description else { return nil }
-        return description.results == .backend && !sharesBackend || description.ownBackends.contains(task) ? app : nil
+        let hasOtherBackend = description.results == .backend && !sharesBackend
+        return hasOtherBackend || description.ownBackends.contains(task) ? app : nil
     }
 
-    /// The app's backend comes first. Command tasks and Swift tasks store their states in Redis also beside it.
+    /// The stored state of each task, or nil if it has none.
+    ///
+    /// The app's backend is read first, and then Redis, where command tasks and Swift tasks store their states in any
+    /// case.
     func current(_ tasks: [TaskRecord]) async throws -> [ResultMeta?] {
         var states = try await inApp(tasks)
-        let places = states.indices.filter { states[$0] == nil }
-        guard !places.isEmpty else { return states }
-        let commands = places.map { RedisCommand("GET", key: results.commands.key(of: tasks[$0].id)) }
+        let indices = states.indices.filter { states[$0] == nil }
+        guard !indices.isEmpty else { return states }
+
+        let commands = indices.map { RedisCommand("GET", key: results.commands.key(of: tasks[$0].id)) }
         let replies = try await results.client.pipeline(commands, timeout: timeout)
         if let error = replies.lazy.compactMap(\.firstError).first { throw RedisError.server(error) }
-        for (place, reply) in zip(places, replies) {
-            states[place] = try reply.bytes.map { try Self.state($0, of: tasks[place].id) }
+        for (index, reply) in zip(indices, replies) {
+            states[index] = try reply.bytes.map { try Self.state($0, of: tasks[index].id) }
         }
         return states
     }
@@ -51,13 +61,13 @@ final class TaskStates: Sendable {
     private func inApp(_ tasks: [TaskRecord]) async throws -> [ResultMeta?] {
         var states = [ResultMeta?](repeating: nil, count: tasks.count)
         guard let app else { return states }
-        let places = tasks.indices.filter { reader(of: tasks[$0].task) != nil }
-        // A database answers for one task at a time, and each part gets the whole timeout.
-        for start in stride(from: 0, to: places.count, by: 25) {
-            let part = places[start...].prefix(25)
-            let names = part.map { CeleryValue.array([.string(tasks[$0].task), .string(tasks[$0].id)]) }
-            for (place, text) in zip(part, try await app.ask("states", ["tasks": .array(names)]).arrayValue ?? []) {
-                states[place] = text.stringValue.map { Self.meta(Array($0.utf8), of: tasks[place].id) }
+        let indices = tasks.indices.filter { reader(of: tasks[$0].task) != nil }
+        for start in stride(from: 0, to: indices.count, by: Self.tasksPerAppCall) {
+            let part = indices[start...].prefix(Self.tasksPerAppCall)
+            let namesAndIDs = part.map { CeleryValue.array([.string(tasks[$0].task), .string(tasks[$0].id)]) }
+            let reply = try await app.ask("states", ["tasks": .array(namesAndIDs)])
+            for (index, text) in zip(part, reply.arrayValue ?? []) {
+                states[index] = text.stringValue.map { Self.meta(Array($0.utf8), of: tasks[index].id) }
             }
         }
         return states
@@ -68,16 +78,19 @@ final class TaskStates: Sendable {
     /// - Parameter everyState: False if only the final state matters.
     func follow(_ record: TaskRecord, everyState: Bool, _ receive: (TaskView) async throws -> Void) async throws {
         guard reader(of: record.task) == nil else { return try await poll(record, receive) }
+
         let key = results.commands.key(of: record.id)
         let subscription = try await subscriber.subscribe(key, buffering: everyState ? 4 : 1, timeout: timeout)
         defer { subscription.cancel() }
         // The nodes of a cluster silently drop what is published while they cannot reach each other.
-        let doubt = results.client.url.isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
-        defer { doubt?.cancel() }
+        let gapCheck = results.client.url.isCluster ? Task { await subscription.suspectGaps(every: .seconds(5)) } : nil
+        defer { gapCheck?.cancel() }
+
         var events = subscription.events.makeAsyncIterator()
         var view = try await read(record, at: key)
         try await receive(view)
-        // The end replaces the last progress report in Redis, so that report may exist only as a message.
+
+        // The final state replaces the last progress report in Redis, so that report may exist only as a message.
         var lastReport: TaskView?
         while !view.hasEnded {
             guard let event = await events.next() else { throw CancellationError() }
@@ -97,17 +110,18 @@ final class TaskStates: Sendable {
         }
     }
 
-    /// Most backends send no notifications. The interval grows with the wait and with the number of waiters.
+    /// Follows a task through the app, because most backends send no notifications. The interval grows with the wait
+    /// and with the number of waiting requests.
     private func poll(_ record: TaskRecord, _ receive: (TaskView) async throws -> Void) async throws {
         pollers.add(1, ordering: .relaxed)
         defer { pollers.subtract(1, ordering: .relaxed) }
-        var pause = Duration.milliseconds(20)
+        var interval = Duration.milliseconds(20)
         while true {
             let view = TaskView(record: record, meta: try await current([record])[0])
             try await receive(view)
             if view.hasEnded { return }
-            try await context.clock.sleep(for: max(pause, .milliseconds(2) * pollers.load(ordering: .relaxed)))
-            pause = min(pause * 1.25, .milliseconds(500))
+            try await context.clock.sleep(for: max(interval, .milliseconds(2) * pollers.load(ordering: .relaxed)))
+            interval = min(interval * 1.25, .milliseconds(500))
         }
     }
 
@@ -115,13 +129,16 @@ final class TaskStates: Sendable {
         try Self.view(of: record, await results.client.send(RedisCommand("GET", key: key), timeout: timeout).bytes)
     }
 
-    /// Not inlined, which keeps the large `ResultMeta` out of the frame of a waiting request.
+    /// This is not inlined, which keeps the large `ResultMeta` out of the frame of a waiting request.
     @inline(never)
     private static func view(of record: TaskRecord, _ bytes: [UInt8]?) throws -> TaskView {
         TaskView(record: record, meta: try bytes.map { try state($0, of: record.id) })
     }
 
-    /// - Throws: For a missing key. A failure would be made final, although the result can be read later.
+    /// Decodes a stored state.
+    ///
+    /// - Throws: A `Problem` if the encryption key is missing, because the result can be read once the key is
+    ///   configured.
     private static func state(_ bytes: [UInt8], of id: String) throws(Problem) -> ResultMeta {
         do {
             return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))
@@ -136,6 +153,7 @@ final class TaskStates: Sendable {
         }
     }
 
+    /// Decodes a stored state. One that cannot be decoded becomes the state UNREADABLE.
     static func meta(_ bytes: [UInt8], of id: String) -> ResultMeta {
         do {
             return try VerbatimResult.meta(json: ResultMeta.text(stored: bytes))

@@ -1,48 +1,65 @@
 import CeleryWorker
 import ChardRedis
 
-/// How a worker stores results, as far as its replies to `report` and `conf` show. They mask secrets and key prefixes.
+/// How a worker stores results, as far as its replies to `report` and `conf` show. Those replies mask secrets and key
+/// prefixes.
 struct WorkerResultSettings: Sendable {
+    /// The URL of the worker's result backend.
     private let backend: String?
+    /// The worker's Celery settings by their current names, or nil if it did not report them.
     private let settings: [String: CeleryValue]?
 
     init(report: CeleryValue?, conf: CeleryValue?) {
         // `conf` does not show a URL that comes from the environment.
-        backend = (report?["ok"]?.stringValue?.firstMatch(of: /transport:\S* results:(\S+)/)).map { String($0.1) }
-        settings = conf?.mapValue.flatMap { map in
-            map["error"] == nil ? Dictionary(map.map { (Self.name($0.key), $0.value) }) { first, _ in first } : nil
+        let reportText = report?["ok"]?.stringValue ?? ""
+        backend = reportText.firstMatch(of: /transport:\S* results:(?<url>\S+)/).map { String($0.url) }
+
+        if let conf = conf?.mapValue, conf["error"] == nil {
+            settings = Dictionary(conf.map { (Self.name($0.key), $0.value) }) { first, _ in first }
+        } else {
+            settings = nil
         }
     }
 
-    /// Django's settings have a namespace, and older apps use the names of Celery 3.
+    /// The current name of a setting. Django's settings have a namespace, and older apps use the names of Celery 3.
     private static func name(_ key: String) -> String {
         let name = String(key.lowercased().trimmingPrefix("celery_"))
         return name == "task_result_expires" ? "result_expires" : name
     }
 
-    /// Why a gateway with these settings cannot see the worker's results, as in "worker@host …".
+    /// Why a gateway with the settings `own` cannot see the worker's results. The text continues a sentence whose
+    /// subject is the worker.
     ///
-    /// - Parameter hasSeenResults: Outranks the key prefix, whose value is unknown.
+    /// - Parameter hasSeenResults: Whether the gateway has read a result of this worker's tasks. The key prefixes must
+    ///   then be equal, although the worker masks its prefix.
     func obstacle(for own: ResultBackendSettings, hasSeenResults: Bool) -> String? {
         if let backend {
             guard ["redis", "sentinel", "valkey", "socket", "unix"].contains(where: backend.contains) else {
                 return "does not store results in Redis"
             }
-            let number = backend.wholeMatch(of: /rediss?:\/\/[^\/]*\/(\d+)\/?(?:\?.*)?/).flatMap { Int($0.1) }
-            if let number, let ours = own.url?.database, number != ours {
-                return "stores results in the Redis database \(number), not in \(ours)"
+            if let database = Self.database(in: backend), let ownDatabase = own.url?.database, database != ownDatabase {
+                return "stores results in the Redis database \(database), not in \(ownDatabase)"
             }
         }
+
         guard let settings else { return nil }
-        if let serializer = settings["result_serializer"]?.stringValue,
-            ["pickle", "msgpack", "yaml"].contains(serializer)
-        {
+        let unreadableSerializers = ["pickle", "msgpack", "yaml"]
+        if let serializer = settings["result_serializer"]?.stringValue, unreadableSerializers.contains(serializer) {
             return "has the result_serializer \(serializer)"
         }
-        let hasPrefix = settings["result_backend_transport_options"]?["global_keyprefix"] != nil
+
         // An environment adds a prefix that only some workers show.
-        guard !hasSeenResults, own.environmentPrefix.isEmpty, hasPrefix == own.keyPrefix.isEmpty else { return nil }
-        return hasPrefix ? "has a global_keyprefix" : "does not have the gateway's result_backend.key_prefix"
+        guard !hasSeenResults, own.environmentPrefix.isEmpty else { return nil }
+        let workerHasPrefix = settings["result_backend_transport_options"]?["global_keyprefix"] != nil
+        let gatewayHasPrefix = !own.keyPrefix.isEmpty
+        guard workerHasPrefix != gatewayHasPrefix else { return nil }
+        return workerHasPrefix ? "has a global_keyprefix" : "does not have the gateway's result_backend.key_prefix"
+    }
+
+    /// The number of the database in a Redis URL, if the URL has one.
+    private static func database(in url: String) -> Int? {
+        guard let match = url.wholeMatch(of: /rediss?:\/\/[^\/]*\/(?<database>\d+)\/?(?:\?.*)?/) else { return nil }
+        return Int(match.database)
     }
 
     /// A setting with which `chard -A` keeps its revocations apart from those of a gateway without `-A`.
@@ -50,17 +67,21 @@ struct WorkerResultSettings: Sendable {
         ["result_compression", "result_failure_expires"].first { settings?[$0]?.isNull == false }
     }
 
-    /// The shortest time for which it keeps a final state, if it differs from Celery's default.
+    /// The shortest time for which the worker keeps a final state, if it differs from Celery's default.
     var resultLifetime: Duration? {
-        ["result_expires", "result_failure_expires"].compactMap { settings?[$0].flatMap(Self.seconds) }
-            .filter { 0 < $0 && $0 < 1e9 }.min().map { .seconds($0) }
+        let lifetimes = ["result_expires", "result_failure_expires"].compactMap { settings?[$0].flatMap(Self.seconds) }
+        let shortest = lifetimes.filter { 0 < $0 && $0 < 1e9 }.min()
+        return shortest.map { .seconds($0) }
     }
 
-    /// A number, or a `timedelta` as Python prints it.
+    /// Reads a number of seconds, or a `timedelta` as Python prints it.
     private static func seconds(_ value: CeleryValue) -> Double? {
         guard let text = value.stringValue else { return value.doubleValue }
-        guard let match = text.wholeMatch(of: /(?:(\d+) days?, )?(\d+):(\d+):([\d.]+)/) else { return Double(text) }
-        let parts = [match.1 ?? "0", match.2, match.3, match.4].compactMap { Double($0) }
-        return zip(parts, [86_400, 3600, 60, 1]).map(*).reduce(0, +)
+        let timedelta = /(?:(?<days>\d+) days?, )?(?<hours>\d+):(?<minutes>\d+):(?<seconds>[\d.]+)/
+        guard let match = text.wholeMatch(of: timedelta) else { return Double(text) }
+
+        let parts = [match.days ?? "0", match.hours, match.minutes, match.seconds].compactMap { Double($0) }
+        let secondsPerUnit: [Double] = [86_400, 3600, 60, 1]
+        return zip(parts, secondsPerUnit).map(*).reduce(0, +)
     }
 }

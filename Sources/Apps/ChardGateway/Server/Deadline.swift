@@ -5,22 +5,27 @@ import CeleryWorker
 /// Unlike `withTimeout`, it does not wait for `body` to notice its cancellation. Some calls to a frozen server never do.
 func withDeadline<Value: Sendable>(
     _ limit: Duration,
-    _ what: String,
+    _ operation: String,
     clock: any EngineClock,
     _ body: @escaping @Sendable () async throws -> Value
 ) async throws -> Value {
-    let (outcomes, outcome) = AsyncThrowingStream<Value, any Error>.makeStream()
+    let (outcomes, continuation) = AsyncThrowingStream<Value, any Error>.makeStream()
     let work = clock.spawn {
-        do { outcome.yield(try await body()) } catch { outcome.finish(throwing: error) }
+        do {
+            continuation.yield(try await body())
+        } catch {
+            continuation.finish(throwing: error)
+        }
     }
     let timer = Task(executorPreference: clock.executor) {
         try await clock.sleep(for: limit)
-        outcome.finish(throwing: CeleryError.timedOut(what))
+        continuation.finish(throwing: CeleryError.timedOut(operation))
     }
     defer {
         work.cancel()
         timer.cancel()
     }
+
     for try await value in outcomes { return value }
     throw CancellationError()
 }

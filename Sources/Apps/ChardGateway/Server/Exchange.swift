@@ -5,29 +5,31 @@ import NIOHTTP1
 /// One request and the means to respond to it, for use from any task.
 final class Exchange: Sendable {
     let head: RequestHead
-    /// Without the `?`, and not decoded.
+    /// The query without its `?`. It is not percent-decoded.
     let query: Substring
     let waits: Waits
     private let connection: NIOLoopBound<HTTPConnection>
     private let executor: LoopExecutor
 
-    /// Must be called on the connection's loop.
+    /// The initializer must be called on the connection's event loop.
     init(_ head: HTTPRequestHead, peer: SocketAddress?, connection: HTTPConnection, executor: LoopExecutor) {
         let target = head.uri.utf8
-        let mark = target.firstIndex(of: UInt8(ascii: "?"))
+        let questionMark = target.firstIndex(of: UInt8(ascii: "?"))
         self.head = RequestHead(
             id: RequestID.accepted(head.headers.first(name: "X-Request-ID")),
             method: head.method.rawValue,
-            path: mark.map { String(Substring(target[..<$0])) } ?? head.uri,
+            path: questionMark.map { String(Substring(target[..<$0])) } ?? head.uri,
             headers: head.headers,
             peer: peer
         )
-        query = mark.map { Substring(target[target.index(after: $0)...]) } ?? ""
+        query = questionMark.map { Substring(target[target.index(after: $0)...]) } ?? ""
         waits = Waits(on: executor)
         self.connection = NIOLoopBound(connection, eventLoop: executor.loop)
         self.executor = executor
     }
 
+    /// Reads the whole body.
+    ///
     /// - Throws: `Problem` as soon as the body is known to be larger than `limit`, or if it does not arrive.
     func body(limit: Int) async throws -> [UInt8] {
         try await withCheckedThrowingContinuation { reader in
@@ -43,19 +45,17 @@ final class Exchange: Sendable {
         guard case .events(let produce) = reply.body else { return }
         defer { executor.onLoop { [connection] in connection.value.endResponse() } }
         guard head.method != "HEAD" else { return }
+
         let stream = EventStream { [connection, executor] bytes in
             let written = executor.loop.makePromise(of: Void.self)
             executor.onLoop { connection.value.write(event: bytes, promise: written) }
-            do { try await written.futureResult.get() } catch { throw CancellationError() }
+            do {
+                try await written.futureResult.get()
+            } catch {
+                // A failed write means that the client has left, which is not a failure of the gateway.
+                throw CancellationError()
+            }
         }
         try await waits.run(for: nil, of: head, access: access) { try await produce(stream) }
-    }
-}
-
-enum RequestID {
-    /// The client's ID if it is safe for logs and headers, or a new one.
-    static func accepted(_ id: String?) -> String {
-        guard let id, 1...128 ~= id.utf8.count, id.utf8.allSatisfy({ 0x21...0x7E ~= $0 }) else { return TaskID.make() }
-        return id
     }
 }

@@ -40,25 +40,23 @@ package final class GatewayServer: Sendable {
         }
         raiseFileLimit()
         try await gateway.tasks.start()
-        let responder = Responder(gateway, health: status)
-        // The publisher and the Redis client have a thread each, and are as busy as a loop.
+
+        // The loops get half of the cores, because the threads of the publisher and the Redis client are as busy.
         let group = MultiThreadedEventLoopGroup(numberOfThreads: min(max(1, System.coreCount / 2), 8))
+        let responder = Responder(gateway, health: status)
         let sets = group.makeIterator().map { loop in
-            ConnectionSet(on: loop, load: status.load, maxConnections: settings.maxConnections) {
-                await responder.respond(to: $0)
+            ConnectionSet(on: loop, load: status.load, maxConnections: settings.maxConnections) { exchange in
+                await responder.respond(to: exchange)
             }
         }
-        let channel = try await listen(on: group, sets)
-        let background = Task { [gateway, status] in
-            await withDiscardingTaskGroup { group in
-                for part in gateway.parts { group.addTask { await part.run(in: gateway) } }
-                group.addTask { await GatewayReplicas.report(status, of: gateway) }
-            }
-        }
+        let channel = try await listen(on: group, sets: sets)
+        let background = Task { await runBackgroundWork() }
+
         let port = channel.localAddress?.port ?? settings.port
         status.port.store(port, ordering: .relaxed)
         await shutdown(listener.url(boundPort: port))
-        await drain(channel, sets)
+
+        await drain(channel, sets: sets)
         background.cancel()
         await background.value
     }
@@ -66,7 +64,16 @@ package final class GatewayServer: Sendable {
     /// Makes `/ready` fail, so that load balancers stop sending requests.
     package func announceShutdown() { status.load.isStopping.store(true, ordering: .relaxed) }
 
-    private func listen(on group: any EventLoopGroup, _ sets: [ConnectionSet]) async throws -> any Channel {
+    private func runBackgroundWork() async {
+        await withDiscardingTaskGroup { [gateway, status] group in
+            for part in gateway.parts {
+                group.addTask { await part.run(in: gateway) }
+            }
+            group.addTask { await GatewayReplicas.report(status, of: gateway) }
+        }
+    }
+
+    private func listen(on group: any EventLoopGroup, sets: [ConnectionSet]) async throws -> any Channel {
         let bootstrap = ServerBootstrap(group: group)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .serverChannelOption(.backlog, value: 4096)
@@ -95,15 +102,20 @@ package final class GatewayServer: Sendable {
         }
     }
 
+    /// Adds the handlers that serve HTTP/1.1 on one connection.
     static func addHTTP(to pipeline: ChannelPipeline.SynchronousOperations, in set: ConnectionSet) throws {
         var limits = NIOHTTPDecoderLimitConfiguration()
-        (limits.maxHeaderFieldSize, limits.maxHeaderListSize, limits.maxHeaderFieldCount) = (16 << 10, 32 << 10, 100)
+        limits.maxHeaderFieldSize = 16 << 10
+        limits.maxHeaderListSize = 32 << 10
+        limits.maxHeaderFieldCount = 100
+
         try pipeline.addHandler(HTTPResponseEncoder())
         try pipeline.addHandler(ByteToMessageHandler(HTTPRequestDecoder(limitConfiguration: limits)))
         try pipeline.addHandler(HTTPConnection(in: set))
     }
 
-    private func drain(_ channel: any Channel, _ sets: [ConnectionSet]) async {
+    /// Stops accepting connections after `gateway.drain_delay`, and waits for the requests in progress.
+    private func drain(_ channel: any Channel, sets: [ConnectionSet]) async {
         let load = status.load
         let context = gateway.context
         announceShutdown()
@@ -111,6 +123,7 @@ package final class GatewayServer: Sendable {
         try? await context.clock.sleep(for: context.settings.drainDelay)
         try? await channel.close()
         for set in sets { set.drain() }
+
         // A request makes at most four calls to the broker and Redis.
         let deadline = context.clock.now.advanced(by: context.settings.timeout * 4)
         while load.requests.load(ordering: .relaxed) + load.connections.load(ordering: .relaxed) > 0 {
@@ -122,14 +135,15 @@ package final class GatewayServer: Sendable {
         }
     }
 
-    /// The usual soft limit of 1,024 open files is far below `gateway.max_connections`.
+    /// Raises the soft limit of open files, which is usually 1,024 and so far below `gateway.max_connections`.
     private func raiseFileLimit() {
         let resource = Int32(RLIMIT_NOFILE.rawValue)
-        let wanted = rlim_t(gateway.context.settings.maxConnections + 200)
+        let otherFiles = 200
+        let required = rlim_t(gateway.context.settings.maxConnections + otherFiles)
         var limit = rlimit()
-        guard getrlimit(resource, &limit) == 0, limit.rlim_cur < wanted else { return }
-        limit.rlim_cur = min(wanted, limit.rlim_max)
-        if setrlimit(resource, &limit) != 0 || limit.rlim_cur < wanted {
+        guard getrlimit(resource, &limit) == 0, limit.rlim_cur < required else { return }
+        limit.rlim_cur = min(required, limit.rlim_max)
+        if setrlimit(resource, &limit) != 0 || limit.rlim_cur < required {
             gateway.context.logger.warning(
                 "gateway: the limit of \(limit.rlim_max) open files is too low for gateway.max_connections; raise it with ulimit -n or LimitNOFILE"
             )

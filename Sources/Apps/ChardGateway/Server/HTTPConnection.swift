@@ -2,50 +2,77 @@ import NIOCore
 import NIOHTTP1
 import Synchronization
 
-/// Serves the requests of one HTTP/1.1 connection, one after the other.
+/// Serves the requests of one HTTP/1.1 connection, one after the other, and enforces the connection's limits and
+/// timeouts.
 ///
-/// It uses NIO directly: an open request then needs no task per connection, and a body can be rejected before it is read.
+/// It starts a task for each request, which reads the body and responds through an `Exchange`. All methods must be
+/// called on the connection's event loop. `GatewayServer` explains why this is not Hummingbird.
 final class HTTPConnection: ChannelDuplexHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundIn = Never
     typealias OutboundOut = HTTPServerResponsePart
 
     private enum Timeout {
-        /// Longer than that of common load balancers, so that they close first.
+        /// The time between two requests. It is longer than that of common load balancers, so that they close first.
         static let idle = TimeAmount.seconds(75)
-        /// For the first request's headers, and for each body.
+        /// The time for the headers of the first request, and for the body of each request.
         static let request = TimeAmount.seconds(30)
+        /// The time in which a connection beyond `gateway.max_connections` must send a request to get its 503.
+        static let overLimit = TimeAmount.seconds(2)
+        /// The time in which the socket must take a response or an event.
         static let write = TimeAmount.seconds(120)
-        /// Closing with unread input resets the connection, and the client may lose the response.
+        /// How long the rest of a rejected body is read and discarded. Closing with unread input resets the
+        /// connection, and the client may then lose the response.
         static let linger = TimeAmount.seconds(10)
+        /// The longest silence of a stream, after which a comment keeps proxies from closing it.
         static let keepAlive = TimeAmount.seconds(15)
     }
 
+    /// What happens to the body of a request as it arrives.
+    private enum BodyState {
+        /// The handler is not waiting for the body, so at most `readAhead` bytes are read.
+        case buffering
+        /// The handler is waiting for a body of at most `limit` bytes.
+        case awaited(limit: Int, reader: CheckedContinuation<[UInt8], any Error>)
+        /// The body cannot be delivered, and the rest of it is discarded.
+        case failed(Problem)
+    }
+
+    private enum ResponseState: Equatable {
+        case notStarted
+        case started(closesConnection: Bool)
+    }
+
+    /// The request in progress.
     private struct Request {
         var head: HTTPRequestHead
         var waits: Waits?
         var body: [UInt8] = []
+        var bodyState = BodyState.buffering
+        /// Whether the whole request has been read from the socket.
         var isComplete = false
-        /// Set while the handler waits for the body.
-        var reader: (limit: Int, continuation: CheckedContinuation<[UInt8], any Error>)?
-        /// Why the body will not arrive.
-        var failure: Problem?
-        var isAnswered = false
-        var closes = false
+        var response = ResponseState.notStarted
     }
 
-    /// The most bytes that are read before the client is authenticated.
+    /// The most bytes of a body that are read before the client is authenticated.
     private static let readAhead = 64 << 10
 
     private let set: ConnectionSet
+    /// Nil once the connection is closed.
     private var context: ChannelHandlerContext?
+    /// Nil while the connection is idle.
     private var request: Request?
-    /// Pipelined requests.
+    /// The parts of pipelined requests, which wait for the end of the current response.
     private var backlog = CircularBuffer<HTTPServerRequestPart>(initialCapacity: 1)
+    /// Whether a read from the socket was held back, and must be resumed later.
     private var isReadHeld = false
+    /// Whether the connection was accepted beyond `gateway.max_connections`.
     private var isOverLimit = false
+    /// Whether the client has sent invalid HTTP, after which no further request can be parsed.
     private var hasBrokenInput = false
+    /// When the timeout of the current step ends. Nil while a handler runs or a stream has nothing to write.
     private var deadline: NIODeadline?
+    /// When the next comment of a stream is due. Nil unless the response is a stream.
     private var nextKeepAlive: NIODeadline?
 
     init(in set: ConnectionSet) { self.set = set }
@@ -55,7 +82,7 @@ final class HTTPConnection: ChannelDuplexHandler {
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
         isOverLimit = !set.insert(self)
-        deadline = context.eventLoop.now + (isOverLimit ? .seconds(2) : Timeout.request)
+        deadline = context.eventLoop.now + (isOverLimit ? Timeout.overLimit : Timeout.request)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
@@ -67,11 +94,19 @@ final class HTTPConnection: ChannelDuplexHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let part = unwrapInboundIn(data)
-        if request?.isComplete == true { backlog.append(part) } else { receive(part) }
+        if request?.isComplete == true {
+            backlog.append(part)
+        } else {
+            receive(part)
+        }
     }
 
     func read(context: ChannelHandlerContext) {
-        if wantsInput { context.read() } else { isReadHeld = true }
+        if wantsInput {
+            context.read()
+        } else {
+            isReadHeld = true
+        }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -82,19 +117,28 @@ final class HTTPConnection: ChannelDuplexHandler {
         }
         guard !hasBrokenInput else { return }
         hasBrokenInput = true
+
         let problem =
             error == .headerOverflow
             ? Problem(.headersTooLarge, "the request has more than 100 headers, or more than 32 KiB of them")
             : Problem(.malformed, "the request is not valid HTTP/1.1: \(error)")
-        guard request == nil else { return failBody(problem) }
-        request = Request(head: HTTPRequestHead(version: .http1_1, method: .GET, uri: "/"))
-        reject(problem)
+        if request == nil {
+            // The response needs a request to belong to, and the real one could not be parsed.
+            request = Request(head: HTTPRequestHead(version: .http1_1, method: .GET, uri: "/"))
+            reject(problem)
+        } else {
+            failBody(problem)
+        }
     }
 
+    /// Whether to read from the socket. Not reading bounds the memory of pipelined requests and unrequested bodies.
     private var wantsInput: Bool {
         guard backlog.isEmpty else { return false }
-        guard let request, request.reader == nil, !request.isAnswered else { return true }
-        return request.body.count <= Self.readAhead
+        guard let request, request.response == .notStarted else { return true }
+        switch request.bodyState {
+        case .awaited, .failed: return true
+        case .buffering: return request.body.count <= Self.readAhead
+        }
     }
 
     private func resumeReading() {
@@ -105,14 +149,16 @@ final class HTTPConnection: ChannelDuplexHandler {
 
     private func receive(_ part: HTTPServerRequestPart) {
         switch part {
-        case .head(let head): start(head)
+        case .head(let head):
+            start(head)
         case .body(let buffer):
-            guard request?.isAnswered == false, request?.failure == nil else { return }
+            guard request?.response == .notStarted else { return }
+            if case .failed = request?.bodyState { return }
             request?.body.append(contentsOf: buffer.readableBytesView)
             deliverBody()
         case .end:
             request?.isComplete = true
-            guard request?.isAnswered == false else { return }
+            guard request?.response == .notStarted else { return }
             deadline = nil
             deliverBody()
         }
@@ -125,10 +171,12 @@ final class HTTPConnection: ChannelDuplexHandler {
             let detail = "this replica has reached gateway.max_connections; try again"
             return reject(Problem(.unavailable, detail, retryAfter: .seconds(1)))
         }
+
         deadline = context.eventLoop.now + Timeout.request
         let exchange = Exchange(head, peer: context.remoteAddress, connection: self, executor: set.executor)
         request?.waits = exchange.waits
         if set.isDraining { interruptWait() }
+
         set.load.requests.add(1, ordering: .relaxed)
         Task(executorPreference: set.executor) { [set] in
             await set.respond(exchange)
@@ -136,12 +184,15 @@ final class HTTPConnection: ChannelDuplexHandler {
         }
     }
 
+    /// Resumes `reader` with the whole body, or with a `Problem` as soon as the body cannot be delivered.
     func readBody(limit: Int, for reader: CheckedContinuation<[UInt8], any Error>) {
         guard let headers = request?.head.headers else { return reader.resume(throwing: CancellationError()) }
-        request?.reader = (limit, reader)
-        if let failure = request?.failure { return failBody(failure) }
+        if case .failed(let problem) = request?.bodyState { return reader.resume(throwing: problem) }
+
+        request?.bodyState = .awaited(limit: limit, reader: reader)
         deliverBody()
-        guard request?.reader != nil else { return }
+        guard case .awaited = request?.bodyState else { return }
+
         if let length = headers.first(name: "Content-Length"), Int(length) ?? .max > limit {
             return failBody(Self.tooLarge(limit))
         }
@@ -152,23 +203,32 @@ final class HTTPConnection: ChannelDuplexHandler {
         resumeReading()
     }
 
+    /// Resumes the handler if it is waiting for the body, and the body is complete or too large.
     private func deliverBody() {
-        guard let reader = request?.reader, let count = request?.body.count else { return }
-        guard count <= reader.limit else { return failBody(Self.tooLarge(reader.limit)) }
-        guard request?.isComplete == true, let body = request?.body else { return }
-        request?.reader = nil
+        guard case .awaited(let limit, let reader) = request?.bodyState, let body = request?.body else { return }
+        guard body.count <= limit else { return failBody(Self.tooLarge(limit)) }
+        guard request?.isComplete == true else { return }
+
+        request?.bodyState = .buffering
         request?.body = []
-        reader.continuation.resume(returning: body)
+        reader.resume(returning: body)
     }
 
     private func failBody(_ problem: Problem) {
-        // A complete body stays readable.
-        guard request?.isComplete == false || request?.reader != nil else { return }
-        let reader = request?.reader
-        request?.reader = nil
+        guard let bodyState = request?.bodyState else { return }
+        switch bodyState {
+        case .awaited(_, let reader):
+            discardBody(because: problem)
+            reader.resume(throwing: problem)
+        case .buffering, .failed:
+            // A complete body stays readable.
+            if request?.isComplete == false { discardBody(because: problem) }
+        }
+    }
+
+    private func discardBody(because problem: Problem) {
+        request?.bodyState = .failed(problem)
         request?.body = []
-        request?.failure = problem
-        reader?.continuation.resume(throwing: problem)
     }
 
     private static func tooLarge(_ limit: Int) -> Problem {
@@ -177,6 +237,7 @@ final class HTTPConnection: ChannelDuplexHandler {
 
     // MARK: Writing
 
+    /// Responds to a request that no handler gets.
     private func reject(_ problem: Problem) {
         let id = RequestID.accepted(request?.head.headers.first(name: "X-Request-ID"))
         var reply = problem.reply(requestID: id)
@@ -187,43 +248,57 @@ final class HTTPConnection: ChannelDuplexHandler {
     /// Writes a whole response, or the headers of a stream.
     func begin(_ reply: Reply) {
         guard let context, let head = request?.head else { return }
-        let closes =
+        let mustClose =
             !head.isKeepAlive || head.version != .http1_1 || request?.isComplete == false || hasBrokenInput
             || set.load.isStopping.load(ordering: .relaxed)
-        request?.isAnswered = true
-        request?.closes = closes
+        let responseHead = responseHead(of: reply, to: head, closesConnection: mustClose)
         request?.body = []
+
+        switch reply.body {
+        case .bytes(let bytes):
+            request?.response = .started(closesConnection: mustClose)
+            context.write(wrapOutboundOut(.head(responseHead)), promise: nil)
+            if !bytes.isEmpty, head.method != .HEAD {
+                context.write(wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: bytes)))), promise: nil)
+            }
+            endResponse()
+        case .events:
+            // The end of a chunked body must not follow the response to HEAD on an open connection.
+            request?.response = .started(closesConnection: mustClose || head.method == .HEAD)
+            deadline = nil
+            nextKeepAlive = context.eventLoop.now + Timeout.keepAlive
+            context.writeAndFlush(wrapOutboundOut(.head(responseHead)), promise: nil)
+        }
+    }
+
+    private func responseHead(
+        of reply: Reply,
+        to request: HTTPRequestHead,
+        closesConnection: Bool
+    ) -> HTTPResponseHead {
         var fields = reply.headers
         fields.append(("Date", set.date))
         if let type = reply.contentType { fields.append(("Content-Type", type)) }
-        if closes { fields.append(("Connection", "close")) }
+        if closesConnection { fields.append(("Connection", "close")) }
         if case .bytes(let bytes) = reply.body, reply.status != 204 {
             fields.append(("Content-Length", String(bytes.count)))
         }
-        let response = HTTPResponseHead(
-            version: head.version == .http1_0 ? .http1_0 : .http1_1,
+        return HTTPResponseHead(
+            version: request.version == .http1_0 ? .http1_0 : .http1_1,
             status: HTTPResponseStatus(statusCode: reply.status),
             headers: HTTPHeaders(fields)
         )
-        guard case .bytes(let bytes) = reply.body else {
-            deadline = nil
-            nextKeepAlive = context.eventLoop.now + Timeout.keepAlive
-            // The end of a chunked body must not follow the response to HEAD on an open connection.
-            if head.method == .HEAD { request?.closes = true }
-            return context.writeAndFlush(wrapOutboundOut(.head(response)), promise: nil)
-        }
-        context.write(wrapOutboundOut(.head(response)), promise: nil)
-        if !bytes.isEmpty, head.method != .HEAD {
-            context.write(wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: bytes)))), promise: nil)
-        }
-        endResponse()
     }
 
+    /// Writes one event of a stream. The promise succeeds when the socket has taken it.
     func write(event bytes: [UInt8], promise: EventLoopPromise<Void>) {
         guard let context else { return promise.fail(ChannelError.ioOnClosedChannel) }
         deadline = deadline ?? context.eventLoop.now + Timeout.write
         nextKeepAlive = context.eventLoop.now + Timeout.keepAlive
-        promise.futureResult.assumeIsolated().whenSuccess { [self] in if nextKeepAlive != nil { deadline = nil } }
+        promise.futureResult.assumeIsolated().whenSuccess { [self] in
+            // If the stream has ended meanwhile, the deadline belongs to a later step.
+            if nextKeepAlive != nil { deadline = nil }
+        }
         context.writeAndFlush(wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: bytes)))), promise: promise)
     }
 
@@ -232,10 +307,14 @@ final class HTTPConnection: ChannelDuplexHandler {
         nextKeepAlive = nil
         deadline = context.eventLoop.now + Timeout.write
         context.writeAndFlush(wrapOutboundOut(.end(nil))).assumeIsolated().whenComplete { [self] result in
-            if case .success = result { responseEnded() } else { close() }
+            switch result {
+            case .success: responseEnded()
+            case .failure: close()
+            }
         }
     }
 
+    /// Closes the connection, or continues with the next request.
     private func responseEnded() {
         guard let context, let ended = request else { return }
         guard ended.isComplete else {
@@ -243,19 +322,23 @@ final class HTTPConnection: ChannelDuplexHandler {
             context.close(mode: .output, promise: nil)
             return resumeReading()
         }
-        guard !ended.closes, !hasBrokenInput, !set.isDraining else { return close() }
+        if ended.response == .started(closesConnection: true) || hasBrokenInput || set.isDraining { return close() }
+
         request = nil
         deadline = context.eventLoop.now + Timeout.idle
-        while request?.isComplete != true, let part = backlog.popFirst() { receive(part) }
+        while request?.isComplete != true, let part = backlog.popFirst() {
+            receive(part)
+        }
         resumeReading()
     }
 
     // MARK: Ending
 
+    /// Enforces the current timeout, and keeps a silent stream alive. `ConnectionSet` calls it once a second.
     func checkDeadlines(at now: NIODeadline) {
         guard let context else { return }
         if let deadline, deadline <= now {
-            guard request?.isAnswered == false else { return close() }
+            guard request?.response == .notStarted else { return close() }
             self.deadline = nil
             failBody(Problem(.requestTimeout, "the body did not arrive within 30 s"))
         } else if let nextKeepAlive, nextKeepAlive <= now {
@@ -263,9 +346,12 @@ final class HTTPConnection: ChannelDuplexHandler {
         }
     }
 
+    /// Ends the long poll or the stream of the current request.
     func interruptWait() { request?.waits?.interrupt() }
 
-    func closeIfIdle() { if request == nil { close() } }
+    func closeIfIdle() {
+        if request == nil { close() }
+    }
 
     private func close() { context?.close(promise: nil) }
 }

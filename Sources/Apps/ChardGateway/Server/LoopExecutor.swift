@@ -13,6 +13,10 @@ final class LoopExecutor: TaskExecutor {
 
     /// Runs `body` on the loop, at once if the caller is there already.
     func onLoop(_ body: @escaping @Sendable () -> Void) {
-        if loop.inEventLoop { body() } else { loop.execute(body) }
+        if loop.inEventLoop {
+            body()
+        } else {
+            loop.execute(body)
+        }
     }
 }

@@ -2,12 +2,15 @@ import CeleryWorker
 import NIOCore
 import Synchronization
 
-/// The part of a request that may be cut short: a long poll or a stream. Other work always finishes, even if the client
-/// leaves, so that a task is never left half sent.
+/// Runs the parts of one request that may be cut short: its long polls and its stream.
+///
+/// Other work always finishes, even if the client leaves, so that a task is never left half sent.
 final class Waits: Sendable {
     private struct State {
         var isInterrupted = false
+        /// Why the request's credentials are no longer valid.
         var denial: Problem?
+        /// Cancels the current wait.
         var cancel: (@Sendable () -> Void)?
     }
 
@@ -43,25 +46,38 @@ final class Waits: Sendable {
             return state.isInterrupted
         }
         if isInterrupted { task.cancel() }
-        let timer = limit.map { executor.loop.scheduleTask(in: TimeAmount($0)) { task.cancel() } }
-        let checks = executor.loop.scheduleRepeatedTask(initialDelay: Self.checkInterval, delay: Self.checkInterval) {
-            _ in
-            access.clock.spawn {
-                guard let denial = await access.lapse(of: head) else { return }
-                self.state.withLock { $0.denial = denial }
-                task.cancel()
-            }
+
+        let timer = limit.map { limit in
+            executor.loop.scheduleTask(in: TimeAmount(limit)) { task.cancel() }
         }
+        let checks = checkCredentials(of: head, access: access, cancelling: task)
         defer {
             timer?.cancel()
             checks.cancel()
         }
+
         let outcome = await task.result
         if let denial = state.withLock({ $0.denial }) { throw denial }
         do {
             return try outcome.get()
         } catch  where task.isCancelled {
             return nil
+        }
+    }
+
+    /// Checks the request's credentials repeatedly, and cancels the task when they are no longer valid.
+    private func checkCredentials<Value>(
+        of head: RequestHead,
+        access: Access,
+        cancelling task: Task<Value, any Error>
+    ) -> RepeatedTask {
+        let interval = Self.checkInterval
+        return executor.loop.scheduleRepeatedTask(initialDelay: interval, delay: interval) { _ in
+            access.clock.spawn {
+                guard let denial = await access.credentialFailure(of: head) else { return }
+                self.state.withLock { $0.denial = denial }
+                task.cancel()
+            }
         }
     }
 }

@@ -1,7 +1,8 @@
 import CeleryWorker
 import Foundation
 
-/// `/v1/sessions`: the sessions whose IDs match the client's patterns. Tasks read and write the same ones.
+/// The endpoints below `/v1/sessions`, for the sessions whose IDs match the client's patterns. Tasks read and write the
+/// same sessions.
 enum SessionEndpoints {
     static let all = [create, get, put, delete, events]
 
@@ -50,10 +51,11 @@ enum SessionEndpoints {
         responses: [.init(201, "The session.", schema)],
         problems: [.conflict, .notFound]
     ) { request in
-        let (id, value) = (request.body["id"]?.stringValue ?? "", request.body["value"] ?? .null)
+        let id = request.body["id"]?.stringValue ?? ""
+        let value = request.body["value"] ?? .null
         let ttl = try expiry(request)
-        let version = try await using(id, request) { try await $0.create(id, value, ttl: ttl) }
-        var reply = Self.reply(201, id, version, value)
+        let version = try await withStore(session: id, of: request) { try await $0.create(id, value, ttl: ttl) }
+        var reply = Self.reply(201, id: id, version: version, value: value)
         reply.headers.append(("Location", "/v1/sessions/\(pathSegment(id))"))
         return reply
     }
@@ -75,7 +77,7 @@ enum SessionEndpoints {
             reply.headers = [("ETag", "\"\(session.version)\"")]
             return reply
         }
-        return reply(200, request["id"], session.version, session.value)
+        return reply(200, id: request["id"], version: session.version, value: session.value)
     }
 
     private static let put = Endpoint(
@@ -88,18 +90,19 @@ enum SessionEndpoints {
         responses: [.init(200, "The session.", schema)],
         problems: [.versionMismatch]
     ) { request in
-        let (id, value) = (request["id"], request.body["value"] ?? .null)
+        let id = request["id"]
+        let value = request.body["value"] ?? .null
         let conditions = try Preconditions(request.head.headers)
         let ttl = try expiry(request)
-        let version = try await using(id, request) { store in
+        let version = try await withStore(session: id, of: request) { store in
             if conditions.isEmpty { return try await store.write(id, value, ttl: ttl) }
-            return try await changing(id, in: store) { version in
+            return try await withCurrentVersion(id, in: store) { version in
                 guard conditions.matches(version), !conditions.excludes(version) else { throw mismatch }
                 guard let version else { return try await store.create(id, value, ttl: ttl) }
                 return try await store.write(id, value, ifVersion: version, ttl: ttl)
             }
         }
-        return reply(200, id, version, value)
+        return reply(200, id: id, version: version, value: value)
     }
 
     private static let delete = Endpoint(
@@ -111,10 +114,11 @@ enum SessionEndpoints {
         responses: [.init(204, "The session is deleted.")],
         problems: [.versionMismatch]
     ) { request in
-        let (id, conditions) = (request["id"], try Preconditions(request.head.headers))
-        let existed = try await using(id, request) { store in
+        let id = request["id"]
+        let conditions = try Preconditions(request.head.headers)
+        let existed = try await withStore(session: id, of: request) { store in
             if conditions.isEmpty { return try await store.delete(id) }
-            return try await changing(id, in: store) { version in
+            return try await withCurrentVersion(id, in: store) { version in
                 guard let version else { return false }
                 guard conditions.matches(version), !conditions.excludes(version) else { throw mismatch }
                 return try await store.delete(id, ifVersion: version)
@@ -145,34 +149,34 @@ enum SessionEndpoints {
 
     private static func stream(_ request: GatewayRequest, to stream: EventStream) async throws {
         let id = request["id"]
-        // Before the first read, so that no change falls in between.
-        let watch = try await using(id, request) { try await $0.watch(id) }
+        // The watch starts before the first read, so that no change falls in between.
+        let watch = try await withStore(session: id, of: request) { try await $0.watch(id) }
         defer { watch.cancel() }
+
         var changes = watch.makeAsyncIterator()
-        var sent = Int(request["Last-Event-ID"])
+        var sentVersion = Int(request["Last-Event-ID"])
         repeat {
             guard let session = try await read(request) else {
                 return try await stream.send("deleted", ["id": .string(id)])
             }
-            if session.version != sent {
-                try await stream.send(
-                    "state",
-                    resource(id, session.version, session.value),
-                    id: String(session.version)
-                )
+            if session.version != sentVersion {
+                let state = resource(id: id, version: session.version, value: session.value)
+                try await stream.send("state", state, id: String(session.version))
             }
-            sent = session.version
+            sentVersion = session.version
         } while await changes.next() != nil
     }
 
     private static func read(_ request: GatewayRequest) async throws -> Versioned<CeleryValue>? {
-        try await using(request["id"], request) { try await $0.read(request["id"], as: CeleryValue.self) }
+        let id = request["id"]
+        return try await withStore(session: id, of: request) { try await $0.read(id, as: CeleryValue.self) }
     }
 
-    /// The only way to the store, so that no endpoint can skip the client's policy.
-    private static func using<Value: Sendable>(
-        _ id: String,
-        _ request: GatewayRequest,
+    /// Checks that the client may use the session, and runs `body` within `gateway.timeout`. This is the only access to
+    /// the store, so that no endpoint can skip the client's policy.
+    private static func withStore<Value: Sendable>(
+        session id: String,
+        of request: GatewayRequest,
         _ body: @escaping @Sendable (DocumentStore) async throws -> Value
     ) async throws -> Value {
         try request.client.policy.authorize(session: id)
@@ -183,6 +187,7 @@ enum SessionEndpoints {
         }
     }
 
+    /// The time to live that the request's body asks for.
     private static func expiry(_ request: GatewayRequest) throws(Problem) -> Expiry {
         guard let seconds = request.body["ttl"]?.doubleValue else { return .default }
         let limit = request.gateway.environments.base(client: request.client.name).celery.configuration.state.sessionTTL
@@ -197,26 +202,28 @@ enum SessionEndpoints {
     }
 
     /// Calls `change` with the current version, and again if another writer gets in between.
-    private static func changing<Value>(
+    private static func withCurrentVersion<Value>(
         _ id: String,
         in store: DocumentStore,
         _ change: (Int?) async throws -> Value
     ) async throws -> Value {
         while true {
             let version = try await store.read(id, as: CeleryValue.self)?.version
-            do { return try await change(version) } catch let error as SharedStateError {
+            do {
+                return try await change(version)
+            } catch let error as SharedStateError {
                 guard [.conflict, .exists, .missing].contains(error.kind) else { throw error }
                 try Task.checkCancellation()
             }
         }
     }
 
-    private static func resource(_ id: String, _ version: Int, _ value: CeleryValue) -> CeleryValue {
+    private static func resource(id: String, version: Int, value: CeleryValue) -> CeleryValue {
         ["id": .string(id), "version": .int(version), "value": value]
     }
 
-    private static func reply(_ status: Int, _ id: String, _ version: Int, _ value: CeleryValue) -> Reply {
-        var reply = Reply(status, resource(id, version, value))
+    private static func reply(_ status: Int, id: String, version: Int, value: CeleryValue) -> Reply {
+        var reply = Reply(status, resource(id: id, version: version, value: value))
         reply.headers.append(("ETag", "\"\(version)\""))
         return reply
     }
@@ -230,7 +237,7 @@ extension Problem.Kind {
     static let versionMismatch = Self(412, "version-mismatch", "The resource does not meet If-Match or If-None-Match")
 }
 
-/// The error's own text names Redis keys and servers, which are not for clients.
+/// The error's own text names Redis keys and servers, which clients must not see.
 extension SharedStateError: ProblemConvertible {
     var problem: Problem {
         switch kind {

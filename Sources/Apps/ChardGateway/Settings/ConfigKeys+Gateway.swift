@@ -1,6 +1,7 @@
 import CeleryWorker
 
 extension ConfigKeys {
+    /// The keys of the section `gateway` that configure the server itself.
     enum Gateway {
         static let address = ConfigKey("address", "The address to listen on. Default: 127.0.0.1.")
         static let port = ConfigKey("port", "The port to listen on, or 0 for any free port. Default: 8080.")

@@ -3,20 +3,26 @@ import ChardIO
 
 /// An `Idempotency-Key` and the body that it came with, as they are stored.
 struct IdempotencyKey: Sendable, Hashable {
+    /// A digest of the client's key, which is safe as part of a Redis key.
     let name: String
-    /// The same for bodies that differ only in white space and the order of keys.
+    /// A digest of the body. It is the same for bodies that differ only in white space and the order of keys.
     let fingerprint: String
 
     init(_ key: String, body: CeleryValue) {
-        name = Digest.hex(Digest.sha256(Array(key.utf8)).prefix(20))
-        fingerprint = Digest.hex(Digest.sha256(JSONWriter.bytes(Self.sorted(body))).prefix(20))
+        name = Self.digest(of: Array(key.utf8))
+        fingerprint = Self.digest(of: JSONWriter.bytes(Self.withSortedKeys(body)))
     }
 
-    private static func sorted(_ value: CeleryValue) -> CeleryValue {
+    private static func digest(of bytes: [UInt8]) -> String {
+        let keptBytes = 20
+        return Digest.hex(Digest.sha256(bytes).prefix(keptBytes))
+    }
+
+    private static func withSortedKeys(_ value: CeleryValue) -> CeleryValue {
         switch value {
-        case .array(let items): return .array(items.map(sorted))
+        case .array(let items): return .array(items.map(withSortedKeys))
         case .map(let map):
-            var map = map.mapValues(sorted)
+            var map = map.mapValues(withSortedKeys)
             map.sort { $0.key < $1.key }
             return .map(map)
         default: return value

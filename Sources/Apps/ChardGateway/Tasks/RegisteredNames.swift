@@ -7,34 +7,42 @@ import Synchronization
 /// A name is only rejected on evidence: workers consume the task's queue, and no worker of that queue has ever reported the
 /// name. Tasks for a queue without workers are accepted, because those may be scaled to zero.
 final class RegisteredNames: Sendable {
-    /// What the surveys have shown.
+    /// What the workers' replies to all surveys so far show about task names and queues.
     struct Evidence {
-        /// Of all workers.
+        /// The task names of all workers.
         var names: Set<String> = []
-        private var byQueue: [String: Set<String>] = [:]
-        /// The queues whose workers all answered the last survey in full.
+        private var namesByQueue: [String: Set<String>] = [:]
+        /// The queues whose workers all replied to both commands of the last survey.
         private(set) var queues: Set<String> = []
-        /// The names of workers that did not report their queues.
-        private var unplaced: Set<String> = []
+        /// The task names of the workers that did not report their queues.
+        private var namesWithoutQueue: Set<String> = []
 
-        func confirms(_ name: String, in queue: String) -> Bool { byQueue[queue]?.contains(name) == true }
+        /// Whether a worker of the queue has reported the name.
+        func confirms(_ name: String, in queue: String) -> Bool { namesByQueue[queue]?.contains(name) == true }
 
+        /// Whether the queue has workers, and none of them can have registered the name.
         func refutes(_ name: String, in queue: String) -> Bool {
-            queues.contains(queue) && !confirms(name, in: queue) && !unplaced.contains(name)
+            queues.contains(queue) && !confirms(name, in: queue) && !namesWithoutQueue.contains(name)
         }
 
-        /// Both arguments are by worker.
+        /// Adds the replies to one survey. Both dictionaries have the workers' names as keys.
         mutating func add(names registered: [String: [String]], queues consumed: [String: [String]]) {
             queues = []
-            unplaced = []
-            for (worker, own) in registered {
-                if consumed[worker] == nil { unplaced.formUnion(own) }
-                for queue in consumed[worker] ?? [] {
-                    byQueue[queue, default: []].formUnion(own)
+            namesWithoutQueue = []
+            for (worker, workerNames) in registered {
+                guard let workerQueues = consumed[worker] else {
+                    namesWithoutQueue.formUnion(workerNames)
+                    continue
+                }
+                for queue in workerQueues {
+                    namesByQueue[queue, default: []].formUnion(workerNames)
                     queues.insert(queue)
                 }
             }
-            for (worker, own) in consumed where registered[worker] == nil { queues.subtract(own) }
+
+            for (worker, workerQueues) in consumed where registered[worker] == nil {
+                queues.subtract(workerQueues)
+            }
         }
     }
 
@@ -42,39 +50,57 @@ final class RegisteredNames: Sendable {
         var evidence = Evidence()
         /// Unregistered names that were accepted. They do not wait for another survey.
         var tolerated: Set<String> = []
-        var surveyed: MonotonicTime?
+        var surveyedAt: MonotonicTime?
         var isSurveying = false
 
-        func isOlder(than age: Duration) -> Bool { surveyed.map { $0.advanced(by: age) < .now } ?? true }
+        func isOlder(than age: Duration) -> Bool {
+            guard let surveyedAt else { return true }
+            return surveyedAt.advanced(by: age) < .now
+        }
 
+        /// Whether the name is accepted without waiting for a survey, although no worker of the queue has reported it.
         func tolerates(_ name: String, in queue: String) -> Bool {
             (evidence.names.contains(name) || tolerated.contains(name)) && !evidence.refutes(name, in: queue)
         }
     }
 
+    /// A name that is accepted without proof starts a new survey if the last one is older than this.
+    private static let maxAgeForToleratedName = Duration.seconds(10)
+    /// A name that may be rejected starts a new survey if the last one is older than this.
+    private static let maxAgeForUnknownName = Duration.seconds(2)
+    private static let maxToleratedNames = 10_000
+
     private let celery: Celery
-    private let patience: Duration
+    /// How long a request waits for a survey. After that, its task is accepted.
+    private let surveyTimeout: Duration
     private let state = Mutex(State())
 
-    init(_ celery: Celery, timeout: Duration) { (self.celery, patience) = (celery, min(timeout, .seconds(2))) }
+    init(_ celery: Celery, timeout: Duration) {
+        self.celery = celery
+        surveyTimeout = min(timeout, .seconds(2))
+    }
 
+    /// Every task name that a worker has reported.
     var all: [String] { state.withLock { $0.evidence.names }.sorted() }
 
+    /// Whether a task may be sent to the queue. For a new name, it waits briefly for a survey of the workers.
     func accepts(_ name: String, in queue: String) async -> Bool {
         if state.withLock({ $0.evidence.confirms(name, in: queue) }) { return true }
         if state.withLock({ $0.tolerates(name, in: queue) }) {
-            if state.withLock({ $0.isOlder(than: .seconds(10)) }) { refresh() }
+            refresh(ifOlderThan: Self.maxAgeForToleratedName)
             return true
         }
-        if state.withLock({ $0.isOlder(than: .seconds(2)) }) { refresh() }
-        let deadline = MonotonicTime.now.advanced(by: patience)
+
+        refresh(ifOlderThan: Self.maxAgeForUnknownName)
+        let deadline = MonotonicTime.now.advanced(by: surveyTimeout)
         while state.withLock({ $0.isSurveying && !$0.tolerates(name, in: queue) }) {
             guard MonotonicTime.now < deadline else { return true }
             try? await Task.sleep(for: .milliseconds(20))
         }
+
         return state.withLock { state in
             if state.evidence.refutes(name, in: queue) { return false }
-            if state.tolerated.count >= 10_000 { state.tolerated = [] }
+            if state.tolerated.count >= Self.maxToleratedNames { state.tolerated = [] }
             state.tolerated.insert(name)
             return true
         }
@@ -82,34 +108,43 @@ final class RegisteredNames: Sendable {
 
     /// Starts a survey of the workers, unless one is in progress.
     func refresh() {
-        guard !state.withLock({ exchange(&$0.isSurveying, with: true) }) else { return }
-        Task {
-            let control = celery.control
-            let options = ControlClient.Options(timeout: .seconds(1))
-            async let active = try? control.broadcast("active_queues", options)
-            let registered = try? await control.broadcast("registered", arguments: ["builtins": true], options) {
-                reply in
-                let names = (reply.value.arrayValue ?? []).compactMap(Self.taskName)
-                self.state.withLock { $0.evidence.names.formUnion(names) }
-            }
-            let names = Self.byWorker(registered, Self.taskName)
-            let queues = Self.byWorker(await active) { $0["name"]?.stringValue }
-            state.withLock { state in
-                state.evidence.add(names: names, queues: queues)
-                state.surveyed = .now
-                state.isSurveying = false
-            }
+        let wasSurveying = state.withLock { exchange(&$0.isSurveying, with: true) }
+        guard !wasSurveying else { return }
+        Task { await survey() }
+    }
+
+    private func refresh(ifOlderThan age: Duration) {
+        if state.withLock({ $0.isOlder(than: age) }) { refresh() }
+    }
+
+    private func survey() async {
+        let control = celery.control
+        let options = ControlClient.Options(timeout: .seconds(1))
+        async let queueReplies = try? control.broadcast("active_queues", options)
+        let nameReplies = try? await control.broadcast("registered", arguments: ["builtins": true], options) { reply in
+            // Requests that wait for one of these names can continue before the survey ends.
+            let names = (reply.value.arrayValue ?? []).compactMap(Self.taskName)
+            self.state.withLock { $0.evidence.names.formUnion(names) }
+        }
+
+        let names = Self.byWorker(nameReplies, name: Self.taskName)
+        let queues = Self.byWorker(await queueReplies) { $0["name"]?.stringValue }
+        state.withLock { state in
+            state.evidence.add(names: names, queues: queues)
+            state.surveyedAt = .now
+            state.isSurveying = false
         }
     }
 
-    /// Celery may append a task's options to its name.
+    /// The task name in an entry of a reply to `registered`. Celery may append the task's options to it.
     static func taskName(_ entry: CeleryValue) -> String? {
-        entry.stringValue.map { String($0.prefix { $0 != " " }) }
+        guard let text = entry.stringValue else { return nil }
+        return String(text.prefix { $0 != " " })
     }
 
     private static func byWorker(
         _ replies: [ControlClient.Reply]?,
-        _ name: (CeleryValue) -> String?
+        name: (CeleryValue) -> String?
     ) -> [String: [String]] {
         var lists: [String: [String]] = [:]
         for reply in replies ?? [] {

@@ -4,20 +4,29 @@ import Synchronization
 final class Repairs: Sendable {
     typealias Repair = @Sendable () async throws -> Void
 
-    /// Later ones are dropped. The first of an outage matter most, because only their commands were already sent.
+    /// Further repairs are dropped. The first ones of an outage matter most, because only their commands were already
+    /// sent.
     private static let limit = 10_000
 
     private let pending = Mutex<[Repair]>([])
 
-    func add(_ repair: @escaping Repair) { pending.withLock { if $0.count < Self.limit { $0.append(repair) } } }
-
-    /// Makes the repairs, and keeps those from the first failure on for the next call.
-    func attempt() async {
-        var done = 0
-        for repair in pending.withLock({ $0 }) {
-            do { try await repair() } catch { break }
-            done += 1
+    func add(_ repair: @escaping Repair) {
+        pending.withLock { repairs in
+            if repairs.count < Self.limit { repairs.append(repair) }
         }
-        pending.withLock { $0.removeFirst(done) }
+    }
+
+    /// Runs the repairs in order. The first one that fails, and all later ones, stay for the next call.
+    func attempt() async {
+        var completed = 0
+        for repair in pending.withLock({ $0 }) {
+            do {
+                try await repair()
+            } catch {
+                break
+            }
+            completed += 1
+        }
+        pending.withLock { $0.removeFirst(completed) }
     }
 }

@@ -5,28 +5,42 @@ import ChardRedis
 import ChardStores
 import Synchronization
 
-/// The broker and the result backend of one environment, and whether they work.
+/// The broker and the result backend of one environment. It publishes tasks there, and probes the servers for the
+/// health checks.
 final class TaskBackend: Sendable {
+    /// The latest failure of each server, which is nil while that server works.
     private struct Status {
         var broker: BrokerError?
         var redis: RedisError?
-        var lastConfirm = MonotonicTime(nanoseconds: 0)
         var app: String?
+        /// When the broker last confirmed a publish.
+        var lastConfirm = MonotonicTime(nanoseconds: 0)
+        /// Whether the first probe has finished.
         var isChecked = false
+
+        var firstFailure: String? {
+            if let broker { return "\(broker)" }
+            if let redis { return "\(redis)" }
+            return app
+        }
     }
 
     let name: String
     let celery: Celery
+    /// The workers' task names. Nil if `gateway.check_task_names` is off.
     let registered: RegisteredNames?
     let results: RedisResults
-    /// Nil without `-A`.
+    /// The Python process that runs the Celery app. Nil without `-A`.
     let app: AppProcess?
+    /// Builds messages with the app's code. Nil without `-A`.
     let sender: AppSender?
     let states: TaskStates
-    /// Nil with `-A`, because the app's settings are known then.
+    /// The workers' result settings. Nil with `-A`, because the app's settings are known then, and if
+    /// `gateway.check_task_names` is off.
     let survey: WorkerSurvey?
     /// A call blocks its connection's thread while the broker is blocked, so probes have a connection of their own.
     private let prober: any BrokerClient
+    /// Whether this is the gateway's own environment. An outage of another one only impairs the replica.
     private let isOwn: Bool
     private let timeout: Duration
     private let status = Mutex(Status())
@@ -42,9 +56,10 @@ final class TaskBackend: Sendable {
         self.results = results
         self.isOwn = isOwn
         timeout = context.settings.timeout
+
         let urls = context.settings.routing.targets.first { $0.name == environment.name }?.overrides ?? [:]
-        let other = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
-        if let python = context.celery.configuration.python, let request = python.gatewayRequest(in: other) {
+        let otherEnvironment = isOwn ? nil : (environment.name, urls["broker.url"], urls["result_backend.url"])
+        if let python = context.celery.configuration.python, let request = python.gatewayRequest(in: otherEnvironment) {
             let process = AppProcess(.new(request), for: context.celery, clock: context.clock, timeout: timeout)
             app = process
             sender = AppSender(python) { try await process.build($0, setting: "gateway.timeout") }
@@ -52,18 +67,19 @@ final class TaskBackend: Sendable {
             app = nil
             sender = nil
         }
+
+        let asksWorkers = context.settings.checksTaskNames
         states = TaskStates(results, app: app, context: context)
-        survey =
-            app == nil && context.settings.checksTaskNames ? WorkerSurvey(environment.celery, context: context) : nil
+        survey = asksWorkers && app == nil ? WorkerSurvey(environment.celery, context: context) : nil
         prober = environment.celery.broker.silentClient(name: "chard gateway health")
-        registered = context.settings.checksTaskNames ? RegisteredNames(environment.celery, timeout: timeout) : nil
+        registered = asksWorkers ? RegisteredNames(environment.celery, timeout: timeout) : nil
     }
 
     /// The shortest time for which a result is kept, as far as that is known.
     var resultLifetime: Duration? {
-        let own: Duration? = results.commands.expiry.map { .seconds($0) }
-        return [own, states.needsApp ? app?.description?.resultLifetime : nil, survey?.resultLifetime]
-            .compactMap { $0 }.min()
+        let inRedis: Duration? = results.commands.expiry.map { .seconds($0) }
+        let inApp = states.needsApp ? app?.description?.resultLifetime : nil
+        return [inRedis, inApp, survey?.resultLifetime].compactMap { $0 }.min()
     }
 
     /// Why the results of some tasks never arrive, with the fix.
@@ -78,6 +94,7 @@ final class TaskBackend: Sendable {
         return app.results == .disabled && app.tasks.contains(task) && !app.ownBackends.contains(task)
     }
 
+    /// Starts the app's process, if there is one.
     func start() async throws {
         try await app?.start()
         if let warning { celery.logger.warning("gateway: \(warning)") }
@@ -94,6 +111,7 @@ final class TaskBackend: Sendable {
     /// Why the broker takes no messages. While it is set, requests fail at once instead of piling up.
     var outage: BrokerError? { status.withLock { $0.broker } }
 
+    /// Returns when the broker has confirmed the tasks. A failure to send their events is ignored.
     func publish(_ tasks: [TaskMessages]) async throws(BrokerError) {
         do throws(BrokerError) {
             try await sender?.declare(tasks.flatMap(\.topologies), with: celery)
@@ -104,6 +122,7 @@ final class TaskBackend: Sendable {
             if error.endsConnection || error.kind == .blocked { status.withLock { $0.broker = error } }
             throw error
         }
+
         let events = tasks.flatMap(\.events)
         guard celery.configuration.broker.sendSentEvent || !events.isEmpty else { return }
         try? await withDeadline(timeout, "sending events", clock: celery.clock) {
@@ -125,15 +144,23 @@ final class TaskBackend: Sendable {
 
     var checks: [ProcessHealth.Check] {
         let status = status.withLock { $0 }
-        func check(_ server: String, _ error: String?) -> ProcessHealth.Check {
-            let reason = status.isChecked ? error : "not connected yet"
-            let verdict = reason.map { isOwn ? ProcessHealth.Verdict.failing($0) : .impaired($0) } ?? .fine
-            return ProcessHealth.Check(isOwn ? server : "\(server)_\(name)", verdict)
-        }
-        return [check("broker", status.broker?.description), check("result_backend", status.redis?.description)]
-            + (app == nil ? [] : [check("app", status.app)])
+        var checks = [
+            check("broker", failure: status.broker?.description, in: status),
+            check("result_backend", failure: status.redis?.description, in: status),
+        ]
+        if app != nil { checks.append(check("app", failure: status.app, in: status)) }
+        return checks
     }
 
+    private func check(_ server: String, failure: String?, in status: Status) -> ProcessHealth.Check {
+        let checkName = isOwn ? server : "\(server)_\(name)"
+        guard let reason = status.isChecked ? failure : "not connected yet" else {
+            return ProcessHealth.Check(checkName, .fine)
+        }
+        return ProcessHealth.Check(checkName, isOwn ? .failing(reason) : .impaired(reason))
+    }
+
+    /// Probes the servers and supervises the app's process until it is cancelled.
     func run() async {
         await withDiscardingTaskGroup { group in
             group.addTask { await self.watch() }
@@ -145,45 +172,55 @@ final class TaskBackend: Sendable {
         }
     }
 
+    /// Probes the servers repeatedly, and logs the start and the end of each outage.
     private func watch() async {
         registered?.refresh()
         survey?.refresh()
-        var reported = false
+
+        let suffix = name.isEmpty ? "" : " for the environment \(name)"
+        var isFailing = false
         while !Task.isCancelled {
             await probe()
             guard !Task.isCancelled else { return }
-            let failure = status.withLock { $0.broker.map { "\($0)" } ?? $0.redis.map { "\($0)" } ?? $0.app }
-            let place = name.isEmpty ? "" : " for the environment \(name)"
-            if let failure, !reported { celery.logger.error("gateway: cannot serve tasks\(place): \(failure)") }
-            if failure == nil, reported { celery.logger.notice("gateway: serving tasks\(place) again") }
-            reported = failure != nil
+
+            let failure = status.withLock { $0.firstFailure }
+            if let failure, !isFailing { celery.logger.error("gateway: cannot serve tasks\(suffix): \(failure)") }
+            if failure == nil, isFailing { celery.logger.notice("gateway: serving tasks\(suffix) again") }
+            isFailing = failure != nil
+
             celery.troubles.review()
             if survey?.finding != nil { survey?.refresh() }
-            for _ in 0..<10 {
-                try? await Task.sleep(for: .milliseconds(250))
-                if reported || outage != nil { break }
-            }
+            await waitForNextProbe(isFailing: isFailing)
+        }
+    }
+
+    /// Waits 2.5 s, or 250 ms during an outage. An outage that a request notices ends the wait early.
+    private func waitForNextProbe(isFailing: Bool) async {
+        for _ in 0..<10 {
+            try? await Task.sleep(for: .milliseconds(250))
+            if isFailing || outage != nil { return }
         }
     }
 
     private func probe() async {
-        let before = status.withLock { $0 }
-        let storesProbe = !celery.broker.capabilities.contains(.declaredQueues)
+        await probeBroker()
+        let redisFailure = await probeRedis()
+        let appFailure = await probeApp()
+        status.withLock { status in
+            status.redis = redisFailure
+            status.app = appFailure
+            status.isChecked = true
+        }
+    }
+
+    /// Updates the broker's status. A recent confirm makes a probe unnecessary.
+    private func probeBroker() async {
+        let previous = status.withLock { $0 }
         do throws(BrokerError) {
-            if before.broker != nil {
-                // Only a publish shows whether the broker still blocks. This one reaches no queue.
-                // Redis stores it in a list all the same, which is deleted.
-                let list = storesProbe ? "chard.gateway.probe" : ""
-                var probe = BrokerMessage(exchange: "", routingKey: list, properties: [0, 0], body: [])
-                probe.mandatory = false
-                try await celery.publisher.publish([probe], timeout: timeout)
-                if storesProbe {
-                    try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
-                        try queues.delete(list)
-                    }
-                }
+            if previous.broker != nil {
+                try await publishProbe()
                 status.withLock { $0.broker = nil }
-            } else if before.lastConfirm.advanced(by: .seconds(2)) < .now {
+            } else if previous.lastConfirm.advanced(by: .seconds(2)) < .now {
                 let hasHeartbeats = celery.broker.capabilities.contains(.heartbeats)
                 try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
                     if !hasHeartbeats { try queues.ping() }
@@ -193,12 +230,30 @@ final class TaskBackend: Sendable {
             // A rejection shows that the broker is reading again.
             status.withLock { $0.broker = error.isRefusal ? nil : error }
         }
-        var failure: RedisError?
-        do throws(RedisError) { _ = try await results.client.send(RedisCommand("PING"), timeout: timeout) } catch {
-            failure = error
+    }
+
+    /// Publishes a message that reaches no queue, because only a publish shows whether the broker still blocks.
+    private func publishProbe() async throws(BrokerError) {
+        // A Redis broker stores the message in a list all the same, so that list is deleted afterwards.
+        let storesProbe = !celery.broker.capabilities.contains(.declaredQueues)
+        let list = storesProbe ? "chard.gateway.probe" : ""
+        var probe = BrokerMessage(exchange: "", routingKey: list, properties: [0, 0], body: [])
+        probe.mandatory = false
+        try await celery.publisher.publish([probe], timeout: timeout)
+
+        guard storesProbe else { return }
+        try await prober.perform(timeout: timeout) { (queues) throws(BrokerError) in
+            try queues.delete(list)
         }
-        let appProblem = await probeApp()
-        status.withLock { ($0.redis, $0.app, $0.isChecked) = (failure, appProblem, true) }
+    }
+
+    private func probeRedis() async -> RedisError? {
+        do throws(RedisError) {
+            _ = try await results.client.send(RedisCommand("PING"), timeout: timeout)
+            return nil
+        } catch {
+            return error
+        }
     }
 
     private func probeApp() async -> String? {

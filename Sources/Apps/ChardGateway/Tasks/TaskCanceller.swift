@@ -11,7 +11,9 @@ struct TaskCanceller: Sendable {
     let timeout: Duration
     private var celery: Celery { backend.celery }
 
-    /// - Parameter remaining: The lifetime of the task's record.
+    /// Keeps the task from starting, terminates it if it is running, and stores REVOKED unless a worker will.
+    ///
+    /// - Parameter remaining: The remaining lifetime of the task's record.
     func cancel(_ view: TaskView, remaining: Duration) async throws {
         if let outage = backend.outage { throw outage }
         let record = view.record
@@ -25,9 +27,12 @@ struct TaskCanceller: Sendable {
             try await SendAttempt.cancelAll(of: record.id, for: remaining + Self.margin, in: backend.results)
             try await store.save(ids: [record.id], now: celery.clock.seconds)
         }
-        let hasStarted = view.meta.map { $0.status != .retry && $0.status != .unreadable } == true
-        // After `self.replace`, or the loss of its worker, a started task has nobody who would store its end.
-        let isOrphaned = try await !revoke(record.id, awaitsReply: hasStarted) && hasStarted
+
+        let hasStarted = view.meta.map { $0.status != .retry && $0.status != .unreadable } ?? false
+        let isBeingTerminated = try await revoke(record.id, awaitsReply: hasStarted)
+        // After `self.replace`, or the loss of its worker, no worker would store the final state of a started task.
+        let isOrphaned = hasStarted && !isBeingTerminated
+
         try await withDeadline(timeout, "revoking a task", clock: celery.clock) {
             if let app = backend.states.reader(of: record.task) {
                 let task: CeleryMap = [
@@ -40,20 +45,24 @@ struct TaskCanceller: Sendable {
         }
     }
 
+    /// Broadcasts Celery's `revoke` command.
+    ///
     /// - Returns: Whether a worker has replied that it is terminating the task itself.
     private func revoke(_ id: String, awaitsReply: Bool) async throws -> Bool {
-        let wait: Duration? = awaitsReply ? .seconds(1) : nil
-        return try await withDeadline(timeout + (wait ?? .zero), "revoking a task", clock: celery.clock) {
-            let (outcomes, outcome) = AsyncThrowingStream<Bool, any Error>.makeStream()
+        let replyTimeout: Duration? = awaitsReply ? .seconds(1) : nil
+        return try await withDeadline(timeout + (replyTimeout ?? .zero), "revoking a task", clock: celery.clock) {
+            // The first matching reply decides, while the broadcast keeps collecting replies until its timeout.
+            let (outcomes, continuation) = AsyncThrowingStream<Bool, any Error>.makeStream()
             Task {
                 do {
                     let arguments: CeleryMap = ["task_id": .string(id), "terminate": true, "signal": "SIGTERM"]
-                    try await celery.control.broadcast("revoke", arguments: arguments, .init(timeout: wait)) { reply in
-                        if reply.value["ok"]?.stringValue?.contains(id) == true { outcome.yield(true) }
+                    let options = ControlClient.Options(timeout: replyTimeout)
+                    try await celery.control.broadcast("revoke", arguments: arguments, options) { reply in
+                        if reply.value["ok"]?.stringValue?.contains(id) == true { continuation.yield(true) }
                     }
-                    outcome.yield(false)
+                    continuation.yield(false)
                 } catch {
-                    outcome.finish(throwing: error)
+                    continuation.finish(throwing: error)
                 }
             }
             return try await outcomes.first { _ in true } ?? false

@@ -1,12 +1,15 @@
 import CeleryWorker
 
-/// `/v1/tasks`.
+/// The endpoints below `/v1/tasks`, which send, list, read, follow and cancel tasks.
 enum TaskEndpoints {
+    /// The ID of the endpoint that sends tasks.
     static let createID = "create_task"
 
     private static let id = Parameter.path("id", "The task's ID.")
     private static let lastEventID = Parameter.header("Last-Event-ID", "The ID of the last event received.", .string())
     private static let oneOrBatch = Schema.oneOf([TaskSchemas.task, TaskSchemas.batch])
+    /// Results can be large, so a list reads only this many tasks at a time.
+    private static let tasksPerRead = 25
 
     static let all = [
         Endpoint(
@@ -38,11 +41,9 @@ enum TaskEndpoints {
             id: "get_task",
             summary: "Get a task's state, progress, result or error",
             parameters: [id, .prefer],
-            responses: [.init(200, "The task.", TaskSchemas.task)]
-        ) { request in
-            let view = try await request.beforeWaiting { try await find(request) }
-            return Reply(200, try await waited(for: [view], request)[0].resource)
-        },
+            responses: [.init(200, "The task.", TaskSchemas.task)],
+            handler: get
+        ),
         Endpoint(
             .post,
             "/v1/tasks/{id}/cancel",
@@ -74,15 +75,23 @@ enum TaskEndpoints {
         let sent = try await request.beforeWaiting {
             try await TaskSender(request).send(batch ?? [request.body], isBatch: batch != nil)
         }
-        var views =
-            sent.isRepeat ? try await repeated(sent.records, request) : sent.records.map(request.gateway.tasks.pending)
-        // The task is stored, so the client must get its ID even if the wait fails.
-        views = (try? await waited(for: views, request)) ?? views
+        var views: [TaskView]
+        if sent.isRepeat {
+            views = try await replayedViews(of: sent.records, for: request)
+        } else {
+            views = sent.records.map(request.gateway.tasks.pending)
+        }
+
+        // The tasks are stored, so the client must get their IDs even if the wait fails.
+        views = (try? await waitForEnd(of: views, for: request)) ?? views
+
         let status = views.allSatisfy(\.hasEnded) ? 200 : 202
-        var reply =
-            batch == nil
-            ? Reply(status, views[0].resource, location: "/v1/tasks/\(views[0].record.id)")
-            : Reply(status, ["tasks": .array(views.map(\.resource))])
+        var reply: Reply
+        if batch == nil {
+            reply = Reply(status, views[0].resource, location: "/v1/tasks/\(views[0].record.id)")
+        } else {
+            reply = Reply(status, ["tasks": .array(views.map(\.resource))])
+        }
         if sent.isRepeat { reply.headers.append(("Idempotent-Replayed", "true")) }
         return reply
     }
@@ -90,10 +99,11 @@ enum TaskEndpoints {
     @Sendable private static func list(_ request: GatewayRequest) async throws -> Reply {
         let tasks = request.gateway.tasks
         let page = try await tasks.ledger.page(of: request.client.name, after: request.cursor, limit: request.limit)
+
         var items: [CeleryValue] = []
-        // Results can be large, so only a few are in memory at a time.
-        for start in stride(from: 0, to: page.records.count, by: 25) {
-            for view in try await tasks.views(of: Array(page.records.dropFirst(start).prefix(25))) {
+        for start in stride(from: 0, to: page.records.count, by: tasksPerRead) {
+            let records = Array(page.records.dropFirst(start).prefix(tasksPerRead))
+            for view in try await tasks.views(of: records) {
                 var item = view.resource.mapValue ?? [:]
                 item.removeAll { $0.key == "result" || $0.key == "progress" }
                 items.append(.map(item))
@@ -102,37 +112,48 @@ enum TaskEndpoints {
         return .page(items, next: page.next)
     }
 
+    @Sendable private static func get(_ request: GatewayRequest) async throws -> Reply {
+        let view = try await request.beforeWaiting { try await find(request) }
+        return Reply(200, try await waitForEnd(of: [view], for: request)[0].resource)
+    }
+
     @Sendable private static func cancel(_ request: GatewayRequest) async throws -> Reply {
         var view = try await find(request)
         if !view.hasEnded {
             try await request.gateway.tasks.cancel(view)
-            view = try await waited(for: current([view], request), request)[0]
+            view = try await waitForEnd(of: reload([view], for: request), for: request)[0]
         }
         return Reply(view.hasEnded ? 200 : 202, view.resource)
     }
 
     @Sendable private static func events(_ request: GatewayRequest) async throws -> Reply {
         let first = try await find(request)
-        let last = request.parameters[lastEventID.name]?.stringValue
-        guard last != TaskEvents.endID else { return Reply(204) }
-        let states = try request.gateway.tasks.backend(of: first.record).states
+        let lastID = request.parameters[lastEventID.name]?.stringValue
+        guard lastID != TaskEvents.endID else { return Reply(204) }
+
         let tasks = request.gateway.tasks
+        let states = try tasks.backend(of: first.record).states
         return Reply { stream in
-            var events = TaskEvents(after: last)
+            var events = TaskEvents(after: lastID)
             func send(_ view: TaskView) async throws {
                 let view = try await tasks.settled([view])[0]
-                for event in view.isForgotten ? [] : events.next(view) {
+                guard !view.isForgotten else { return }
+                for event in events.next(view) {
                     try await stream.send(event.name, event.data, id: event.id)
                 }
             }
-            guard !first.hasEnded else { return try await send(first) }
-            try await states.follow(first.record, everyState: true, send)
+
+            if first.hasEnded {
+                try await send(first)
+            } else {
+                try await states.follow(first.record, everyState: true, send)
+            }
         }
     }
 
+    /// The task that the request's path names.
     private static func find(_ request: GatewayRequest) async throws -> TaskView {
-        let gateway = request.gateway
-        guard let view = try await gateway.tasks.views(of: [request["id"]], client: request.client.name, in: gateway)[0]
+        guard let view = try await request.gateway.tasks.views(of: [request["id"]], client: request.client.name)[0]
         else {
             throw Problem(
                 .notFound,
@@ -142,13 +163,14 @@ enum TaskEndpoints {
         return view
     }
 
-    /// The tasks that an earlier request with the same key has created.
-    private static func repeated(_ records: [TaskRecord], _ request: GatewayRequest) async throws -> [TaskView] {
-        let gateway = request.gateway
+    /// The tasks that an earlier request with the same idempotency key has created.
+    private static func replayedViews(
+        of records: [TaskRecord],
+        for request: GatewayRequest
+    ) async throws -> [TaskView] {
         let ids = records.map(\.id)
-        return try zip(ids, try await gateway.tasks.views(of: ids, client: request.client.name, in: gateway)).map {
-            id,
-            view in
+        let views = try await request.gateway.tasks.views(of: ids, client: request.client.name)
+        return try zip(ids, views).map { id, view in
             guard let view else {
                 throw Problem(
                     .conflict,
@@ -159,33 +181,32 @@ enum TaskEndpoints {
         }
     }
 
-    /// The same tasks after `Prefer: wait`.
-    private static func waited(for views: [TaskView], _ request: GatewayRequest) async throws -> [TaskView] {
+    /// Returns the tasks when all have ended, or when the time of `Prefer: wait` is up.
+    private static func waitForEnd(of views: [TaskView], for request: GatewayRequest) async throws -> [TaskView] {
         guard request.wait != nil, !views.allSatisfy(\.hasEnded) else { return views }
+
         let tasks = request.gateway.tasks
         let ended = try await request.waiting {
             var views = views
             for index in views.indices where !views[index].hasEnded {
                 let view = views[index]
-                try await tasks.backend(of: view.record).states.follow(view.record, everyState: false) {
-                    views[index] = $0
+                try await tasks.backend(of: view.record).states.follow(view.record, everyState: false) { latest in
+                    views[index] = latest
                 }
             }
             return views
         }
+
         if let ended {
             let settled = try await tasks.settled(ended)
             if !settled.contains(where: \.isForgotten) { return settled }
         }
-        return try await current(views, request)
+        return try await reload(views, for: request)
     }
 
-    /// Reads the records again too, because another request may have settled them.
-    private static func current(_ views: [TaskView], _ request: GatewayRequest) async throws -> [TaskView] {
-        let gateway = request.gateway
-        let ids = views.map(\.record.id)
-        return zip(try await gateway.tasks.views(of: ids, client: request.client.name, in: gateway), views).map {
-            $0 ?? $1
-        }
+    /// Reads the tasks' states again, and also their records, because another request may have settled them.
+    private static func reload(_ views: [TaskView], for request: GatewayRequest) async throws -> [TaskView] {
+        let latest = try await request.gateway.tasks.views(of: views.map(\.record.id), client: request.client.name)
+        return zip(latest, views).map { new, old in new ?? old }
     }
 }

@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardCrypto
 import ChardIO
 import ChardRedis
 
@@ -17,33 +16,43 @@ import ChardRedis
 ///   its `token`, the end of its `lease`, and a `state` of `sending`, `confirmed` or `failed`. A failed attempt may
 ///   still have reached the broker, so the IDs are kept for the next one.
 final class TaskLedger: Sendable {
+    /// A task that a request wants to record.
     struct Entry: Sendable {
         var id: String
         var task: String
         var environment: String
+        /// How long the record is kept.
         var lifetime: Duration
-        /// For the limit on tasks in flight, as is `due`.
+        /// The task's queue, which the limit on tasks in flight needs.
         var queue = ""
+        /// The task's earliest start, which the limit on tasks in flight needs.
         var due: Timestamp
-        /// Whether it may be published more than once, so that its messages must be numbered.
+        /// Whether the task may be published more than once, so that its messages must be numbered.
         var hasAttempts = false
     }
 
+    /// The recorded tasks of an admitted request.
     struct Admission: Sendable {
         var records: [TaskRecord]
         /// The number of this attempt to publish. Nil if the broker has already confirmed the tasks.
         var attempt: Int?
     }
 
+    /// The outcome of `admit`.
     enum Decision: Sendable {
         case admitted(Admission)
-        case limited(String, retryAfter: Duration)
+        /// The request exceeds a limit of its client.
+        case limited(ExceededLimit, retryAfter: Duration)
         /// The key belongs to a request with another body.
         case mismatch
         /// Another request with the key is publishing.
         case busy
     }
 
+    /// The length of a task ID, which is a UUID.
+    private static let idLength = 36
+
+    /// How long a record is kept after its task is due.
     let retention: Duration
     /// How long a request may take to publish before a retry takes over.
     let lease: Duration
@@ -56,10 +65,15 @@ final class TaskLedger: Sendable {
         lease = context.settings.timeout + .seconds(1)
     }
 
+    /// Checks the client's limits and the idempotency key, and records the tasks, all in one atomic step.
     func admit(_ entries: [Entry], key: IdempotencyKey?, client: String, limits: String) async throws -> Decision {
         let prefix = context.prefix(of: client)
         var arguments: [any RedisArgument] = [
-            prefix, limits, key?.name ?? "", key?.fingerprint ?? "", retention.wholeMilliseconds,
+            prefix,
+            limits,
+            key?.name ?? "",
+            key?.fingerprint ?? "",
+            retention.wholeMilliseconds,
             lease.wholeMilliseconds,
         ]
         for entry in entries {
@@ -72,40 +86,55 @@ final class TaskLedger: Sendable {
             keys: [prefix + "tasks"],
             arguments: arguments
         )
+        return try Self.decision(from: reply, entries: entries, client: client)
+    }
+
+    private static func decision(from reply: RedisValue, entries: [Entry], client: String) throws -> Decision {
         let values = reply.array ?? []
         switch values.first?.text {
-        case "mismatch": return .mismatch
-        case "busy": return .busy
+        case "mismatch":
+            return .mismatch
+        case "busy":
+            return .busy
         case "limited" where values.count == 3:
-            return .limited(values[1].text ?? "", retryAfter: .milliseconds(values[2].integer ?? 1000))
+            let limit = ExceededLimit(reason: values[1].text ?? "")
+            return .limited(limit, retryAfter: .milliseconds(values[2].integer ?? 1000))
         case "admitted" where values.count >= 3:
+            let attempt = values[1].integer ?? 0
             let created = values[2].integer ?? 0
+            let earlierTasks = values.dropFirst(3).first?.text ?? ""
             var records = entries.map {
                 TaskRecord(id: $0.id, task: $0.task, environment: $0.environment, created: created, client: client)
             }
-            for (index, earlier) in zip(records.indices, (values.dropFirst(3).first?.text ?? "").split(separator: " "))
-            {
-                records[index].id = String(earlier.prefix(36))
-                records[index].environment = String(earlier.dropFirst(37))
+
+            // A repeated request keeps the `ID:ENVIRONMENT` of each task of its first attempt.
+            for (index, earlier) in zip(records.indices, earlierTasks.split(separator: " ")) {
+                records[index].id = String(earlier.prefix(idLength))
+                records[index].environment = String(earlier.dropFirst(idLength + 1))
             }
-            return .admitted(Admission(records: records, attempt: values[1].integer.flatMap { $0 > 0 ? $0 : nil }))
-        default: throw GatewayError("the admission script returned \(reply)")
+            return .admitted(Admission(records: records, attempt: attempt > 0 ? attempt : nil))
+        default:
+            throw GatewayError("the admission script returned \(reply)")
         }
     }
 
+    /// Records that the broker has confirmed the tasks of an idempotency key.
+    ///
     /// - Returns: False if a later attempt has failed and removed the records meanwhile.
     func confirm(_ admission: Admission, key: IdempotencyKey, client: String) async throws -> Bool {
-        let name = context.prefix(of: client) + "key:" + key.name
-        let created = admission.records[0].created
-        return try await context.redis.evaluate(GatewayScripts.confirmTasks, keys: [name], arguments: [created]).integer
-            == 1
+        let reply = try await context.redis.evaluate(
+            GatewayScripts.confirmTasks,
+            keys: [context.prefix(of: client) + "key:" + key.name],
+            arguments: [admission.records[0].created]
+        )
+        return reply.integer == 1
     }
 
     /// Removes the records of tasks that the broker did not confirm, and refunds the client's limits. It is safe to repeat,
     /// and to call if the outcome of `admit` is unknown.
     ///
     /// - Parameters:
-    ///   - ids: Those of the entries that were given to `admit`.
+    ///   - ids: The IDs of the entries that were given to `admit`.
     ///   - isUnsent: Whether nothing was published, which frees a new key for another body.
     func abandon(
         _ ids: [String],
@@ -131,74 +160,84 @@ final class TaskLedger: Sendable {
         let prefix = context.prefix(of: client)
         var arguments: [any RedisArgument] = [prefix, key?.name ?? "", token, lease.wholeMilliseconds]
         for entry in entries { arguments += [entry.id, entry.environment, entry.queue] }
-        return try await context.redis.evaluate(
+        let reply = try await context.redis.evaluate(
             GatewayScripts.moveTasks,
             keys: [prefix + "tasks"],
             arguments: arguments
         )
-        .integer
-            == 1
+        return reply.integer == 1
     }
 
-    /// Makes each end final before a client sees it. In the result backend, it can expire or be replaced by a later run.
-    /// A FAILURE or REVOKED is copied. A result can be large, so a SUCCESS is only marked, and forgotten with its result.
+    /// Stores the final states of ended tasks before a client sees them, and returns the views with those states.
+    ///
+    /// In the result backend, a final state can expire or be replaced by a later run. A FAILURE or REVOKED is therefore
+    /// copied. A result can be large, so a SUCCESS is only marked, and forgotten with its result.
     ///
     /// - Parameter views: Tasks of one client.
     func settled(_ views: [TaskView]) async throws -> [TaskView] {
-        let places = views.indices.filter {
-            views[$0].hasEnded && views[$0].record.end == nil && !views[$0].record.hasSucceeded
-        }
-        guard !places.isEmpty else { return views }
+        let unsettled = views.indices.filter { views[$0].hasEnded && !views[$0].record.isSettled }
+        guard !unsettled.isEmpty else { return views }
+
         let prefix = context.prefix(of: views[0].record.client)
         var arguments: [any RedisArgument] = [prefix]
-        for place in places {
-            var end: [UInt8] = []
-            if views[place].meta?.status != .success {
-                end = Self.end(of: views[place])
-                end = context.celery.configuration.encryption.keys?.encrypt(end) ?? end
-            }
-            arguments += [views[place].record.id, end] as [any RedisArgument]
+        for index in unsettled {
+            arguments += [views[index].record.id, finalState(of: views[index])] as [any RedisArgument]
         }
         let reply = try await context.redis.evaluate(
             GatewayScripts.settleTasks,
             keys: [prefix + "tasks"],
             arguments: arguments
         )
+
         var views = views
-        for (place, end) in zip(places, reply.array ?? []) {
-            var record = views[place].record
-            if end.bytes?.isEmpty == true { record.hasSucceeded = true } else { record.end = end.bytes }
-            views[place] = TaskView(record: record, meta: views[place].meta)
+        for (index, stored) in zip(unsettled, reply.array ?? []) {
+            var record = views[index].record
+            if stored.bytes?.isEmpty == true {
+                record.hasSucceeded = true
+            } else {
+                record.reportedFailure = stored.bytes
+            }
+            views[index] = TaskView(record: record, meta: views[index].meta)
         }
         return views
     }
 
-    private static func end(of view: TaskView) -> [UInt8] {
-        var end = ResultMeta(
+    /// An ended task's state as the ledger stores it. It is empty for SUCCESS.
+    private func finalState(of view: TaskView) -> [UInt8] {
+        guard view.meta?.status != .success else { return [] }
+        var meta = ResultMeta(
             taskID: view.record.id,
             status: view.meta?.status ?? .failure,
             result: view.meta?.result ?? .null
         )
-        end.dateDone = view.meta?.dateDone
-        return end.json
+        meta.dateDone = view.meta?.dateDone
+        return context.encryptedIfConfigured(meta.json)
     }
 
+    /// The records with these IDs, with nil for each ID that the client does not have.
     func records(of ids: [String], client: String) async throws -> [TaskRecord?] {
         guard !ids.isEmpty else { return [] }
         let prefix = context.prefix(of: client)
         let keys = ids.map { prefix + "task:" + $0 } + ids.map { prefix + "succeeded:" + $0 }
         let values = try await context.redis.send(RedisCommand("MGET", keys: keys)).array ?? []
         return zip(ids, zip(values, values.dropFirst(ids.count))).map { id, stored in
-            let (value, success) = stored
-            let lines = (value.bytes ?? []).split(separator: 0x0A, maxSplits: 1, omittingEmptySubsequences: false)
-            let parts = lines[0].split(separator: 0x20, maxSplits: 2, omittingEmptySubsequences: false)
-                .map { String(decoding: $0, as: UTF8.self) }
-            guard parts.count == 3, let created = Int(parts[0]) else { return nil }
-            var record = TaskRecord(id: id, task: parts[2], environment: parts[1], created: created, client: client)
-            record.end = lines.count > 1 ? Array(lines[1]) : nil
-            record.hasSucceeded = record.end == nil && success.bytes != nil
+            let (value, successMark) = stored
+            guard var record = Self.record(id: id, client: client, stored: value.bytes ?? []) else { return nil }
+            record.hasSucceeded = record.reportedFailure == nil && successMark.bytes != nil
             return record
         }
+    }
+
+    /// Parses the value of `task:ID`. Returns nil if it is empty or damaged.
+    private static func record(id: String, client: String, stored: [UInt8]) -> TaskRecord? {
+        let lines = stored.split(separator: UInt8(ascii: "\n"), maxSplits: 1, omittingEmptySubsequences: false)
+        let fields = lines[0].split(separator: UInt8(ascii: " "), maxSplits: 2, omittingEmptySubsequences: false)
+            .map { String(decoding: $0, as: UTF8.self) }
+        guard fields.count == 3, let created = Int(fields[0]) else { return nil }
+
+        var record = TaskRecord(id: id, task: fields[2], environment: fields[1], created: created, client: client)
+        record.reportedFailure = lines.count > 1 ? Array(lines[1]) : nil
+        return record
     }
 
     func remainingLifetime(of id: String, client: String) async throws -> Duration {
@@ -206,21 +245,26 @@ final class TaskLedger: Sendable {
         return .milliseconds(max(0, reply.integer ?? 0))
     }
 
-    /// The newest tasks before a position.
+    /// The client's newest tasks before a position, and the position of the next page if there is one.
     func page(
         of client: String,
         after position: String?,
         limit: Int
     ) async throws -> (records: [TaskRecord], next: String?) {
         if let position, position.wholeMatch(of: /[0-9]{13} [0-9a-f\-]{36}/) == nil { throw Cursor.invalid }
+
+        // One extra member shows whether there is a next page.
         let key = context.prefix(of: client) + "tasks"
         let start = position.map { "(" + $0 } ?? "+"
         let reply = try await context.redis.send(
             RedisCommand("ZREVRANGEBYLEX", key: key, start, "-", "LIMIT", 0, limit + 1)
         )
         let members = (reply.array ?? []).compactMap(\.text)
-        let records = try await records(of: members.prefix(limit).map { String($0.suffix(36)) }, client: client)
-        return (records.compactMap { $0 }, members.count > limit ? members[limit - 1] : nil)
+
+        let ids = members.prefix(limit).map { String($0.suffix(Self.idLength)) }
+        let records = try await records(of: ids, client: client).compactMap { $0 }
+        let next = members.count > limit ? members[limit - 1] : nil
+        return (records, next)
     }
 }
 

@@ -7,10 +7,14 @@ final class TaskService: GatewayPart {
     let expiry: ExpiryWatch
     private let backends: [TaskBackend]
     private let timeout: Duration
-    private let sent = Mutex<[String: Int]>([:])
+    /// The number of confirmed tasks of each client, for the metrics.
+    private let sentByClient = Mutex<[String: Int]>([:])
 
     init(_ context: GatewayContext, environments: [GatewayEnvironment]) throws {
-        let backends = try environments.enumerated().map { try TaskBackend($1, isOwn: $0 == 0, context: context) }
+        let backends = try environments.enumerated().map { index, environment in
+            try TaskBackend(environment, isOwn: index == 0, context: context)
+        }
+
         let settings = context.settings
         if settings.isRetentionSet, let shortest = backends.compactMap(\.resultLifetime).min(),
             shortest < settings.retention
@@ -20,6 +24,7 @@ final class TaskService: GatewayPart {
                     + "results are kept; shorten it or raise result_backend.expires"
             )
         }
+
         self.backends = backends
         timeout = settings.timeout
         ledger = TaskLedger(context, retention: settings.retention)
@@ -27,16 +32,18 @@ final class TaskService: GatewayPart {
     }
 
     /// Imports the app, if the gateway has one.
-    func start() async throws { for backend in backends { try await backend.start() } }
+    func start() async throws {
+        for backend in backends { try await backend.start() }
+    }
 
     /// Why the results of some tasks never arrive, with the fix.
     var warning: String? { backends.lazy.compactMap(\.warning).first }
 
+    /// An empty name stands for the gateway's own environment.
     func backend(named name: String) throws(Problem) -> TaskBackend {
-        guard let backend = backends.first(where: { $0.name == name }) ?? (name.isEmpty ? backends.first : nil) else {
-            throw Problem(.notFound, "the gateway no longer serves the task's environment, \(name)")
-        }
-        return backend
+        if let backend = backends.first(where: { $0.name == name }) { return backend }
+        if name.isEmpty, let own = backends.first { return own }
+        throw Problem(.notFound, "the gateway no longer serves the task's environment, \(name)")
     }
 
     func backend(of record: TaskRecord) throws(Problem) -> TaskBackend { try backend(named: record.environment) }
@@ -44,35 +51,37 @@ final class TaskService: GatewayPart {
     /// Whether the environment's broker accepted messages when it was last used.
     func isAvailable(_ environment: String) -> Bool { (try? backend(named: environment))?.outage == nil }
 
-    /// - Returns: Nil for an ID that is not one of the client's tasks.
-    func views(of ids: [String], client: String, in gateway: Gateway) async throws -> [TaskView?] {
+    /// The client's tasks with these IDs and their current states, with nil for each ID that it does not have.
+    func views(of ids: [String], client: String) async throws -> [TaskView?] {
         let records = try await ledger.records(of: ids, client: client)
-        let found = try await views(of: records.compactMap { $0 })
-        let byID = Dictionary(found.map { ($0.record.id, $0) }) { first, _ in first }
+        let existing = try await views(of: records.compactMap { $0 })
+        let byID = Dictionary(existing.map { ($0.record.id, $0) }) { first, _ in first }
         return ids.map { byID[$0] }
     }
 
-    /// Leaves out forgotten tasks, and those of environments that are no longer configured.
+    /// The tasks with their current states. It leaves out forgotten tasks, and those of environments that are no longer
+    /// configured.
     func views(of records: [TaskRecord]) async throws -> [TaskView] {
         var views = records.filter { (try? backend(of: $0)) != nil }.map { TaskView(record: $0) }
-        for (name, places) in Dictionary(grouping: views.indices, by: { views[$0].record.environment }) {
-            let backend = try backend(named: name)
-            for (place, meta) in zip(places, try await backend.states.current(places.map { views[$0].record })) {
-                let record = views[place].record
-                views[place] = meta.map { TaskView(record: record, meta: $0) } ?? pending(record)
+        for (environment, indices) in Dictionary(grouping: views.indices, by: { views[$0].record.environment }) {
+            let backend = try backend(named: environment)
+            let states = try await backend.states.current(indices.map { views[$0].record })
+            for (index, meta) in zip(indices, states) {
+                let record = views[index].record
+                views[index] = meta.map { TaskView(record: record, meta: $0) } ?? pending(record)
             }
         }
         return try await settled(views).filter { !$0.isForgotten }
     }
 
-    /// A task without a stored state.
+    /// The view of a task that has no stored state yet.
     func pending(_ record: TaskRecord) -> TaskView {
         let backend = try? backend(of: record)
         backend?.survey?.refresh()
         return TaskView(record: record, isHidden: backend?.hidesResult(of: record.task) == true)
     }
 
-    /// Call it before a client sees the views.
+    /// Stores the final states among the views. It must be called before a client sees them.
     func settled(_ views: [TaskView]) async throws -> [TaskView] {
         for view in views where view.meta?.status == .success {
             try? backend(of: view.record).survey?.noteResult(of: view.record.task)
@@ -85,12 +94,13 @@ final class TaskService: GatewayPart {
         try await TaskCanceller(backend: backend(of: view.record), timeout: timeout).cancel(view, remaining: remaining)
     }
 
-    func countSent(_ count: Int, by client: String) { sent.withLock { $0[client, default: 0] += count } }
+    func countSent(_ count: Int, by client: String) { sentByClient.withLock { $0[client, default: 0] += count } }
 
     func run(in gateway: Gateway) async {
-        // They are not awaited: a probe of a hanging broker cannot be interrupted, and must not delay the exit.
-        let watches =
-            backends.map { backend in Task { await backend.run() } } + [Task { await expiry.run(in: gateway) }]
+        // These tasks are not awaited: a probe of a hanging broker cannot be interrupted, and must not delay the exit.
+        var watches = backends.map { backend in Task { await backend.run() } }
+        watches.append(Task { await expiry.run(in: gateway) })
+
         while !Task.isCancelled {
             await ledger.repairs.attempt()
             try? await Task.sleep(for: .milliseconds(250))
@@ -101,11 +111,13 @@ final class TaskService: GatewayPart {
     func checks() -> [ProcessHealth.Check] { backends.flatMap(\.checks) }
 
     func metrics() -> [HealthMetric] {
-        let samples = sent.withLock { $0 }.map { (labels: [("client", $0.key)], value: Double($0.value)) }
+        let samples = sentByClient.withLock { $0 }.map { (labels: [("client", $0.key)], value: Double($0.value)) }
         return [
             HealthMetric("chard_gateway_tasks_total", isCounter: true, "Tasks that the broker has confirmed", samples)
         ]
     }
 
-    func close() { for backend in backends { backend.close() } }
+    func close() {
+        for backend in backends { backend.close() }
+    }
 }

@@ -2,6 +2,9 @@ import CeleryWorker
 
 /// One task of a request, on its way to the broker.
 struct TaskSubmission: Sendable {
+    /// The longest delay of a task, which is a year.
+    static let maxDelaySeconds = 365 * 86_400
+
     /// Holds only what the client has asked for until it is authorized. The gateway then adds the ID and its own headers.
     var call: TaskCall
     /// The tenant that the client has named.
@@ -10,42 +13,60 @@ struct TaskSubmission: Sendable {
     var webhook: String?
     /// The environment that the client has named.
     var environment: String?
+
+    /// The time until the task's earliest start.
+    func delay(from now: Timestamp) -> Duration {
+        let untilETA = call.options.eta.map {
+            Duration.microseconds($0.microsecondsSince1970 - now.microsecondsSince1970)
+        }
+        return max(.zero, untilETA ?? call.options.countdown ?? .zero)
+    }
 }
 
-/// What the gateway stores about a task that it has accepted. The task's state is in its environment's result backend.
-struct TaskRecord: Sendable, Hashable {
-    var id: String
-    var task: String
-    var environment: String
-    /// Milliseconds since 1970.
-    var created: Int
-    var client = ""
-    /// The FAILURE or REVOKED that the gateway has reported, as a stored result. It outranks the result backend.
-    var end: [UInt8]?
-    /// Whether the gateway has reported SUCCESS. The result itself stays in the result backend.
-    var hasSucceeded = false
-}
+extension TaskSubmission {
+    /// - Parameter body: A valid `TaskSchemas.request`.
+    init(_ body: CeleryValue, now: Timestamp) throws(Problem) {
+        var name = ""
+        var args: [CeleryValue] = []
+        var kwargs: CeleryMap = [:]
+        var options = SendOptions()
+        var tenant: CeleryValue? = nil
+        var webhook: String? = nil
+        var environment: String? = nil
+        for (key, value) in body.mapValue ?? [:] {
+            switch key {
+            case "task": name = value.stringValue ?? ""
+            case "args": args = value.arrayValue ?? []
+            case "kwargs": kwargs = value.mapValue ?? [:]
+            case "countdown": options.countdown = value.doubleValue.map { .seconds($0) }
+            case "eta": options.eta = value.stringValue.flatMap { Timestamp(iso: $0.uppercased()) }
+            case "expires": options.expires = value.doubleValue.map { .seconds($0) }
+            case "priority": if let number = value.intValue { options.priority = UInt8(clamping: number) }
+            case "queue": options.queue = value.stringValue
+            case "headers": options.headers = value.mapValue ?? [:]
+            case "session": options.sessionID = value.stringValue
+            case "tenant": tenant = value
+            case "environment": environment = value.stringValue
+            case "webhook": webhook = value.stringValue
+            default: break
+            }
+        }
 
-/// A task with its state.
-final class TaskView: Sendable {
-    let record: TaskRecord
-    /// Nil until a worker stores a state.
-    let meta: ResultMeta?
-    /// Another state that a worker stored after the task's end was reported.
-    let laterState: TaskState?
-    /// Whether the workers store this task's states where the gateway cannot see them.
-    let isHidden: Bool
-
-    /// - Parameter meta: What the result backend holds.
-    init(record: TaskRecord, meta: ResultMeta? = nil, isHidden: Bool = false) {
-        self.record = record
-        self.isHidden = isHidden
-        self.meta = record.end.map { TaskStates.meta($0, of: record.id) } ?? meta
-        laterState = meta?.status == self.meta?.status ? nil : meta?.status
+        let call = TaskCall(name, args: args, kwargs: kwargs, options)
+        self.init(call: call, tenant: tenant, webhook: webhook, environment: environment)
+        try validate(now: now)
     }
 
-    var hasEnded: Bool { meta?.status.isReady == true }
-
-    /// Whether the result that the gateway has reported has expired, or was deleted or replaced.
-    var isForgotten: Bool { record.hasSucceeded && meta?.status != .success }
+    /// Checks the rules that the schema cannot express.
+    private func validate(now: Timestamp) throws(Problem) {
+        guard call.options.eta == nil || call.options.countdown == nil else {
+            throw Problem(.invalid, "the task has both eta and countdown; remove one")
+        }
+        guard delay(from: now) <= .seconds(Self.maxDelaySeconds) else {
+            throw Problem(.invalid, "eta is more than a year ahead")
+        }
+        guard call.name.utf8.allSatisfy({ $0 > UInt8(ascii: " ") && $0 != UInt8(ascii: "\u{7F}") }) else {
+            throw Problem(.invalid, "the task's name contains a space or a control character")
+        }
+    }
 }

@@ -2,7 +2,8 @@ import CeleryWorker
 import ChardAdmin
 
 extension GatewaySettings {
-    /// For `chard check`: the allowed destinations that no webhook can reach. It looks up names and connects to nothing.
+    /// The findings of `chard check` about allowed destinations that no webhook can reach. It resolves host names and
+    /// connects to nothing.
     package func webhookFindings() async -> [SettingsCheck.Finding] {
         var findings: [SettingsCheck.Finding] = []
         for client in access.clients.values.sorted(by: { $0.name < $1.name }) {

@@ -4,14 +4,16 @@ import Synchronization
 
 /// Delivers the due webhooks of one client, so that a slow receiver delays no other client.
 final class WebhookDispatcher: Sendable {
+    /// The most attempts that run at the same time.
+    private static let concurrency = 32
+
     private let client: GatewayClient
     private let queue: WebhookQueue
     private let sender: WebhookSender
     private let gateway: Gateway
     private let counts: Webhooks.Counts
+    /// The number of tasks that are delivering webhooks.
     private let running = Atomic(0)
-
-    private static let concurrency = 32
 
     init(client: GatewayClient, policy: WebhookPolicy, queue: WebhookQueue, gateway: Gateway, counts: Webhooks.Counts) {
         self.client = client
@@ -48,7 +50,7 @@ final class WebhookDispatcher: Sendable {
         do {
             return try await queue.claim(limit: count, lease: sender.policy.timeout + .seconds(5))
         } catch {
-            note(error)
+            report(error)
             return []
         }
     }
@@ -59,27 +61,31 @@ final class WebhookDispatcher: Sendable {
             switch try await sender.send(body, id: attempt.subject.messageID, to: attempt.url) {
             case .delivered:
                 counts.delivered.add(1, ordering: .relaxed)
-                // In a task of its own, so that a shutdown at this moment does not cause a duplicate.
+                // A separate task is not cancelled by a shutdown, which would otherwise cause a duplicate delivery.
                 try await Task { try await queue.settle(attempt, as: .delivered) }.value
             case .failed(let reason, let requested):
-                try await fail(attempt, reason, sender.policy.delay(afterAttempt: attempt.number, requested: requested))
+                let delay = sender.policy.delay(afterAttempt: attempt.number, requested: requested)
+                try await fail(attempt, reason: reason, retryAfter: delay)
             case .denied(let reason):
                 gateway.access.noteDenial(of: client, "webhook of \(attempt.subject)", reason: reason)
-                try await fail(attempt, reason, sender.policy.delay(afterAttempt: attempt.number, requested: nil))
+                let delay = sender.policy.delay(afterAttempt: attempt.number, requested: nil)
+                try await fail(attempt, reason: reason, retryAfter: delay)
             case .rejected(let reason):
-                try await fail(attempt, reason, nil)
+                try await fail(attempt, reason: reason, retryAfter: nil)
             }
         } catch {
             // The attempt is repeated when its lease ends.
-            note(error)
+            report(error)
         }
     }
 
-    private func fail(_ attempt: WebhookQueue.Attempt, _ reason: String, _ delay: Duration?) async throws {
+    /// Records a failed attempt. Without a delay, it was the last one.
+    private func fail(_ attempt: WebhookQueue.Attempt, reason: String, retryAfter delay: Duration?) async throws {
         if let delay {
             counts.retried.add(1, ordering: .relaxed)
             return try await queue.settle(attempt, as: .delivering, error: reason, delay: delay)
         }
+
         counts.failed.add(1, ordering: .relaxed)
         gateway.context.logger.error(
             """
@@ -90,7 +96,7 @@ final class WebhookDispatcher: Sendable {
         try await queue.settle(attempt, as: .failed, error: reason)
     }
 
-    private func note(_ error: any Error) {
+    private func report(_ error: any Error) {
         if !Task.isCancelled { gateway.context.celery.troubles.note("delivering webhooks", error, isBypassed: true) }
     }
 }

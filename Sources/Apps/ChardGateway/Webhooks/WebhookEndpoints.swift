@@ -2,11 +2,23 @@ import CeleryWorker
 
 /// The delivery state of webhooks, and their description in the OpenAPI document.
 enum WebhookEndpoints {
+    /// One type of webhook in the OpenAPI document.
+    struct Event {
+        let name: String
+        let summary: String
+        let body: Schema
+    }
+
     static let all = [endpoint(.task, below: "/v1/tasks"), endpoint(.process, below: "/v1/processes")]
 
-    static let events: [(name: String, summary: String, body: Schema)] = [
-        ("task.ended", "A task has ended", event("TaskEnded", TaskSchemas.task)),
-        ("process.ended", "A durable process has ended", event("ProcessEnded", ProcessResource.schema)),
+    /// The requests that the gateway sends to receivers.
+    static let events: [Event] = [
+        Event(name: "task.ended", summary: "A task has ended", body: event("TaskEnded", data: TaskSchemas.task)),
+        Event(
+            name: "process.ended",
+            summary: "A durable process has ended",
+            body: event("ProcessEnded", data: ProcessResource.schema)
+        ),
     ]
 
     private static let status = Schema.named(
@@ -28,7 +40,7 @@ enum WebhookEndpoints {
         ])
     )
 
-    private static func event(_ name: String, _ data: Schema) -> Schema {
+    private static func event(_ name: String, data: Schema) -> Schema {
         .named(
             name,
             "The body of a webhook, signed as Standard Webhooks specifies.",
@@ -61,7 +73,8 @@ enum WebhookEndpoints {
             return Reply(
                 200,
                 [
-                    "url": .string(status.url), "state": .string(status.state.rawValue),
+                    "url": .string(status.url),
+                    "state": .string(status.state.rawValue),
                     "attempts": .int(status.attempts),
                     "error": status.error.map(CeleryValue.string) ?? .null,
                 ]

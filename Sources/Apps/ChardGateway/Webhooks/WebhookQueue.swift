@@ -1,46 +1,34 @@
 import ChardRedis
 
-/// The task or durable process whose end a webhook reports.
-struct WebhookSubject: Sendable, Hashable, CustomStringConvertible {
-    enum Kind: String, Sendable { case task, process }
-
-    let kind: Kind
-    let id: String
-
-    init(_ kind: Kind, _ id: String) { (self.kind, self.id) = (kind, id) }
-
-    init?(member: String) {
-        let parts = member.split(separator: ":", maxSplits: 1)
-        guard parts.count == 2, let kind = Kind(rawValue: String(parts[0])) else { return nil }
-        self.init(kind, String(parts[1]))
-    }
-
-    var member: String { "\(kind.rawValue):\(id)" }
-    var description: String { "\(kind.rawValue) \(id)" }
-    /// The `webhook-id` header, which is the same in every attempt.
-    var messageID: String { "\(kind.rawValue)_\(id)" }
-}
-
 /// One client's webhooks in Redis. Any replica can continue the work of another.
 ///
 /// Each webhook is a hash. It is in the sorted set `waiting` until its subject ends, and then in `due` until it is
 /// delivered or has failed. A score is the time of the next check or attempt.
 struct WebhookQueue: Sendable {
-    enum State: String, Sendable, CaseIterable { case waiting, delivering, delivered, failed }
+    enum State: String, Sendable, CaseIterable {
+        /// The subject has not ended yet.
+        case waiting
+        /// The subject has ended, and attempts remain.
+        case delivering
+        case delivered
+        case failed
+    }
 
     /// An attempt that this replica has leased.
     struct Attempt: Sendable {
         let subject: WebhookSubject
         let url: String
         let body: [UInt8]
-        /// From 1.
+        /// The number of the attempt, starting at 1.
         let number: Int
     }
 
+    /// The state of a delivery, as its client can read it.
     struct Status: Sendable {
         let url: String
         let state: State
         let attempts: Int
+        /// Why the last attempt failed.
         let error: String?
     }
 
@@ -50,7 +38,7 @@ struct WebhookQueue: Sendable {
     /// How long the outcome stays readable.
     let retention: Duration
 
-    /// Repeating it never causes a second delivery.
+    /// Stores webhooks until their subjects end. Repeating the call never causes a second delivery.
     func register(_ hooks: [(subject: WebhookSubject, url: String)]) async throws {
         _ = try await run(GatewayScripts.registerWebhooks, hooks.flatMap { [$0.subject.member, $0.url] })
     }
@@ -60,20 +48,21 @@ struct WebhookQueue: Sendable {
         Self.subjects(try await run(GatewayScripts.claimWebhookChecks, [limit]))
     }
 
-    /// Stores the body, so that every attempt sends the same one even after the result has expired.
+    /// Makes the first attempt due. The body is stored, so that every attempt sends the same one even after the result
+    /// has expired.
     func enqueue(_ subject: WebhookSubject, body: [UInt8]) async throws {
         _ = try await run(GatewayScripts.enqueueWebhook, [subject.member, body])
     }
 
     /// Removes the waiting webhooks of subjects that do not exist.
     ///
-    /// - Parameter age: Spares webhooks that were registered less long ago, whose request may still be running.
-    /// - Returns: The removed ones.
+    /// - Parameter age: Younger webhooks are kept, because their request may still be running.
+    /// - Returns: The subjects of the removed webhooks.
     func drop(_ subjects: [WebhookSubject], olderThan age: Duration) async throws -> [WebhookSubject] {
         Self.subjects(try await run(GatewayScripts.dropWebhooks, [Self.milliseconds(age)] + subjects.map { $0.member }))
     }
 
-    /// Another replica repeats an attempt whose lease ends without `settle`.
+    /// Leases the attempts that are due. Any replica repeats an attempt whose lease ends without `settle`.
     func claim(limit: Int, lease: Duration) async throws -> [Attempt] {
         let rows = try await run(GatewayScripts.claimWebhookAttempts, [limit, Self.milliseconds(lease)]).array ?? []
         return rows.compactMap(\.array).compactMap { row in
@@ -84,6 +73,8 @@ struct WebhookQueue: Sendable {
         }
     }
 
+    /// Records the outcome of an attempt.
+    ///
     /// - Parameter delay: The time until the next attempt, if `state` is `delivering`.
     func settle(_ attempt: Attempt, as state: State, error: String = "", delay: Duration = .zero) async throws {
         let time = Self.milliseconds(state == .delivering ? delay : retention)
@@ -105,6 +96,7 @@ struct WebhookQueue: Sendable {
 
     private var hashPrefix: String { prefix + "webhook:" }
 
+    /// Runs a script. All scripts get both sorted sets as keys, and the prefix of the hashes as their first argument.
     private func run(_ script: RedisScript, _ arguments: [any RedisArgument]) async throws -> RedisValue {
         let keys = [prefix + "webhooks:waiting", prefix + "webhooks:due"]
         return try await redis.evaluate(script, keys: keys, arguments: [hashPrefix] + arguments)

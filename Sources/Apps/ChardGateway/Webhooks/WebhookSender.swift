@@ -7,6 +7,7 @@ import Foundation
 struct WebhookSender: Sendable {
     enum Outcome: Sendable, Equatable {
         case delivered
+        /// The attempt failed, and a retry may succeed. `retryAfter` is the delay that the receiver has asked for.
         case failed(String, retryAfter: Duration? = nil)
         /// The host resolves only to addresses that the policy denies. Its DNS record may change.
         case denied(String)
@@ -16,19 +17,26 @@ struct WebhookSender: Sendable {
 
     let policy: WebhookPolicy
 
-    /// - Throws: `CancellationError`.
+    /// Posts the body to the first allowed address of the URL's host that responds.
+    ///
+    /// - Throws: `CancellationError`. Every other failure is an outcome.
     func send(_ body: [UInt8], id: String, to text: String) async throws -> Outcome {
         // The settings may have changed since the request.
         guard let url = WebhookURL(text), policy.allows(url) else {
             return .rejected("the destination is no longer in webhooks.allow")
         }
+
         let deadline = ContinuousClock.now + policy.timeout
-        guard let found = await Self.addresses(of: url.host) else { return .failed("cannot resolve \(url.host)") }
-        let addresses = found.filter { policy.allows(address: $0, of: url) }
-        var outcome = Outcome.denied("\(url.host) has no public address, and none in webhooks.networks")
+        guard let resolved = await Self.addresses(of: url.host) else { return .failed("cannot resolve \(url.host)") }
+        let addresses = resolved.filter { policy.allows(address: $0, of: url) }
+        guard !addresses.isEmpty else {
+            return .denied("\(url.host) has no public address, and none in webhooks.networks")
+        }
+
+        var outcome = timedOut
         var call = request(body, id: id, to: text)
         for address in addresses where ContinuousClock.now < deadline {
-            // libcurl must not look the name up again: the second answer could differ from the checked one.
+            // libcurl must not look the name up again: a second lookup could return an address that was not checked.
             call.address = address
             call.timeout = deadline - .now
             call.connectTimeout = policy.timeout / min(addresses.count, 3)
@@ -42,13 +50,12 @@ struct WebhookSender: Sendable {
                 }
             }
         }
-        if case .denied = outcome, !addresses.isEmpty { return timedOut }
         return outcome
     }
 
     private var timedOut: Outcome { .failed("no response within \(Int(policy.timeout / .seconds(1))) s") }
 
-    /// Nil if the name is unknown or the name server is unavailable.
+    /// Resolves a host name. Returns nil if the name is unknown or the name server is unavailable.
     static func addresses(of host: String) async -> [String]? {
         if HostResolver.isNumeric(host) { return [host] }
         return await withCheckedContinuation { continuation in
@@ -60,9 +67,13 @@ struct WebhookSender: Sendable {
         let time = Int(Date().timeIntervalSince1970)
         let signatures = policy.signers.map { $0.signature(id: id, time: time, body: body) }
         let headers: [(name: String, value: String)] = [
-            ("Content-Type", "application/json"), ("User-Agent", "chard/\(ChardVersion.current)"), ("webhook-id", id),
-            ("webhook-timestamp", String(time)), ("webhook-signature", signatures.joined(separator: " ")),
+            ("Content-Type", "application/json"),
+            ("User-Agent", "chard/\(ChardVersion.current)"),
+            ("webhook-id", id),
+            ("webhook-timestamp", String(time)),
+            ("webhook-signature", signatures.joined(separator: " ")),
         ]
+
         var call = HTTPCall(
             method: "POST",
             url: url,
@@ -79,12 +90,12 @@ struct WebhookSender: Sendable {
         return call
     }
 
-    private static func outcome(of answer: HTTPCall.Answer) -> Outcome {
-        switch answer.status {
+    private static func outcome(of response: HTTPCall.Answer) -> Outcome {
+        switch response.status {
         case 200..<300: .delivered
-        case 300..<400: .failed("HTTP \(answer.status); redirects are not followed")
+        case 300..<400: .failed("HTTP \(response.status); redirects are not followed")
         case 410: .rejected("HTTP 410")
-        default: .failed("HTTP \(answer.status)", retryAfter: answer.retryDelay)
+        default: .failed("HTTP \(response.status)", retryAfter: response.retryDelay)
         }
     }
 }

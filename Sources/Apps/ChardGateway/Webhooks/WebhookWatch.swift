@@ -1,5 +1,4 @@
 import CeleryWorker
-import ChardCrypto
 import ChardServices
 import ChardWeb
 import Foundation
@@ -7,74 +6,100 @@ import ProcessEngine
 
 /// Finds the ended tasks and processes of one client, and queues their webhooks.
 struct WebhookWatch: Sendable {
+    /// The outcome of reading the states of some subjects. Those that are still running are in neither list.
+    private struct Findings {
+        var ended: [(subject: WebhookSubject, resource: CeleryValue)] = []
+        var missing: [WebhookSubject] = []
+    }
+
     let client: GatewayClient
     let queue: WebhookQueue
     let gateway: Gateway
-    let troubles: FailureTracker
+    let failures: FailureTracker
 
-    private static let batch = 200
+    private static let batchSize = 200
     private static let maxBodyBytes = 1 << 20
 
     func run() async {
         await BackgroundLoop("checking webhooks", every: .milliseconds(250), for: gateway.context.celery) { _ in
-            let subjects = try await queue.subjectsToCheck(limit: Self.batch)
+            let subjects = try await queue.subjectsToCheck(limit: Self.batchSize)
             for (kind, subjects) in Dictionary(grouping: subjects, by: \.kind) {
                 do {
-                    try await check(subjects, kind)
+                    try await check(subjects, of: kind)
                 } catch  where !Task.isCancelled {
-                    troubles.note("reading the \(kind.rawValue) states for webhooks", error)
+                    failures.note("reading the \(kind.rawValue) states for webhooks", error)
                 }
             }
-            troubles.review()
-            return subjects.count == Self.batch ? .zero : nil
+            failures.review()
+            return subjects.count == Self.batchSize ? .zero : nil
         }.run()
     }
 
-    private func check(_ subjects: [WebhookSubject], _ kind: WebhookSubject.Kind) async throws {
-        var missing: [WebhookSubject] = []
-        var ended: [(WebhookSubject, CeleryValue)] = []
-        switch kind {
-        case .task:
-            let views = try await gateway.tasks.views(of: subjects.map(\.id), client: client.name, in: gateway)
-            for (subject, view) in zip(subjects, views) {
-                if let view, view.hasEnded { ended.append((subject, view.resource)) }
-                if view == nil { missing.append(subject) }
+    private func check(_ subjects: [WebhookSubject], of kind: WebhookSubject.Kind) async throws {
+        let findings =
+            switch kind {
+            case .task: try await readTasks(subjects)
+            case .process: try await readProcesses(subjects)
             }
-        case .process:
-            let processes = try gateway.processes.of(client, in: gateway)
-            let found = try await processes.summaries(of: subjects.map(\.id))
-            for subject in subjects {
-                if found[subject.id] == nil { missing.append(subject) }
-                if found[subject.id]?.status.isOver == true, let details = try await processes.details(subject.id),
-                    details.summary.status.isOver
-                {
-                    ended.append((subject, ProcessResource.full(details)))
-                }
-            }
-        }
+
         try await withThrowingDiscardingTaskGroup { group in
-            for (subject, resource) in ended {
+            for (subject, resource) in findings.ended {
                 group.addTask {
-                    let body = Self.body(subject, resource)
-                    try await queue.enqueue(
-                        subject,
-                        body: gateway.context.celery.configuration.encryption.keys?.encrypt(body) ?? body
-                    )
+                    let body = gateway.context.encryptedIfConfigured(Self.body(subject, resource))
+                    try await queue.enqueue(subject, body: body)
                 }
             }
         }
-        guard !missing.isEmpty else { return }
-        for subject in try await queue.drop(missing, olderThan: .seconds(60) + gateway.context.settings.timeout * 4) {
+        if !findings.missing.isEmpty { try await drop(findings.missing) }
+    }
+
+    private func readTasks(_ subjects: [WebhookSubject]) async throws -> Findings {
+        let views = try await gateway.tasks.views(of: subjects.map(\.id), client: client.name)
+        var findings = Findings()
+        for (subject, view) in zip(subjects, views) {
+            guard let view else {
+                findings.missing.append(subject)
+                continue
+            }
+            if view.hasEnded { findings.ended.append((subject, view.resource)) }
+        }
+        return findings
+    }
+
+    private func readProcesses(_ subjects: [WebhookSubject]) async throws -> Findings {
+        let processes = try gateway.processes.of(client, in: gateway)
+        let summaries = try await processes.summaries(of: subjects.map(\.id))
+        var findings = Findings()
+        for subject in subjects {
+            guard let summary = summaries[subject.id] else {
+                findings.missing.append(subject)
+                continue
+            }
+            guard summary.status.isOver else { continue }
+            if let details = try await processes.details(subject.id), details.summary.status.isOver {
+                findings.ended.append((subject, ProcessResource.full(details)))
+            }
+        }
+        return findings
+    }
+
+    /// Removes the webhooks of subjects that do not exist, unless their request may still be running.
+    private func drop(_ subjects: [WebhookSubject]) async throws {
+        let longestRequest = Duration.seconds(60) + gateway.context.settings.timeout * 4
+        for subject in try await queue.drop(subjects, olderThan: longestRequest) {
             gateway.context.logger.warning(
                 "dropped the webhook of \(subject) of client \(client.name): the request failed, or the record has expired"
             )
         }
     }
 
+    /// The body of a webhook. Its `data` is null if the body would otherwise be too large.
     static func body(_ subject: WebhookSubject, _ resource: CeleryValue) -> [UInt8] {
         let now = Timestamp(microsecondsSince1970: Int64(Date().timeIntervalSince1970 * 1_000_000))
         var event: CeleryMap = [
-            "type": .string("\(subject.kind.rawValue).ended"), "timestamp": .string(now.iso), "id": .string(subject.id),
+            "type": .string("\(subject.kind.rawValue).ended"),
+            "timestamp": .string(now.iso),
+            "id": .string(subject.id),
             "data": resource,
         ]
         let whole = StrictJSON.bytes(.map(event))

@@ -32,7 +32,8 @@ final class Webhooks: GatewayPart {
         }
     }
 
-    /// Called after the tasks are recorded and before they are published, again for each attempt.
+    /// Stores the webhooks of tasks. It is called after the tasks are recorded and before they are published, again for
+    /// each attempt.
     func register(_ hooks: [(url: String, task: TaskRecord)], of client: GatewayClient) async throws {
         guard !hooks.isEmpty else { return }
         try await queue(of: client).register(hooks.map { (WebhookSubject(.task, $0.task.id), $0.url) })
@@ -47,13 +48,13 @@ final class Webhooks: GatewayPart {
     }
 
     func run(in gateway: Gateway) async {
-        // Apart from the health check: a replica that cannot read one database still accepts tasks.
-        let troubles = FailureTracker(logger: context.logger)
+        // These failures are not part of the health check: a replica that cannot read one database still accepts tasks.
+        let failures = FailureTracker(logger: context.logger)
         await withDiscardingTaskGroup { group in
             for client in context.settings.access.clients.values {
                 guard let policy = client.webhooks else { continue }
                 let queue = queue(of: client)
-                let watch = WebhookWatch(client: client, queue: queue, gateway: gateway, troubles: troubles)
+                let watch = WebhookWatch(client: client, queue: queue, gateway: gateway, failures: failures)
                 let dispatcher = WebhookDispatcher(
                     client: client,
                     policy: policy,
@@ -69,16 +70,16 @@ final class Webhooks: GatewayPart {
 
     func metrics() -> [HealthMetric] {
         let outcomes = [
-            ("delivered", counts.delivered.load(ordering: .relaxed)),
-            ("retried", counts.retried.load(ordering: .relaxed)),
-            ("failed", counts.failed.load(ordering: .relaxed)),
+            (name: "delivered", count: counts.delivered.load(ordering: .relaxed)),
+            (name: "retried", count: counts.retried.load(ordering: .relaxed)),
+            (name: "failed", count: counts.failed.load(ordering: .relaxed)),
         ]
         return [
             HealthMetric(
                 "chard_gateway_webhook_attempts_total",
                 isCounter: true,
                 "Attempts to deliver a webhook.",
-                outcomes.map { (labels: [("outcome", $0.0)], value: Double($0.1)) }
+                outcomes.map { (labels: [("outcome", $0.name)], value: Double($0.count)) }
             )
         ]
     }
