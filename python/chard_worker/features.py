@@ -111,7 +111,7 @@ async def last_checkpoint_async(default: object = None, *, as_type: object = Non
 
 def _last_checkpoint(default: object, as_type: object) -> object:
     """Reads and restores the checkpoint, and records its type so that `checkpoint` can check later values."""
-    # First, so that a type that cannot be restored fails in the first run, and not only after a crash.
+    # Build the converter first, so that a type that cannot be restored fails in the first run, not after a crash.
     kind = as_type or stored.type_of(default)
     is_guess = not as_type and is_named_tuple(kind)
     convert = stored.tuple_restorer(kind) if is_guess else stored.restorer(kind, "the checkpoint")

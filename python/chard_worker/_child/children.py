@@ -109,14 +109,14 @@ def _run_tasks(setup: Setup, role: Role, channel: Channel) -> None:
         event_loop.offer()
 
     async_tasks.prepare(app)
-    inherited = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
+    inherited_handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
     # `die_with_parent` has set the death signal. Celery's version imports cffi if it is installed, which costs each
     # child several megabytes.
     set_pdeathsig = platforms.set_pdeathsig
     platforms.set_pdeathsig = lambda _: None
     prefork.process_initializer(app, hostname)
     platforms.set_pdeathsig = set_pdeathsig
-    for number, handler in inherited.items():
+    for number, handler in inherited_handlers.items():
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, handler)
 

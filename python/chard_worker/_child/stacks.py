@@ -46,15 +46,18 @@ class Pool(Protocol):
 
 
 def serve(channel: Channel, role: Role, pool: Pool) -> None:
-    """Starts the thread. Call it on the thread that will serve the pool, before the pool reads its channel."""
+    """Lets the worker ask for the stacks of the pool's jobs.
+
+    Call it on the thread that will serve the pool, before the pool reads its channel.
+    """
     if (descriptor := _take_descriptor(channel)) is None:
         return
     start, new_lock, get_ident = map(_unpatched, ("start_new_thread", "allocate_lock", "get_ident"))
     runner = get_ident()
     own_id = _thread.get_native_id()
-    dump = _FIRST_DUMP_SIGNAL + role
+    dump_signal = _FIRST_DUMP_SIGNAL + role
     # Weak, because Python closes the app's files at exit only if it can collect them.
-    reference = weakref.ref(pool)
+    pool_reference = weakref.ref(pool)
     started = new_lock()
     thread_ids = []
 
@@ -63,8 +66,8 @@ def serve(channel: Channel, role: Role, pool: Pool) -> None:
         started.release()
         # Another library may have replaced threads with green ones.
         if thread_ids != [own_id]:
-            signal.pthread_sigmask(signal.SIG_UNBLOCK, {dump})
-            _serve_requests(descriptor, reference, runner)
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, {dump_signal})
+            _serve_requests(descriptor, pool_reference, runner)
 
     # The new thread inherits the mask, so it never takes a signal that is meant to interrupt a task.
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
@@ -79,9 +82,9 @@ def serve(channel: Channel, role: Role, pool: Pool) -> None:
 
     started.acquire()
     if thread_ids != [own_id]:
-        faulthandler.register(dump, descriptor)
+        faulthandler.register(dump_signal, descriptor)
         with contextlib.suppress(OSError):
-            _send(descriptor, {"thread": thread_ids[0], "runner": f"{runner:x}", "signal": dump})
+            _send(descriptor, {"thread": thread_ids[0], "runner": f"{runner:x}", "signal": dump_signal})
 
 
 def run_marked(run: _Run, job: Job) -> End:

@@ -60,7 +60,7 @@ class ConsumerSteps:
             elif name == "Heart":
                 replace_step(step, self._start_heart, self._stop_heart)
             elif name == "Tasks" and runs_tasks:
-                # Again, because a bootstep may have changed a task.
+                # Build the tracers again, because a bootstep may have changed a task.
                 replace_step(step, lambda: build_tracers(self._worker))
             elif name == "Evloop":
                 replace_step(step, self._run_loop)
@@ -132,7 +132,7 @@ class ConsumerSteps:
             consumer.register_with_event_loop(self._hub)
 
         self._step_timers = self._timers() - self._older_timers
-        # Only the first time. Celery's callback would also log "ready.", before the worker consumes.
+        # Run the callback only at the first start. Celery's own would also log "ready.", before the worker consumes.
         if callback := consumer.init_callback:
             consumer.init_callback = None
             if callback == self._worker.on_consumer_ready:
@@ -214,7 +214,7 @@ class ConsumerSteps:
             if redis_transport.is_used_by(connection):
                 return self._close_redis(connection)
             self._hub.remove(self._socket)
-            # Without waiting for a broker that may be gone.
+            # Drop the connection without waiting for a broker that may be unavailable.
             connection.collect(socket_timeout=1)
 
 

@@ -32,7 +32,7 @@ class Duplicates:
             alone = not embed.get("callbacks") and not embed.get("chord") and embed.get("chain") is None
             reply = {"args": _plain(args), "kwargs": _plain(kwargs), "alone": alone}
         except Exception:
-            # It is a duplicate of nothing, and the child reports what is wrong with it.
+            # An unreadable message has no duplicates. The child that receives it reports the error.
             reply = {"alone": False}
         return End(SUCCEEDED, result=json.dumps(reply).encode())
 
@@ -63,7 +63,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, dict) and all(isinstance(key, str) and key != "__type__" for key in value):
         return {key: _plain(item) for key, item in value.items()}
     if isinstance(value, (set, frozenset)):
-        # Not a list, which an argument could equal.
+        # Use a digest, because a list could equal another argument.
         return _digest("set", json.dumps(sorted(json.dumps(_plain(item)) for item in value)).encode())
 
     # The worker gets these as in a JSON message, and compares them by their meaning.
@@ -79,7 +79,7 @@ def _plain(value: Any) -> Any:
         return {"__type__": type(value).__name__, "__value__": value.isoformat()}
     if isinstance(value, (date, time)):
         return value.isoformat()
-    # Not `repr`, which may be the same for different objects.
+    # Pickle the value, because different objects may have the same `repr`.
     return _digest(type(value).__qualname__, pickle.dumps(value))
 
 

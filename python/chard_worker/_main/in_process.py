@@ -56,7 +56,8 @@ class InProcess:
         def run() -> None:
             nonlocal is_first
             if is_first:
-                # Now, because a `worker_ready` receiver may have installed a handler for the whole worker.
+                # Record the handlers only now, because a `worker_ready` receiver may have installed one for the whole
+                # worker.
                 pool.remember_handlers()
                 is_first = False
             while pool.run_next():

@@ -76,7 +76,7 @@ class MainProcess:
         stand_ins.replace_pool(worker, setup.runs_beat, start=self._start_pool, stop=self._stop_pool)
         self._consumer.install(setup.pool != "prefork", LateTasks(worker).report)
         compatibility.name_steps_in_errors(worker)
-        # Again, because switching the user clears it.
+        # Set the death signal again, because switching the user clears it.
         children.die_with_parent(self._loader.parent)
         self._signals.install()
         install_cry_handler()

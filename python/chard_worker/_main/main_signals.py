@@ -25,7 +25,7 @@ class MainSignals:
         self._loop = loop
         #: How many calls of `fetch_notices` are in progress. A signal handler may interrupt another.
         self._depth = 0
-        #: Stops without a signal. They must not set `should_stop` while `worker_shutting_down` is being sent.
+        #: Stop notices without a signal. They must not set `should_stop` while `worker_shutting_down` is being sent.
         self._deferred: list[dict[str, Any]] = []
 
     def install(self) -> None:
@@ -58,9 +58,11 @@ class MainSignals:
         """What Celery's signal handlers do. As there, it runs in the middle of whatever the main thread is doing."""
         try:
             if number:
-                # A handler that the app has installed in place of Celery's. A terminal signals this process itself.
+                # Call the app's own handler, if it has replaced Celery's. A terminal has already signalled this
+                # process.
                 is_from_terminal = number != signal.SIGTERM and os.getpgrp() != os.getpid()
-                if callable(handler := signal.getsignal(number)) and handler is not _forward and not is_from_terminal:
+                handler = signal.getsignal(number)
+                if callable(handler) and handler is not _forward and not is_from_terminal:
                     handler(number, frame)
                 signals.worker_shutting_down.send(
                     sender=self._worker.hostname,

@@ -24,7 +24,7 @@ from .._protocol.channel import SUCCEEDED, End
 from .._protocol.exiting import exit_process
 from .._protocol.loader import Loader
 
-#: What these receive concerns the whole worker. A child's signals keep their order in any reload.
+#: These signals concern the whole worker. A child's signals keep their order in any reload.
 _SIGNALS = ("celeryd_init", "worker_init", "celeryd_after_setup", "worker_ready", "worker_shutdown")
 #: The receivers, threads and exit handlers of these packages concern only their own process.
 _HARMLESS_PACKAGES = {

@@ -43,7 +43,7 @@ def install(app: Any) -> None:
     """Makes the backends of the app's tasks retry their writes during an outage."""
     kinds = {type(task.backend) for task in app.tasks.values()}
     redis = sys.modules.get("celery.backends.redis")
-    # First, so that a count can be repeated.
+    # Install this first, because it makes counting a part safe to repeat.
     chord_parts.install()
     for kind in kinds:
         if not hasattr(kind.store_result, "waits_for_backend"):
@@ -55,7 +55,7 @@ def install(app: Any) -> None:
 
 def is_unavailable(error: BaseException | None) -> bool:
     """Whether the error will pass when the backend is back, or when an operator has fixed it."""
-    # Not `__context__`, which may be the exception of the task.
+    # Follow only `__cause__`, because `__context__` may be the task's own exception.
     while error is not None:
         if _class_names(error) & _OUTAGE_ERRORS or isinstance(error, socket.gaierror):
             return True

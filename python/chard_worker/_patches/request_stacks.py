@@ -19,7 +19,7 @@ def install(app: Any) -> Callable[[], None]:
     changed = []
     functions = (_state.push_current_task, _state.pop_current_task)
     for stack in (_state._task_stack, *(task.request_stack for task in (Task, *app.tasks.values()))):
-        # In place, because Celery's modules have imported the object itself.
+        # Convert the stack in place, because Celery's modules have imported the object itself.
         if type(stack) is _LocalStack:
             stack.__class__ = _ContextStack
             stack._items = ContextVar("celery_stack", default=())

@@ -238,7 +238,7 @@ class Channel:
                 frame = b"".join([*(self._posted.popleft() for _ in range(len(self._posted))), frame])
             while (sent := sum(counts)) < len(frame):
                 try:
-                    # In one step, because a signal handler could raise before an assignment.
+                    # Send and record the count in one step of C code, because a signal handler could raise in between.
                     counts.extend(map(self.socket.send, [memoryview(frame)[sent:] if sent else frame]))
                 except BaseException as error:
                     if not counts or (isinstance(error, OSError) and error.errno):

@@ -43,7 +43,7 @@ def exit_program(status: int, seconds: float = 2) -> NoReturn:
         if runs_handlers.acquire(blocking=False):
             abandon_threads(status)
 
-    # It runs first. A handler may stop the last thread, and the main thread would then run all handlers again.
+    # This handler runs first, and keeps `stop_waiting` from starting the exit handlers a second time.
     atexit.register(runs_handlers.acquire)
     threading.Thread(target=stop_waiting, daemon=True).start()
     sys.exit(status)

@@ -82,7 +82,7 @@ class WorkerCalls:
 
     def _read(self) -> None:
         with contextlib.suppress(BlockingIOError):
-            # One step in C, so that no signal handler runs between reading the bytes and keeping them.
+            # Read and append in one step of C code, so that no signal handler can run between the two.
             self._chunks.extend(map(os.read, [self._descriptor], [1 << 18]))
         if self._chunks[-1:] == [b""]:
             raise ConnectionResetError

@@ -75,7 +75,7 @@ class _Holder:
     def __init__(self, resource: Lifespan[Any], loop: asyncio.AbstractEventLoop) -> None:
         self.opened: asyncio.Future[None] = loop.create_future()
         self.closed: concurrent.futures.Future[None] = concurrent.futures.Future()
-        # Without the context variables of the task that happens to need it first.
+        # Start in an empty context, not in that of the task that happens to need the lifespan first.
         self.task = contextvars.Context().run(loop.create_task, self._hold(resource))
         self.task.add_done_callback(functools.partial(self._ended, (loop, resource)))
 
@@ -96,7 +96,7 @@ class _Holder:
             self.opened.set_exception(
                 error or ChardError(f"the lifespan {resource._name} was cancelled while it opened")
             )
-            # It is reported by the tasks that wait for it, if there are any.
+            # Mark the error as retrieved. The tasks that wait for the lifespan report it, if there are any.
             self.opened.exception()
         elif error:
             logger.error("the lifespan %s has failed: %r", resource._name, error, exc_info=error)

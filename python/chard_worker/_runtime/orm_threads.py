@@ -82,7 +82,7 @@ class TaskThread:
 
     def end(self, subtasks: list["asyncio.Task[Any]"]) -> None:
         if subtasks:
-            # Not `gather`, which would keep asyncio from logging their errors.
+            # Use callbacks, because `gather` would keep asyncio from logging the subtasks' errors.
             def close_after_last(ended: "asyncio.Task[Any]") -> None:
                 remaining.discard(ended)
                 if not remaining:
@@ -141,7 +141,7 @@ class CallerThread:
             local = vars(asgiref.SyncToAsync.threadlocal)
             self._undo.callback(local.update, dict(local))
             self._undo.callback(local.clear)
-            # It takes precedence, but it would need the thread that is waiting here.
+            # An outer `async_to_sync` executor would take precedence, but it needs the thread that waits here.
             if outer := getattr(asgiref.AsyncToSync.executors, "current", None):
                 asgiref.AsyncToSync.executors.current = None
                 self._undo.callback(setattr, asgiref.AsyncToSync.executors, "current", outer)
@@ -176,7 +176,7 @@ class CallerThread:
         Passes on a time limit or a termination that interrupts the call.
         """
         if (broken := self._current) and not broken.done():
-            # Only now, after the task has been cancelled.
+            # Fail the interrupted call only now, after the task has been cancelled.
             broken.set_exception(CancelledError())
 
         try:

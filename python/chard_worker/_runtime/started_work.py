@@ -32,11 +32,11 @@ class StartedWork:
 
     def __init__(self, loop: asyncio.AbstractEventLoop, task: Any) -> None:
         self.loop = loop
-        #: It counts as the app even if pip has installed it.
+        #: The module of the task, whose package counts as the app even if pip has installed it.
         self.package: str = type(task).__module__
         #: The run of an `apply` that the task's coroutine is blocked in.
         self.inner: Any = None
-        #: Weak, because what is running has other references.
+        #: The references are weak, because anything that is still running is referenced elsewhere.
         self._items: set[weakref.ref[Any]] | None = None
 
     def add(self, item: Any) -> None:
@@ -147,7 +147,7 @@ def _watch_anyio(to_thread: Any) -> None:
 
 
 def _is_running(item: Any) -> bool:
-    # Not by class, because a test may have replaced the classes with mocks.
+    # Check attributes instead of classes, because a test may have replaced the classes with mocks.
     if hasattr(item, "is_alive"):
         return bool(item.is_alive())
     if not hasattr(item, "returncode"):

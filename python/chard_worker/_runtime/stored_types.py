@@ -28,10 +28,10 @@ def is_named_tuple(kind: object) -> bool:
 
 def check_union(members: tuple[Any, ...]) -> None:
     """Raises `TypeError` if the JSON cannot say which member a value was."""
-    for one, other in itertools.permutations(map(_bare, members), 2):
-        if _is_mistaken_for(one, other):
+    for first, second in itertools.permutations(map(_bare, members), 2):
+        if _is_mistaken_for(first, second):
             raise TypeError(
-                f"cannot tell {name_of(one)} from {name_of(other)} in JSON; use only one of them, or classes that "
+                f"cannot tell {name_of(first)} from {name_of(second)} in JSON; use only one of them, or classes that "
                 'differ in a field, such as `kind: Literal["paid"] = "paid"`'
             )
 
@@ -60,15 +60,15 @@ def reads_its_aliases(model: Any) -> bool:
     )
 
 
-def _is_mistaken_for(one: Any, other: Any) -> bool:
-    """Returns whether the JSON of a value of type `one` could be restored as `other`."""
-    origin = typing.get_origin(one) or one
+def _is_mistaken_for(kind: Any, other: Any) -> bool:
+    """Returns whether the JSON of a value of type `kind` could be restored as `other`."""
+    origin = typing.get_origin(kind) or kind
     other_origin = typing.get_origin(other) or other
-    if one == other or origin is other_origin is typing.Literal:
+    if kind == other or origin is other_origin is typing.Literal:
         return False
-    if isinstance(one, type) and issubclass(one, Enum) and any(type(case.value) is other for case in one):
+    if isinstance(kind, type) and issubclass(kind, Enum) and any(type(case.value) is other for case in kind):
         return True
-    return (origin is tuple and other_origin in (list, abc.Sequence)) or _form(one, ()) == _form(other, ())
+    return (origin is tuple and other_origin in (list, abc.Sequence)) or _form(kind, ()) == _form(other, ())
 
 
 def _bare(kind: Any) -> Any:

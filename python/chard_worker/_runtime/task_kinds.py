@@ -24,7 +24,7 @@ def is_async(task: Any) -> bool:
     """Whether Chard's worker runs the task beside others, without one of its slots."""
     if (choice := option(task)) is not None:
         return choice
-    # It may hold a lock or a transaction of its thread around the coroutine.
+    # A custom `__call__` may hold a lock or a transaction of its thread around the coroutine.
     if has_own_call(task):
         return _holds(_passes_coroutine, type(task).__call__)
     return _holds(_passes_coroutine, getattr(task, body_attribute(task)))

@@ -45,7 +45,7 @@ def _wait_here(job: Job, body: Awaitable[Any]) -> Any:
             run = CoroutineRun(job, loop, orm_threads.for_job(job))
             return _complete(job, run, body, _LoopRunner(loop))
     finally:
-        # For what runs in the background, such as a lifespan's heartbeat.
+        # Keep the loop running for background work, such as a lifespan's heartbeat.
         event_loop.running()
 
 
@@ -92,8 +92,8 @@ def _complete(
             break
         except BaseException as error:
             is_soft = isinstance(error, SoftTimeLimitExceeded)
-            persists = interruption and type(error) in (KeyboardInterrupt, RecursionError)
-            if persists or (waiter.is_finished and not (is_soft or holds_slot)):
+            is_repeated_interruption = interruption and type(error) in (KeyboardInterrupt, RecursionError)
+            if is_repeated_interruption or (waiter.is_finished and not (is_soft or holds_slot)):
                 raise
             run.is_stopped |= not is_soft
             interruption = error

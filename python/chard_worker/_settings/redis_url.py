@@ -35,7 +35,7 @@ def build(app: Celery, kind: type, url: str | None) -> Address:
 
     Raises `Unsupported` if Chard cannot connect as the app does.
     """
-    # Imported late, because it imports redis-py.
+    # Imported late, because this module imports redis-py.
     from celery.backends.redis import RedisBackend, SentinelBackend
 
     if app.conf.get("redis_backend_credential_provider") or "credential_provider=" in (url or ""):

@@ -50,7 +50,7 @@ def translate(app: Celery, router: Router, results: Results) -> tuple[dict[str, 
             report.note(f"beat entry {name} is left out: {error}")
 
     section = present(
-        # Also without entries, for those that are set or imported later.
+        # Set the zone even without entries, for those that are added or imported later.
         timezone=timing.zone(app, report if given else Report(for_file=True)),
         max_interval=bounded(
             "beat_max_loop_interval", conf.beat_max_loop_interval or None, 0.1, 3600, Report(for_file=True)

@@ -16,7 +16,7 @@ def number(value: object) -> float | None:
     if isinstance(value, timedelta):
         value = value.total_seconds()
     try:
-        # Texts are common, because settings often come from the environment.
+        # Strings are common, because settings often come from the environment.
         result = float(value)  # type: ignore[arg-type]
     except (TypeError, ValueError, OverflowError):
         return None

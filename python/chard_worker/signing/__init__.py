@@ -51,7 +51,7 @@ def setup(
 
     max_age = None if max_age is None else times.seconds(max_age)
     settings = SigningSettings.of(app, key, key_password, certificate, trusted, digest, max_age, events)
-    # Only now, because `chard -A` imports this package for apps without `cryptography` too.
+    # Imported late, because `chard -A` imports this package for apps without `cryptography` too.
     from .keys import Keys, Serializer
 
     patches.verify(patches.SIGNING)

@@ -33,7 +33,7 @@ class State:
     def __init__(self, app: Celery, *, url: str | None = None) -> None:
         self._app = app
         self._url = url
-        #: By whether the settings are the worker's.
+        #: The connections, keyed by whether they use the worker's settings.
         self._connections: dict[bool, Connection] = {}
 
     def session(self, id: str | int | UUID, *, as_type: type[T] | None = None) -> Document[T]:

@@ -51,7 +51,7 @@ class WorkerAccess:
 
 def may_repeat(job: Job) -> bool:
     """Returns whether an earlier delivery of the job's message may have started."""
-    # Not at the top, because a producer needs nothing of the worker.
+    # Imported late, because a producer needs none of the worker's modules.
     from .._protocol.channel import MAY_REPEAT
 
     return bool(job.order.flags & MAY_REPEAT)
@@ -65,7 +65,7 @@ def _call(job: Job, **fields: Any) -> Any:
     reply = job.pool.call(job, {"id": next(call_ids), "name": "state", **fields})
     error = reply.get("error")
     if error == "stale_owner":
-        # Not an Exception: a retry would be a second message, and the new owner already has this one.
+        # `Stopped` is not an `Exception`: a retry would be a second message, and the new owner already has this one.
         raise Stopped(1)
     if error == "conflict":
         raise VersionConflict(reply["text"], reply.get("version"))

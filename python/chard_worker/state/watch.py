@@ -21,7 +21,7 @@ from .._storage.values import FRAMES
 
 #: A watch needs one thread for as long as it waits, so it must not wait for the threads of other watches.
 _threads = Threads(sys.maxsize)
-#: Seconds until such a thread ends after its caller was cancelled.
+#: Seconds that one wait in a thread lasts, and so how soon the thread ends after its caller is cancelled.
 _TURN_SECONDS = 0.25
 
 

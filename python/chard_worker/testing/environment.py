@@ -152,7 +152,7 @@ class Chard:
             self._is_redelivering = False
 
     def __enter__(self) -> "Chard":
-        # Before the patches below, because undoing them would also undo this.
+        # Install this before the patches below, because undoing them would otherwise undo it too.
         waits.install()
         build_tracer = trace.build_tracer
         call = Task.__call__
@@ -279,7 +279,7 @@ class Chard:
         finally:
             current_job.reset(token)
             self._last = pool
-        # Also if the task has caught it, or a task group has wrapped it.
+        # Raise the crash even if the task has caught it, or a task group has wrapped it.
         if pool.crash:
             raise pool.crash
 

@@ -92,15 +92,15 @@ def _follow_sqlalchemy(session: Any) -> Callable[[], bool]:
     if not connection.in_transaction():
         connection.begin()
 
-    #: The savepoints that began after the message, and the first end of its transaction.
-    later = 0
+    # Track the open savepoints that began after the message, and the events that end its transaction.
+    later_savepoints = 0
     ends = []
 
     def follow(name: str) -> None:
-        nonlocal later
-        if name in ("commit", "rollback") or (name == "rollback_savepoint" and not later):
+        nonlocal later_savepoints
+        if name in ("commit", "rollback") or (name == "rollback_savepoint" and not later_savepoints):
             ends.append(name)
-        later = later + 1 if name == "savepoint" else max(0, later - 1)
+        later_savepoints = later_savepoints + 1 if name == "savepoint" else max(0, later_savepoints - 1)
 
     for name in ("commit", "rollback", "savepoint", "rollback_savepoint", "release_savepoint"):
         event.listen(connection, name, lambda *_, name=name: follow(name))

@@ -22,5 +22,5 @@ class _OwnModules:
 
 
 sys.meta_path.insert(0, _OwnModules)
-# Again, because its finder must be the first.
+# Install the finder for moved modules again, because it must come first.
 _moved.install()

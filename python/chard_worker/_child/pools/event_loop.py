@@ -54,7 +54,7 @@ class EventLoopPool(SharedPool):
         """Reads the worker's orders until the socket closes, and then shuts the loop down."""
         try:
             super().serve()
-            # A stopped task may still be cleaning up. The worker kills a child that takes too long.
+            # Wait for stopped tasks that are still cleaning up. The worker kills a child that takes too long.
             while self._is_child and any(map(_is_busy, list(self._jobs.values()))):
                 time.sleep(0.02)
         finally:
