@@ -40,19 +40,9 @@ enum VerbatimResult {
     /// The text of each member of a valid JSON object. Empty for any other valid JSON.
     private static func members(of bytes: [UInt8]) -> OrderedDictionary<String, [UInt8]> {
         var members: OrderedDictionary<String, [UInt8]> = [:]
-        var depth = 0
-        var previous = 0..<0
-        var member: (key: String, start: Int)?
-        for token in JSONTokens(bytes) {
-            let first = Unicode.Scalar(bytes[token.lowerBound])
-            if depth == 1, first == ":" {
-                member = (try? JSONParser.parse(bytes, range: previous).stringValue).map { ($0, token.upperBound) }
-            } else if depth == 1, first == "," || first == "}", let member {
-                members[member.key] = Array(bytes[member.start..<token.lowerBound])
-            }
-            if first == "[" || first == "{" { depth += 1 }
-            if first == "]" || first == "}" { depth -= 1 }
-            previous = token
+        JSONTokens(bytes).forEachMember { name, value in
+            guard let key = try? JSONParser.parse(bytes, range: name).stringValue else { return }
+            members[key] = Array(bytes[value])
         }
         return members
     }
